@@ -454,6 +454,21 @@ def test_snapshot_resumes(run: Run) -> None:
     assert later == [*(("r", key) for key in range(4001, 44 * 256 + 1)), ("d", 1)]
 
 
+def test_parallel_snapshot(run: Run) -> None:
+    """A row that is too large interrupts it within table a, when b has begun."""
+    for name in "abc":
+        run.sql(f"""CREATE TABLE {name} (id int PRIMARY KEY, a longtext);
+            INSERT INTO {name} (id) SELECT 1 + x.n * 256 + y.n FROM {BYTES} x, {BYTES} y WHERE x.n < 44""")
+    run.sql("UPDATE a SET a = repeat('x', 2000000) WHERE id = 11000")
+    run.put({"max.batch.size": "100", "snapshot.max.threads": "2"})
+    run.fails("producer.override.max.request.size")
+    assert run.events("b")
+    run.start({"producer.override.max.request.size": "4000000", "producer.override.compression.type": "lz4"})
+    for name in "abc":
+        rows = [it["after"]["id"] for it in run.events(name)]
+        assert set(rows) == set(range(1, 44 * 256 + 1)) and len(rows) <= 44 * 256 + 1100
+
+
 def test_incremental_snapshot_keys(run: Run) -> None:
     run.sql("""CREATE TABLE s (id varchar(64) PRIMARY KEY, type text, data text);
         CREATE TABLE f (id float PRIMARY KEY); INSERT INTO f VALUES (0.1), (0.7), (1.1);

@@ -465,3 +465,43 @@ def test_snapshot_resumes(server: Server, worker: Callable[[str], Worker], meanw
     assert sum(event["op"] == "d" for event in later) == 500
     connector.has("r1")
     it.close()
+
+
+def test_parallel_snapshot(it: Case) -> None:
+    """Table a cannot be read while a lock is held, which must not hold up the others."""
+    it.sql("".join(f"CREATE TABLE {name} AS SELECT id FROM generate_series(1, 2500) id;" for name in "abc"))
+    statement = "SELECT a.* FROM a, (SELECT pg_advisory_xact_lock_shared(1)) waiting"
+    with subprocess.Popen(it.server.client(it.name), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as session:
+        assert session.stdin and session.stdout
+        session.stdin.write(b"SELECT 1 FROM pg_advisory_lock(1);\n")
+        session.stdin.flush()
+        session.stdout.readline()
+        connector = it.connector({"snapshot.max.threads": "3", "max.batch.size": "1",
+                                  "snapshot.select.statement.overrides": "public.a",
+                                  "snapshot.select.statement.overrides.public.a": statement}).create()
+        until("other tables are read", lambda: min(len(connector.changes(name)) for name in "bc") > 2000)
+        assert not connector.changes("a")
+        connector.stop()
+    connector.resume().wait_streaming()
+    it.insert(2501, "a")
+    until("the insert", lambda: len(connector.changes("a")) == 2501)
+    for name in "abc":
+        rows = [event["after"]["id"] for event in connector.changes(name) if event["op"] == "r"]
+        assert set(rows) == set(range(1, 2501)) and rows.count(1) == 1
+
+
+def test_predecessor_advances_the_slot(server: Server, stack: ExitStack, directory: Path) -> None:
+    """A worker that resumes after a hang runs its task a little longer. Here it is of another group for that."""
+    bootstrap = start_broker(stack, directory).bootstrap
+    offsets = {"offset.storage.topic": "offsets"}
+    it = Case("handover", server, lambda name: started(stack, Worker(directory / name, bootstrap, offsets, group=name)))
+    former = it.connector(worker="former").start()
+    former.wait_confirmed()
+    successor = it.connector(worker="successor").create()
+    until("the successor waits for the slot", lambda: "is active" in str(successor.tasks()))
+    it.insert(2)
+    former.wait_confirmed()
+    former.request("PUT", "/stop")
+    eventually("the former tasks", former.tasks, [])
+    it.insert(3)
+    successor.has("r1 c2 c3")

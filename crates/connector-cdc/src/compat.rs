@@ -69,7 +69,6 @@ pub(crate) const COMMON: &[Compat] = &[
     Compat::harmless("snapshot.delay.ms"),
     Compat::harmless("streaming.delay.ms"),
     Compat::harmless("snapshot.fetch.size"),
-    Compat::harmless("snapshot.max.threads"),
     Compat::harmless("snapshot.max.threads.multiplier"),
     Compat::harmless("legacy.snapshot.max.threads"),
     Compat::harmless("snapshot.tables.order.by.row.count"),

@@ -24,6 +24,7 @@ mod progress;
 mod records;
 mod settings;
 mod signal;
+mod snapshot_writer;
 mod table;
 mod warning_log;
 

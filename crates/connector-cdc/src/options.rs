@@ -55,6 +55,7 @@ pub(crate) struct Options {
     pub(crate) placeholder: Arc<[u8]>,
     pub(crate) snapshot: SnapshotMode,
     pub(crate) snapshot_tables: Option<Names>,
+    pub(crate) snapshot_connections: usize,
     /// Tables as `schema.table`, with the statements that read their rows.
     pub(crate) statements: Vec<(String, String)>,
     /// The table of signals, as `schema.table`.
@@ -112,6 +113,11 @@ impl Options {
             placeholder: placeholder(settings)?,
             snapshot: SnapshotMode::read(settings)?,
             snapshot_tables: Names::read(settings, &s::SNAPSHOT_TABLES)?,
+            snapshot_connections: settings
+                .text(&s::SNAPSHOT_THREADS)?
+                .and_then(|it| it.trim().parse().ok())
+                .unwrap_or(1)
+                .clamp(1, 32),
             statements: statements(settings)?,
             signals: settings.text(&s::SIGNAL_TABLE)?.map(unquoted).filter(|name| !name.is_empty()),
             chunk: settings.integer(&s::CHUNK)? as usize,

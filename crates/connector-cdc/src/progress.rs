@@ -3,6 +3,7 @@
 //! The remaining rows are then read as they are at that time. Streaming starts at the position of the
 //! first attempt, so every change since follows as an event.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use aws_lc_rs::digest;
@@ -30,6 +31,7 @@ pub(crate) fn settings_fingerprint(settings: &Settings) -> String {
             "max.",
             "producer.override.",
             "schema.history.internal.",
+            "snapshot.max.threads",
         ];
         !prefixes.iter().any(|it| name.starts_with(it)) && !name.ends_with("basic.auth.user.info")
     };
@@ -37,69 +39,116 @@ pub(crate) fn settings_fingerprint(settings: &Settings) -> String {
     fingerprint(&json!(settings))
 }
 
+/// A table that was begun and is not complete.
 #[derive(Debug, Default)]
-pub(crate) struct Progress {
-    /// Of the settings and the tables.
-    fingerprint: String,
-    tables: Vec<String>,
-    /// The index of the table that is being read.
-    pub(crate) table: usize,
-    /// Names the order in which that table is read, if a read can resume within it.
+struct OpenTable {
+    /// Names the order in which the table is read, if a read can resume within it.
     order: Option<String>,
-    /// The last row that was written, in that order. Empty at the start of a table.
-    pub(crate) after: Vec<String>,
+    /// The key of a row that was written, in that order. Empty at the start of the table.
+    after: Vec<String>,
     rows: u64,
 }
 
+/// Tables are known by their index. One below `begun` is complete unless it is in `open`.
+#[derive(Debug)]
+pub(crate) struct Progress {
+    /// Of the settings and the tables; `None` for a snapshot that cannot resume.
+    fingerprint: Option<String>,
+    pub(crate) tables: Vec<String>,
+    begun: usize,
+    open: BTreeMap<usize, OpenTable>,
+    /// The tables that no connection has taken yet.
+    waiting: VecDeque<usize>,
+}
+
+/// Tells whether the row with this number, from 1, is stored with its key.
+pub(crate) fn is_marked(row: u64) -> bool {
+    row == 1 || row.is_multiple_of(MARK_INTERVAL)
+}
+
 impl Progress {
+    pub(crate) fn without_marks(tables: Vec<String>) -> Self {
+        let waiting = (0..tables.len()).collect();
+        Progress { fingerprint: None, tables, begun: 0, open: BTreeMap::new(), waiting }
+    }
+
     /// Continues from a mark, if it is of the same settings and tables.
     pub(crate) fn resume(mark: Option<&str>, settings: &str, tables: Vec<String>) -> Self {
-        let start = Progress {
-            fingerprint: fingerprint(&json!([settings, tables])),
-            tables,
-            ..Progress::default()
-        };
-        let Some(mark) = mark.and_then(|mark| serde_json::from_str::<Json>(mark).ok()) else {
-            return start;
-        };
-        let table = start.tables.iter().position(|name| mark["table"] == *name);
-        let Some(table) = table.filter(|_| mark["fingerprint"] == start.fingerprint) else {
+        let fingerprint = Some(fingerprint(&json!([settings, tables])));
+        let start = Progress { fingerprint, ..Progress::without_marks(tables) };
+        let Some(mark) = mark else { return start };
+        let Some((begun, open)) = start.parse(mark) else {
             tracing::warn!("the snapshot starts again, since its settings or tables have changed");
             return start;
         };
-        tracing::info!("resuming the snapshot in table {}", mark["table"]);
-        Progress {
-            table,
-            order: mark["order"].as_str().map(str::to_owned),
-            after: serde_json::from_value(mark["after"].clone()).unwrap_or_default(),
-            rows: mark["rows"].as_u64().unwrap_or_default(),
-            ..start
-        }
+        let waiting: VecDeque<_> = open.keys().copied().chain(begun..start.tables.len()).collect();
+        tracing::info!(
+            "resuming the snapshot: {} of {} tables remain",
+            waiting.len(),
+            start.tables.len()
+        );
+        Progress { begun, open, waiting, ..start }
     }
 
-    /// Starts reading a table. `after` stays if the mark is within it, and the order is the same.
-    pub(crate) fn begin(&mut self, table: usize, order: Option<String>) {
-        if table != self.table || order.is_none() || order != self.order {
-            (self.table, self.order, self.after, self.rows) = (table, order, Vec::new(), 0);
+    fn parse(&self, mark: &str) -> Option<(usize, BTreeMap<usize, OpenTable>)> {
+        let mark: Json = serde_json::from_str(mark).ok()?;
+        let mut open = BTreeMap::new();
+        for entry in mark["reading"].as_array()? {
+            let table = OpenTable {
+                order: entry["order"].as_str().map(str::to_owned),
+                after: serde_json::from_value(entry["after"].clone()).ok()?,
+                rows: entry["rows"].as_u64()?,
+            };
+            open.insert(self.tables.iter().position(|name| entry["table"] == *name)?, table);
         }
+        let begun = usize::try_from(mark["tables_done"].as_u64()?).ok()?.checked_add(open.len())?;
+        (mark["fingerprint"].as_str() == self.fingerprint.as_deref()).then_some((begun, open))
     }
 
-    /// Counts a row. Now and then it returns a mark, to be stored with that row.
-    pub(crate) fn mark(&mut self, key: impl FnOnce() -> Vec<String>) -> Option<Arc<str>> {
-        let (name, count) = (self.tables.get(self.table)?, self.tables.len());
-        self.rows += 1;
-        if self.rows.is_multiple_of(LOG_INTERVAL) {
+    pub(crate) fn is_at_start(&self) -> bool {
+        self.begun == 0
+    }
+
+    pub(crate) fn take_table(&mut self) -> Option<usize> {
+        let table = self.waiting.pop_front()?;
+        self.begun = self.begun.max(table + 1);
+        self.open.entry(table).or_default();
+        Some(table)
+    }
+
+    /// Returns the key after which a table is read in this order: empty unless a mark has the same order.
+    pub(crate) fn resume_key(&mut self, table: usize, order: Option<String>) -> Vec<String> {
+        let open = self.open.entry(table).or_default();
+        if order.is_none() || order != open.order {
+            *open = OpenTable { order, ..OpenTable::default() };
+        }
+        open.after.clone()
+    }
+
+    /// Counts a row as written. For one with a key it returns a mark, to be stored with that row.
+    pub(crate) fn written(&mut self, table: usize, key: Option<Vec<String>>) -> Option<Arc<str>> {
+        let open = self.open.get_mut(&table)?;
+        open.rows += 1;
+        if open.rows.is_multiple_of(LOG_INTERVAL) {
+            let (name, count) = (&self.tables[table], self.tables.len());
             tracing::info!(
                 "snapshot: {} rows of {name}, table {} of {count}",
-                self.rows,
-                self.table + 1
+                open.rows,
+                table + 1
             );
         }
-        (self.rows == 1 || self.rows.is_multiple_of(MARK_INTERVAL)).then(|| {
-let mark = json!({"table": name, "rows": self.rows, "tables_done": self.table, "tables": count,
-                "fingerprint": self.fingerprint, "order": self.order, "after": key()});
-mark.to_string().into()
-})
+        open.after = key?;
+        let reading = self.open.iter().map(|(table, OpenTable { order, after, rows })| {
+            json!({"table": self.tables[*table], "rows": rows, "order": order, "after": after})
+        });
+        let mark = json!({"tables": self.tables.len(), "tables_done": self.begun - self.open.len(),
+            "reading": reading.collect::<Vec<_>>(), "fingerprint": self.fingerprint.as_ref()?});
+        Some(mark.to_string().into())
+    }
+
+    /// Notes that all rows of a table were written.
+    pub(crate) fn complete(&mut self, table: usize) {
+        self.open.remove(&table);
     }
 }
 
@@ -107,20 +156,48 @@ mark.to_string().into()
 mod tests {
     use super::*;
 
+    fn tables(names: &str) -> Vec<String> {
+        names.split(' ').map(str::to_owned).collect()
+    }
+
+    /// Lists the tables that remain, each with the key after which it is read.
+    fn remaining(mut progress: Progress, order: &str) -> String {
+        let mut found = Vec::new();
+        while let Some(table) = progress.take_table() {
+            let key = progress.resume_key(table, Some(order.into())).concat();
+            found.push(format!("{}{key}", progress.tables[table]));
+        }
+        found.join(" ")
+    }
+
+    /// Three connections: `a` has no row yet, `b` is complete, and `c` is at key 7.
+    fn mark() -> Option<Arc<str>> {
+        let mut progress = Progress::resume(None, "s", tables("a b c d"));
+        assert_eq!([(); 3].map(|()| progress.take_table()), [0, 1, 2].map(Some));
+        progress.complete(1);
+        progress.resume_key(2, Some("id".into()));
+        progress.written(2, Some(vec!["7".into()]))
+    }
+
     #[test]
     fn a_mark_holds_only_for_the_same_settings_tables_and_order() {
-        let tables = |names: &str| names.split(' ').map(str::to_owned).collect();
-        let mut first = Progress::resume(None, "s", tables("a b"));
-        first.begin(1, Some("id".into()));
-        let mark = first.mark(|| vec!["7".into()]);
-        let resumed = |settings, names, order: &str| {
-            let mut progress = Progress::resume(mark.as_deref(), settings, tables(names));
-            progress.begin(progress.table, Some(order.into()));
-            (progress.table, progress.after.len())
-        };
-        assert_eq!(resumed("s", "a b", "id"), (1, 1));
-        assert_eq!(resumed("s", "a b", "name"), (1, 0));
-        assert_eq!(resumed("t", "a b", "id"), (0, 0));
-        assert_eq!(resumed("s", "a aa b", "id"), (0, 0));
+        let resumed =
+            |settings, names| Progress::resume(mark().as_deref(), settings, tables(names));
+        assert_eq!(remaining(resumed("s", "a b c d"), "id"), "a c7 d");
+        assert_eq!(remaining(resumed("s", "a b c d"), "name"), "a c d");
+        assert_eq!(remaining(resumed("t", "a b c d"), "id"), "a b c d");
+        assert_eq!(remaining(resumed("s", "a aa b c d"), "id"), "a aa b c d");
+    }
+
+    #[test]
+    fn an_attempt_with_fewer_connections_keeps_the_keys_of_waiting_tables() {
+        let mut second = Progress::resume(mark().as_deref(), "s", tables("a b c d"));
+        assert_eq!(second.take_table(), Some(0));
+        second.resume_key(0, Some("id".into()));
+        let mark = second.written(0, Some(vec!["3".into()]));
+        assert_eq!(
+            remaining(Progress::resume(mark.as_deref(), "s", tables("a b c d")), "id"),
+            "a3 c7 d"
+        );
     }
 }

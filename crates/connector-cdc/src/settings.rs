@@ -227,6 +227,13 @@ pub(crate) const SNAPSHOT_MODE: Setting = Setting::string(
 .one_of(&["always", "initial", "initial_only", "no_data", "never", "when_needed", "recovery"])
 .group("Snapshot")
 .display_name("Snapshot");
+pub(crate) const SNAPSHOT_THREADS: Setting = Setting::string(
+    "snapshot.max.threads",
+    "How many tables the initial snapshot reads at a time, each over its own connection. A \
+     value above 32 means 32, and one that is not a number 1.",
+)
+.default("1")
+.group("Snapshot");
 pub(crate) const SNAPSHOT_TABLES: Setting = Setting::list(
     "snapshot.include.collection.list",
     "Captured tables to include in the snapshot. Defaults to all.",
@@ -320,6 +327,7 @@ pub(crate) const COMMON: &[Setting] = &[
     COLUMN_EXCLUDE,
     SNAPSHOT_MODE,
     SNAPSHOT_TABLES,
+    SNAPSHOT_THREADS,
     SNAPSHOT_STATEMENTS,
     SIGNAL_TABLE,
     CHUNK,

@@ -16,13 +16,14 @@ use super::output::Output;
 use super::position::BinlogPosition;
 use super::rows::Rows;
 use super::server::{self, Current, Server, check_log};
-use super::snapshot::Snapshot;
+use super::snapshot::{Snapshot, begin};
 use super::stream::Stream;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
 use crate::records::Recorder;
+use crate::snapshot_writer::SnapshotOutput;
 
 /// Reads until something fails, or there is nothing more to do.
 pub(crate) async fn read(
@@ -72,8 +73,16 @@ async fn run(
     let is_resumed = position.is_some();
     let has_rows = mode != SnapshotMode::Never && mode != SnapshotMode::Recovery;
     let connection = &mut queries;
-    let mut snapshot =
-        Snapshot { env, config, history, server: &server, connection, recorder, out };
+    let mut snapshot = Snapshot {
+        env,
+        config,
+        history,
+        server: &server,
+        connection,
+        further: Vec::new(),
+        recorder,
+        out,
+    };
     let (position, schemas) = match position {
         Some(position) => match history.recover(&position, server.session("")).await? {
             None if is_interrupted => snapshot.read(has_rows).await?,
@@ -121,28 +130,24 @@ async fn blocking_snapshot(output: &mut Output<'_>, queries: &mut Conn) -> Resul
     tables.sort_by_key(|mapped| config.options.tables.order(&mapped.table.name()));
     let own = jobs.iter().filter_map(|job| Some((job.path.join("."), job.condition.clone()?)));
     let statements: Vec<(String, String)> = own.collect();
-    queries.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
-    queries.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?;
+    begin(queries).await?;
     let running = output.position.clone();
     output.position.incremental = output.incremental.state();
-    let mut rows = Rows {
-        config,
-        connection: queries,
+    let rows =
+        Rows { config, at: &running, tables: &tables, statements: &statements, schemas: None };
+    let mut output = SnapshotOutput {
         recorder: output.recorder,
         out: output.out,
-        at: running.clone(),
-        running,
+        running: running.clone(),
         complete: output.position.clone(),
         signal: jobs.first().map(|job| job.signal.clone()),
-        statements: &statements,
-        progress: Progress::default(),
-        schemas: None,
+        at_ms: running.at * 1000,
     };
-    match rows.read(&tables).await {
+    let progress = Progress::without_marks(tables.iter().map(|it| it.table.name()).collect());
+    match rows.read(queries, Vec::new(), &mut output, progress).await {
         Err(error) if error.is_refusal() => {
             tracing::warn!("cannot run the blocking snapshot: {error}");
-            rows.running = rows.complete.clone();
-            rows.tell("ABORTED", Vec::new()).await;
+            output.abort().await;
         }
         read => read?,
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use connector::Record;
+use futures_util::future::try_join_all;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
 
@@ -13,111 +14,96 @@ use super::ddl::Schemas;
 use super::mapped::Mapped;
 use super::position::BinlogPosition;
 use super::source::Origin;
-use crate::feed::Outbox;
 use crate::incremental::PendingTable;
-use crate::notifications::{INITIAL, Notice};
 use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
+use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter};
 
 /// A table with no more rows is read in the server's own order, and again after a restart.
 const SMALL_TABLE_ROWS: u32 = 10_000;
 
 pub(crate) struct Rows<'a> {
     pub(crate) config: &'a Config,
-    /// Inside a transaction that sees the moment.
-    pub(crate) connection: &'a mut Conn,
-    pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<BinlogPosition>,
-    pub(crate) at: BinlogPosition,
-    /// Where a new start goes on while rows are missing.
-    pub(crate) running: BinlogPosition,
-    /// The same when all are there.
-    pub(crate) complete: BinlogPosition,
-    /// The signal that asked for it.
-    pub(crate) signal: Option<String>,
+    pub(crate) at: &'a BinlogPosition,
+    pub(crate) tables: &'a [Mapped],
     /// Tables as `database.table`, with the statements that read their rows.
     pub(crate) statements: &'a [(String, String)],
-    pub(crate) progress: Progress,
     /// The definitions of the tables, for a snapshot that can resume.
     pub(crate) schemas: Option<&'a Schemas>,
 }
 
-/// A row that is written when it is known whether another follows.
-struct PendingRow {
-    table: usize,
-    row: RowValues,
-    is_first: bool,
-    mark: Option<Arc<str>>,
+impl RowEncoder for Rows<'_> {
+    type Position = BinlogPosition;
+    /// With the index of its table.
+    type Row = (usize, RowValues);
+
+    fn records(
+        &self,
+        recorder: &mut Recorder,
+        (table, row): Self::Row,
+        marker: &'static str,
+    ) -> Vec<Record> {
+        records(self.config, recorder, self.at, (&self.tables[table], row), marker)
+    }
+
+    fn set_mark(position: &mut BinlogPosition, mark: Arc<str>) {
+        position.progress = Some(mark);
+    }
 }
 
 impl Rows<'_> {
-    pub(crate) async fn read(&mut self, tables: &[Mapped]) -> Result<(), MySqlError> {
-        self.tell("STARTED", Vec::new()).await;
-        let all: Vec<String> = tables.iter().map(|mapped| mapped.table.name()).collect();
-        let all = ("data_collections", all.join(","));
-        let mut waiting: Option<PendingRow> = None;
-        let mut is_first = self.progress.table == 0 && self.progress.after.is_empty();
-        for (at, mapped) in tables.iter().enumerate().skip(self.progress.table) {
-            let name = mapped.table.name();
-            let data = vec![all.clone(), ("current_collection_in_progress", name.clone())];
-            self.tell("IN_PROGRESS", data).await;
-            let query = self.remaining_rows(at, mapped).await?;
+    /// Reads the remaining rows. All connections are in transactions that see the snapshot's moment.
+    pub(crate) async fn read(
+        &self,
+        first: &mut Conn,
+        mut further: Vec<Conn>,
+        output: &mut SnapshotOutput<'_, BinlogPosition>,
+        progress: Progress,
+    ) -> Result<(), MySqlError> {
+        let writer = SnapshotWriter::start(self, output, progress).await;
+
+        let mut scans = vec![self.scan(first, &writer)];
+        scans.extend(further.iter_mut().map(|connection| self.scan(connection, &writer)));
+        try_join_all(scans).await?;
+        writer.finish().await;
+        Ok(())
+    }
+
+    /// Reads one table after another, until none is left.
+    async fn scan(
+        &self,
+        connection: &mut Conn,
+        writer: &SnapshotWriter<'_, '_, Self>,
+    ) -> Result<(), MySqlError> {
+        while let Some(mut scan) = writer.next_table().await {
+            let mapped = &self.tables[scan.table];
+            let query = self.remaining_rows(connection, writer, scan.table).await?;
             if !self.statements.is_empty() {
-                expect_one_statement(self.connection, &query).await?;
+                expect_one_statement(connection, &query).await?;
             }
             // Rows are taken off the connection one by one, never all at once.
-            let mut result = self.connection.query_iter(query).await?;
-            let mut of_table = 0u64;
+            let mut result = connection.query_iter(query).await?;
             while let Some(row) = result.next().await? {
-                let key = (mapped.names.len()..row.len()).filter_map(|at| text(&row, at));
-                let mark = self.progress.mark(|| key.collect());
-                let row = mapped.selected(&self.config.forms, &row.unwrap())?;
-                let next = PendingRow { table: at, row, is_first: of_table == 0, mark };
-                of_table += 1;
-                if let Some(last) = waiting.replace(next) {
-                    let marker = match (is_first, last.table != at, last.is_first) {
-                        (true, ..) => "first",
-                        (_, true, _) => "last_in_data_collection",
-                        (_, _, true) => "first_in_data_collection",
-                        _ => "true",
-                    };
-                    is_first = false;
-                    self.running.progress = last.mark.or_else(|| self.running.progress.take());
-                    let mapped = &tables[last.table];
-                    let last = (mapped, last.row);
-                    let records = records(self.config, self.recorder, &self.at, last, marker);
-                    self.out.push(records, self.running.clone(), self.at.at * 1000, 256).await;
-                }
+                let columns = mapped.names.len()..row.len();
+                let key =
+                    scan.wants_key().then(|| columns.filter_map(|at| text(&row, at)).collect());
+                let row = (scan.table, mapped.selected(&self.config.forms, &row.unwrap())?);
+                writer.push(&mut scan, row, 256, key).await;
             }
-            drop(result);
-            tracing::info!("snapshot read {of_table} rows of {name}");
-            let data = vec![
-                all.clone(),
-                ("scanned_collection", name),
-                ("total_rows_scanned", of_table.to_string()),
-                ("status", "SUCCEEDED".to_owned()),
-            ];
-            self.tell("TABLE_SCAN_COMPLETED", data).await;
+            writer.end_table(scan).await;
         }
-        self.running = self.complete.clone();
-        if let Some(last) = waiting {
-            let mapped = &tables[last.table];
-            let last = (mapped, last.row);
-            let records = records(self.config, self.recorder, &self.at, last, "last");
-            self.out.push(records, self.running.clone(), self.at.at * 1000, 256).await;
-        }
-        self.tell("COMPLETED", Vec::new()).await;
-        self.out.flush().await;
         Ok(())
     }
 
     /// Returns the query for the rows that are still to be read. A large table is read in the order of
     /// its primary key, whose columns follow the row's as text.
     async fn remaining_rows(
-        &mut self,
+        &self,
+        connection: &mut Conn,
+        writer: &SnapshotWriter<'_, '_, Self>,
         index: usize,
-        mapped: &Mapped,
     ) -> Result<String, MySqlError> {
+        let mapped = &self.tables[index];
         let path = mapped.table.path.each_ref().map(|part| part.to_string());
         let has_statement = self.statements.iter().any(|(table, _)| *table == mapped.table.name());
         let definition = self
@@ -132,9 +118,9 @@ impl Rows<'_> {
             name(&path[1])
         );
         let key = match key.filter(|key| !key.is_empty()) {
-            Some(key) if one(self.connection, &is_large).await?.is_some() => key,
+            Some(key) if one(connection, &is_large).await?.is_some() => key,
             _ => {
-                self.progress.begin(index, None);
+                writer.resume_key(index, None).await;
                 return Ok(query(self.statements, mapped));
             }
         };
@@ -142,20 +128,12 @@ impl Rows<'_> {
             ORDER BY ordinal_position) FROM information_schema.columns \
             WHERE table_schema = ? AND table_name = ? AND column_key = 'PRI'";
         let types: Option<Option<String>> =
-            self.connection.exec_first(order, (&path[0], &path[1])).await?;
+            connection.exec_first(order, (&path[0], &path[1])).await?;
         let names: Vec<&str> = key.iter().map(|column| column.name.as_str()).collect();
-        self.progress
-            .begin(index, types.flatten().map(|types| format!("{}: {types}", names.join(","))));
+        let order = types.flatten().map(|types| format!("{}: {types}", names.join(",")));
         let mut rest = PendingTable::new("", path);
-        rest.after.clone_from(&self.progress.after);
+        rest.after = writer.resume_key(index, order).await;
         Ok(chunks::select(&rest, mapped, &key))
-    }
-
-    /// Says how far the snapshot is.
-    pub(crate) async fn tell(&mut self, event: &'static str, data: Vec<(&'static str, String)>) {
-        let notice = Notice { signal: self.signal.clone(), of: INITIAL, event, data };
-        let record = self.recorder.notice(notice);
-        self.out.push(record, self.running.clone(), self.at.at * 1000, 256).await;
     }
 }
 

@@ -18,9 +18,19 @@ use crate::feed::Outbox;
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
 use crate::records::Recorder;
+use crate::snapshot_writer::SnapshotOutput;
 
 /// Lock wait timeout.
 const LOCK_TIMEOUT_CODE: u16 = 1205;
+/// A migration may wait for one connection while another waits for the migration. The server does not
+/// see that deadlock, so the snapshot gives up its locks and resumes.
+const LOCK_TIMEOUT: &str = "SET SESSION lock_wait_timeout = 10";
+
+/// Begins a transaction that sees this moment.
+pub(super) async fn begin(connection: &mut Conn) -> Result<(), MySqlError> {
+    connection.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
+    Ok(connection.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?)
+}
 
 pub(crate) struct Snapshot<'a> {
     pub(crate) env: &'a Env,
@@ -28,6 +38,8 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) history: &'a History,
     pub(crate) server: &'a Server,
     pub(crate) connection: &'a mut Conn,
+    /// The other connections of `snapshot.max.threads`, while a snapshot runs.
+    pub(crate) further: Vec<Conn>,
     pub(crate) recorder: &'a mut Recorder,
     pub(crate) out: &'a mut Outbox<BinlogPosition>,
 }
@@ -40,6 +52,9 @@ impl Snapshot<'_> {
     ) -> Result<(BinlogPosition, Schemas), MySqlError> {
         let now = self.env.clock().wall_ms() / 1000;
         let (flavor, locking) = (self.config.flavor, self.config.locking);
+        if rows {
+            self.connect_further().await?;
+        }
         // Without a lock the position comes first: what changes in between is read twice.
         let before = end_of_log(self.connection, flavor, now).await?;
         let locked = locking != Locking::None && self.lock().await?;
@@ -69,6 +84,9 @@ impl Snapshot<'_> {
         place: &BinlogPosition,
         rows: bool,
     ) -> Result<(), MySqlError> {
+        if rows {
+            self.connect_further().await?;
+        }
         self.begin().await?;
         let (databases, tables) = self.definitions().await?;
         let mut schemas = Schemas::default();
@@ -76,9 +94,30 @@ impl Snapshot<'_> {
         self.finish(&schemas, place, rows).await
     }
 
+    async fn connect_further(&mut self) -> Result<(), MySqlError> {
+        for count in 1..self.config.options.snapshot_connections {
+            match self.config.address.connect().await {
+                Ok(connection) => self.further.push(connection),
+                Err(error) => {
+                    tracing::warn!("the snapshot reads only {count} tables at a time: {error}");
+                    break;
+                }
+            }
+        }
+        if !self.further.is_empty() {
+            for connection in self.further.iter_mut().chain([&mut *self.connection]) {
+                connection.query_drop(LOCK_TIMEOUT).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The connections see the same moment if writes are blocked meanwhile.
     async fn begin(&mut self) -> Result<(), MySqlError> {
-        self.connection.query_drop("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await?;
-        Ok(self.connection.query_drop("START TRANSACTION WITH CONSISTENT SNAPSHOT").await?)
+        for connection in &mut self.further {
+            begin(connection).await?;
+        }
+        begin(self.connection).await
     }
 
     async fn finish(
@@ -188,23 +227,23 @@ impl Snapshot<'_> {
         }
         tables.sort_by_key(|mapped| options.tables.order(&mapped.table.name()));
         let names = tables.iter().map(|mapped| mapped.table.name()).collect();
-        let mut rows = Rows {
-            progress: Progress::resume(
-                place.progress.as_deref(),
-                &options.settings_fingerprint,
-                names,
-            ),
-            schemas: Some(schemas),
-            config: self.config,
-            connection: self.connection,
+        let progress =
+            Progress::resume(place.progress.as_deref(), &options.settings_fingerprint, names);
+        let mut output = SnapshotOutput {
             recorder: self.recorder,
             out: self.out,
-            at: place.clone(),
             running: place.clone(),
             complete: BinlogPosition { snapshot: Some(true), ..place.clone() },
             signal: None,
-            statements: &options.statements,
+            at_ms: place.at * 1000,
         };
-        rows.read(&tables).await
+        let rows = Rows {
+            config: self.config,
+            at: place,
+            tables: &tables,
+            statements: &options.statements,
+            schemas: Some(schemas),
+        };
+        rows.read(self.connection, std::mem::take(&mut self.further), &mut output, progress).await
     }
 }

@@ -39,6 +39,11 @@ pub(crate) enum PgError {
          when_needed"
     )]
     PublicationMissing,
+    #[error(
+        "replication slot {0} is active: another connector reads it, or the server has not yet \
+         closed the connection of a failed worker (wal_sender_timeout)"
+    )]
+    SlotActive(String),
     /// A value that the connector cannot make a record of.
     #[error("{0}")]
     Value(String),
@@ -88,7 +93,7 @@ impl PgError {
     pub(crate) fn passes(&self) -> bool {
         match self {
             PgError::Unreachable(Unreachable::Tls { .. }) => false,
-            PgError::Unreachable(_) | PgError::Broken(_) => true,
+            PgError::Unreachable(_) | PgError::Broken(_) | PgError::SlotActive(_) => true,
             // Classes 08 connection, 53 resources, 57P0x shutdown; 55006 the slot is in use.
             PgError::Server { code, .. } => ["08", "53", "57P", "55006", LOCK_NOT_AVAILABLE, "40"]
                 .iter()

@@ -24,6 +24,7 @@ use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
 use crate::records::Recorder;
+use crate::snapshot_writer::SnapshotOutput;
 
 /// Where reading begins.
 #[derive(Debug, PartialEq)]
@@ -80,9 +81,14 @@ impl Reader<'_> {
         let slot = slot::find(&mut queries, self.config).await?;
         let end = slot::wal_end(&mut queries).await?;
         let start = self.begin(position.clone(), slot.as_ref(), end)?;
+        // The task of a hung worker may still advance the slot, so no older offset may be stored meanwhile.
+        if slot.as_ref().is_some_and(|slot| slot.is_active)
+            && self.config.options.snapshot != SnapshotMode::InitialOnly
+        {
+            return Err(PgError::SlotActive(self.config.slot.clone()));
+        }
         let (mut capture, start) = self.publish(&mut queries, slot.as_ref(), start).await?;
         self.check_masks(&mut queries, &capture).await?;
-        let mut types = Types::default();
         let resumed = match start {
             StartPosition::Changes(position) => {
                 let slot_limit = slot.and_then(|slot| slot.confirmed).max(position.slot_limit);
@@ -104,9 +110,7 @@ impl Reader<'_> {
                 }
                 let tables = &capture.tables;
                 let start = SnapshotStart { lsn: start, stored: position.as_ref() };
-                let position =
-                    self.snapshot(&mut queries, start, tables, &mut types, recorder, out);
-                let position = position.await?;
+                let position = self.snapshot(&mut queries, start, tables, recorder, out).await?;
                 if self.config.options.snapshot == SnapshotMode::InitialOnly {
                     return Ok(());
                 }
@@ -118,7 +122,7 @@ impl Reader<'_> {
         if position.as_ref() != Some(&resumed) {
             out.checkpoint(resumed.clone()).await;
         }
-        self.follow(resumed, (queries, changes), capture, types, recorder, out).await
+        self.follow(resumed, (queries, changes), capture, recorder, out).await
     }
 
     /// Logs the masks and exclusions that match no column.
@@ -180,10 +184,11 @@ impl Reader<'_> {
         mut position: PgPosition,
         (mut queries, mut changes): (Connection, Connection),
         mut capture: Capture,
-        mut types: Types,
+
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<(), PgError> {
+        let mut types = Types::default();
         let mut incremental = Incremental::restore(position.incremental.as_deref());
         loop {
             if incremental.is_blocked() {
@@ -192,8 +197,7 @@ impl Reader<'_> {
                 let jobs = incremental.take_blocking();
                 let rest = PgPosition { incremental: incremental.state(), ..position.clone() };
                 let places = [position, rest];
-                let read = self.read_again(places, jobs, &mut queries, &mut types, recorder, out);
-                position = read.await?;
+                position = self.read_again(places, jobs, &mut queries, recorder, out).await?;
                 out.checkpoint(position.clone()).await;
                 changes = Connection::open(self.env, &self.config.address, true).await?;
             }
@@ -235,7 +239,6 @@ impl Reader<'_> {
         [running, complete]: [PgPosition; 2],
         jobs: Vec<PendingTable>,
         queries: &mut Connection,
-        types: &mut Types,
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<PgPosition, PgError> {
@@ -249,25 +252,23 @@ impl Reader<'_> {
         let number = running.number;
         snapshot::begin(queries, None).await?;
         let now = self.env.clock().wall_ms() * 1000;
-        let mut snapshot = Snapshot {
-            config: self.config,
-            at: snapshot::moment(queries, None, now).await?,
-            connection: queries,
-            types,
+        let at = snapshot::moment(queries, None, now).await?;
+        let mut output = SnapshotOutput {
             recorder,
             out,
             running: PgPosition { number: number + 1, ..running },
             complete: PgPosition { number: number + 2, ..complete.clone() },
             signal: jobs.first().map(|job| job.signal.clone()),
-            statements: &statements,
-            progress: Progress::default(),
+            at_ms: now / 1000,
         };
-        match snapshot.read(&tables).await {
+        let progress = Progress::without_marks(tables.iter().map(|it| it.table.name()).collect());
+        let snapshot =
+            Snapshot { config: self.config, at, tables: &tables, statements: &statements };
+        match snapshot.read(queries, Vec::new(), &mut output, progress).await {
             // Nobody asked for the snapshot of a new table, so nobody would miss it.
             Err(error) if error.is_refusal() && jobs.iter().all(|job| job.signal != NEW_TABLE) => {
                 tracing::warn!("cannot run the signaled blocking snapshot: {error}");
-                snapshot.running = snapshot.complete.clone();
-                snapshot.tell("ABORTED", Vec::new()).await;
+                output.abort().await;
             }
             read => read?,
         }
@@ -346,7 +347,6 @@ impl Reader<'_> {
         queries: &mut Connection,
         SnapshotStart { lsn: start, stored }: SnapshotStart<'_>,
         tables: &[CapturedTable],
-        types: &mut Types,
         recorder: &mut Recorder,
         out: &mut Outbox<PgPosition>,
     ) -> Result<PgPosition, PgError> {
@@ -374,20 +374,19 @@ impl Reader<'_> {
         let names = wanted.iter().map(|it| it.table.name()).collect();
         let oids: Vec<u32> = wanted.iter().map(|it| it.table.oid).collect();
         let identity = format!("{} {oids:?}", options.settings_fingerprint);
-        let mut snapshot = Snapshot {
-            config: self.config,
-            connection: queries,
-            progress: Progress::resume(mark.as_deref(), &identity, names),
-            types,
+        let progress = Progress::resume(mark.as_deref(), &identity, names);
+        let mut output = SnapshotOutput {
             recorder,
             out,
             running: PgPosition { progress: mark, ..at.clone() },
             complete: complete.clone(),
-            at,
             signal: None,
-            statements: &options.statements,
+            at_ms: now / 1000,
         };
-        snapshot.read(&wanted).await?;
+        let snapshot =
+            Snapshot { config: self.config, at, tables: &wanted, statements: &options.statements };
+        let further = snapshot.further_connections(self.env, queries).await?;
+        snapshot.read(queries, further, &mut output, progress).await?;
         queries.simple("COMMIT").await?;
         Ok(complete)
     }

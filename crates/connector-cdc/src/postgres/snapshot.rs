@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use connector::Record;
+use env::Env;
+use futures_util::future::try_join_all;
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogTable, Types};
@@ -13,10 +15,9 @@ use super::position::{PgPosition, SnapshotPosition, read_lsn};
 use super::quote;
 use super::relation::{Describer, Mapped};
 use super::source::Origin;
-use crate::feed::Outbox;
-use crate::notifications::{INITIAL, Notice};
 use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
+use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter};
 
 /// The file of a table that can only be scanned sequentially, which a rewrite changes, and the oldest
 /// transaction that the snapshot does not see.
@@ -24,34 +25,35 @@ const HEAP: &str = "SELECT c.relfilenode, txid_snapshot_xmin(txid_current_snapsh
     FROM pg_class c JOIN pg_am a ON a.oid = c.relam WHERE c.oid = $1::oid AND c.relkind = 'r' \
     AND a.amname = 'heap' AND NOT c.relrowsecurity AND has_table_privilege(c.oid, 'SELECT')";
 
+/// A migration may wait for one connection while another waits for the migration. The server does not
+/// see that deadlock, so the snapshot gives up its locks and resumes.
+const LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '10s'";
+
 /// Reads tables as they were at one moment.
 pub(crate) struct Snapshot<'a> {
     pub(crate) config: &'a Config,
-    /// Inside a transaction that sees this moment.
-    pub(crate) connection: &'a mut Connection,
-    pub(crate) types: &'a mut Types,
-    pub(crate) recorder: &'a mut Recorder,
-    pub(crate) out: &'a mut Outbox<PgPosition>,
     pub(crate) at: PgPosition,
-    /// Where a new start goes on while rows are missing.
-    pub(crate) running: PgPosition,
-    /// The same when all are there.
-    pub(crate) complete: PgPosition,
-    /// The signal that asked for it.
-    pub(crate) signal: Option<String>,
+    pub(crate) tables: &'a [&'a CapturedTable],
     /// Tables as `schema.table`, with the statements that read their rows.
     pub(crate) statements: &'a [(String, String)],
-    /// The default, which has no tables, for a snapshot that cannot resume.
-    pub(crate) progress: Progress,
 }
 
-/// A row that is written when it is known whether another follows.
-struct PendingRow {
-    table: usize,
-    row: RowValues,
-    is_first: bool,
-    bytes: usize,
-    mark: Option<Arc<str>>,
+impl RowEncoder for Snapshot<'_> {
+    type Position = PgPosition;
+    type Row = (Arc<Mapped>, RowValues);
+
+    fn records(
+        &self,
+        recorder: &mut Recorder,
+        (mapped, row): Self::Row,
+        marker: &'static str,
+    ) -> Vec<Record> {
+        records(self.config, recorder, &self.at, (&mapped, row), marker)
+    }
+
+    fn set_mark(position: &mut PgPosition, mark: Arc<str>) {
+        position.progress = Some(mark);
+    }
 }
 
 /// Begins a transaction that sees one moment: that of an exported snapshot, or now.
@@ -92,56 +94,75 @@ pub(crate) async fn moment(
 }
 
 impl Snapshot<'_> {
-    /// Reads all rows of these tables.
-    pub(crate) async fn read(&mut self, tables: &[&CapturedTable]) -> Result<(), PgError> {
-        self.lock(tables).await?;
-        self.tell("STARTED", Vec::new()).await;
-        let all: Vec<String> = tables.iter().map(|captured| captured.table.name()).collect();
-        let all = ("data_collections", all.join(","));
-        let mut described: Vec<Mapped> = Vec::with_capacity(tables.len());
-        let mut waiting: Option<PendingRow> = None;
-        let mut is_first = self.progress.table == 0 && self.progress.after.is_empty();
-        for (index, captured) in tables.iter().enumerate().skip(self.progress.table) {
-            let table = &captured.table;
-            let (connection, types) = (&mut *self.connection, &mut *self.types);
-            described.push(
-                Describer { connection, types, config: self.config }.current(captured).await?,
-            );
-            let at = described.len() - 1;
-            let (query, xmin) = self.remaining_rows(index, table, &described[at]).await?;
-            self.connection.begin_query(&query, &[]).await?;
-            let name = table.name();
-            let data = vec![all.clone(), ("current_collection_in_progress", name.clone())];
-            self.tell("IN_PROGRESS", data).await;
-            let mut of_table = 0u64;
-            while let Some(row) = self.connection.next_row().await? {
-                let bytes = row.iter().flatten().map(|value| value.len() + 16).sum();
-                let ctid = || catalog::text(&row, described[at].names.len());
-                let mark = self.progress.mark(|| ctid().into_iter().chain(xmin.clone()).collect());
-                let row = described[at].selected(&self.config.forms, &row)?;
-                let next = PendingRow { table: at, row, is_first: of_table == 0, bytes, mark };
-                if let Some(last) = waiting.replace(next) {
-                    let marker = marker(is_first, last.is_first, last.table != at);
-                    is_first = false;
-                    self.write(&described[last.table], last, marker).await;
+    /// Opens the further connections of `snapshot.max.threads`, which see what `first` sees.
+    pub(crate) async fn further_connections(
+        &self,
+        env: &Env,
+        first: &mut Connection,
+    ) -> Result<Vec<Connection>, PgError> {
+        let mut further = Vec::new();
+        for count in 1..self.config.options.snapshot_connections.min(self.tables.len()) {
+            match Connection::open(env, &self.config.address, false).await {
+                Ok(connection) => further.push(connection),
+                Err(error) => {
+                    tracing::warn!("the snapshot reads only {count} tables at a time: {error}");
+                    break;
                 }
-                of_table += 1;
             }
-            tracing::info!("snapshot read {of_table} rows of {name}");
-            let data = vec![
-                all.clone(),
-                ("scanned_collection", name),
-                ("total_rows_scanned", of_table.to_string()),
-                ("status", "SUCCEEDED".to_owned()),
-            ];
-            self.tell("TABLE_SCAN_COMPLETED", data).await;
         }
-        self.running = self.complete.clone();
-        if let Some(last) = waiting {
-            self.write(&described[last.table], last, "last").await;
+        if !further.is_empty() {
+            first.simple(LOCK_TIMEOUT).await?;
+            let rows = first.query("SELECT pg_export_snapshot()", &[]).await?;
+            let exported = rows.first().and_then(|row| catalog::text(row, 0));
+            let exported = exported.ok_or_else(|| PgError::malformed("answer"))?;
+            for connection in &mut further {
+                begin(connection, Some(&exported)).await?;
+                connection.simple(LOCK_TIMEOUT).await?;
+            }
         }
-        self.tell("COMPLETED", Vec::new()).await;
-        self.out.flush().await;
+        Ok(further)
+    }
+
+    /// Reads the remaining rows. All connections are in transactions that see the snapshot's moment.
+    pub(crate) async fn read(
+        &self,
+        first: &mut Connection,
+        mut further: Vec<Connection>,
+        output: &mut SnapshotOutput<'_, PgPosition>,
+        progress: Progress,
+    ) -> Result<(), PgError> {
+        self.lock(first).await?;
+        let writer = SnapshotWriter::start(self, output, progress).await;
+        let mut scans = vec![self.scan(first, &writer)];
+        scans.extend(further.iter_mut().map(|connection| self.scan(connection, &writer)));
+        try_join_all(scans).await?;
+        writer.finish().await;
+        Ok(())
+    }
+
+    /// Reads one table after another, until none is left.
+    async fn scan(
+        &self,
+        connection: &mut Connection,
+        writer: &SnapshotWriter<'_, '_, Self>,
+    ) -> Result<(), PgError> {
+        let (config, types) = (self.config, &mut Types::default());
+        while let Some(mut scan) = writer.next_table().await {
+            let captured = self.tables[scan.table];
+            let mapped = Arc::new(Describer { connection, types, config }.current(captured).await?);
+            let (query, xmin) =
+                self.remaining_rows(connection, writer, scan.table, &mapped).await?;
+            connection.begin_query(&query, &[]).await?;
+            while let Some(row) = connection.next_row().await? {
+                let bytes = row.iter().flatten().map(|value| value.len() + 16).sum();
+                let ctid = || catalog::text(&row, mapped.names.len());
+                let key =
+                    scan.wants_key().then(|| ctid().into_iter().chain(xmin.clone()).collect());
+                let row = mapped.selected(&config.forms, &row)?;
+                writer.push(&mut scan, (Arc::clone(&mapped), row), bytes, key).await;
+            }
+            writer.end_table(scan).await;
+        }
         Ok(())
     }
 
@@ -149,21 +170,25 @@ impl Snapshot<'_> {
     /// order, with `ctid` as a last column; the oldest transaction that may have moved a row since the
     /// first attempt is then returned too.
     async fn remaining_rows(
-        &mut self,
+        &self,
+        connection: &mut Connection,
+        writer: &SnapshotWriter<'_, '_, Self>,
         index: usize,
-        table: &CatalogTable,
         mapped: &Mapped,
     ) -> Result<(String, Option<String>), PgError> {
-        let heap = self.connection.query(HEAP, &[&table.oid.to_string()]).await?;
+        let table = &self.tables[index].table;
+        let heap = connection.query(HEAP, &[&table.oid.to_string()]).await?;
         let heap = heap.first().filter(|_| statement_for(self.statements, table).is_none());
-        self.progress.begin(index, heap.and_then(|row| catalog::text(row, 0)));
+        let key = writer.resume_key(index, heap.and_then(|row| catalog::text(row, 0))).await;
         let Some(heap) = heap else {
-            return Ok((query(self.connection, self.statements, table, mapped).await?, None));
+            return Ok((query(connection, self.statements, table, mapped).await?, None));
         };
-        self.connection.simple("SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0").await?;
+        let in_order =
+            "SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0";
+        connection.simple(in_order).await?;
         let names: String = mapped.names.iter().map(|name| quote::name(name) + ", ").collect();
         let all = format!("SELECT {names}ctid FROM {}", table.rows());
-        let [ctid, xmin] = &self.progress.after[..] else {
+        let [ctid, xmin] = &key[..] else {
             return Ok((all, catalog::text(heap, 1)));
         };
         // An update can move an unread row backwards, and its event lacks unchanged TOAST values.
@@ -174,31 +199,13 @@ impl Snapshot<'_> {
         ))
     }
 
-    /// Says how far the snapshot is.
-    pub(crate) async fn tell(&mut self, event: &'static str, data: Vec<(&'static str, String)>) {
-        let notice = Notice { signal: self.signal.clone(), of: INITIAL, event, data };
-        let record = self.recorder.notice(notice);
-        self.out.push(record, self.running.clone(), self.at.at / 1000, 256).await;
-    }
-
-    async fn lock(&mut self, tables: &[&CapturedTable]) -> Result<(), PgError> {
-        let Some(timeout) = self.config.snapshot_lock.filter(|_| !tables.is_empty()) else {
+    async fn lock(&self, connection: &mut Connection) -> Result<(), PgError> {
+        let Some(timeout) = self.config.snapshot_lock.filter(|_| !self.tables.is_empty()) else {
             return Ok(());
         };
-        let tables = tables.iter().map(|captured| captured.table.rows()).collect::<Vec<_>>();
+        let tables = self.tables.iter().map(|captured| captured.table.rows()).collect::<Vec<_>>();
         let lock = format!("LOCK TABLE {} IN ACCESS SHARE MODE", tables.join(", "));
-        self.connection
-            .simple(&format!("SET LOCAL lock_timeout = {timeout}; {lock}"))
-            .await
-            .map(drop)
-    }
-
-    async fn write(&mut self, mapped: &Mapped, waiting: PendingRow, marker: &'static str) {
-        if waiting.mark.is_some() {
-            self.running.progress = waiting.mark;
-        }
-        let records = records(self.config, self.recorder, &self.at, (mapped, waiting.row), marker);
-        self.out.push(records, self.running.clone(), self.at.at / 1000, waiting.bytes).await;
+        connection.simple(&format!("SET LOCAL lock_timeout = {timeout}; {lock}")).await.map(drop)
     }
 }
 
@@ -257,14 +264,4 @@ pub(super) fn records(
     let rows = (None, Some(row));
     recorder.change(&mapped.table, Operation::Read, rows, source, "", &mut records);
     records
-}
-
-/// What a row is within the snapshot.
-fn marker(first: bool, first_of_table: bool, last_of_table: bool) -> &'static str {
-    match (first, first_of_table, last_of_table) {
-        (true, ..) => "first",
-        (_, _, true) => "last_in_data_collection",
-        (_, true, _) => "first_in_data_collection",
-        _ => "true",
-    }
 }

@@ -1,0 +1,186 @@
+//! Merges the rows that the connections of a snapshot read into one sequence of records, with
+//! Debezium's markers and notifications.
+//!
+//! A row's marker says whether it is the last one, so each row is held until another is read.
+
+use std::sync::Arc;
+
+use connector::Record;
+use tokio::sync::Mutex;
+
+use crate::feed::{Outbox, SourcePosition};
+use crate::notifications::{INITIAL, Notice};
+use crate::progress::{self, Progress};
+use crate::records::Recorder;
+
+/// Where the records of a snapshot go.
+pub(crate) struct SnapshotOutput<'a, P> {
+    pub(crate) recorder: &'a mut Recorder,
+    pub(crate) out: &'a mut Outbox<P>,
+    /// The position to restart from while rows are missing.
+    pub(crate) running: P,
+    /// The position to restart from once all rows are written.
+    pub(crate) complete: P,
+    /// The signal that asked for the snapshot.
+    pub(crate) signal: Option<String>,
+    pub(crate) at_ms: i64,
+}
+
+impl<P: SourcePosition> SnapshotOutput<'_, P> {
+    /// Gives up the missing rows.
+    pub(crate) async fn abort(&mut self) {
+        self.running = self.complete.clone();
+        self.notify("ABORTED", Vec::new()).await;
+    }
+
+    async fn notify(&mut self, event: &'static str, data: Vec<(&'static str, String)>) {
+        let notice = Notice { signal: self.signal.clone(), of: INITIAL, event, data };
+        let record = self.recorder.notice(notice);
+        self.out.push(record, self.running.clone(), self.at_ms, 256).await;
+    }
+}
+
+/// What differs between databases.
+pub(crate) trait RowEncoder {
+    type Position: SourcePosition;
+    type Row;
+
+    fn records(&self, recorder: &mut Recorder, row: Self::Row, marker: &'static str)
+    -> Vec<Record>;
+
+    fn set_mark(position: &mut Self::Position, mark: Arc<str>);
+}
+
+struct HeldRow<R> {
+    table: usize,
+    row: R,
+    bytes: usize,
+    is_first: bool,
+    key: Option<Vec<String>>,
+}
+
+/// A table that one connection reads.
+pub(crate) struct Scan<R> {
+    pub(crate) table: usize,
+    rows: u64,
+    held: Option<HeldRow<R>>,
+}
+
+pub(crate) struct SnapshotWriter<'a, 'o, E: RowEncoder>(Mutex<State<'a, 'o, E>>);
+
+struct State<'a, 'o, E: RowEncoder> {
+    encoder: &'a E,
+    output: &'a mut SnapshotOutput<'o, E::Position>,
+    progress: Progress,
+    is_first: bool,
+    /// The last row of the table that ended last.
+    held: Option<HeldRow<E::Row>>,
+}
+
+impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
+    pub(crate) async fn start(
+        encoder: &'a E,
+        output: &'a mut SnapshotOutput<'o, E::Position>,
+        progress: Progress,
+    ) -> Self {
+        output.notify("STARTED", Vec::new()).await;
+        Self(Mutex::new(State {
+            encoder,
+            output,
+            is_first: progress.is_at_start(),
+            progress,
+            held: None,
+        }))
+    }
+
+    /// Takes a table that no other connection reads.
+    pub(crate) async fn next_table(&self) -> Option<Scan<E::Row>> {
+        let mut state = self.0.lock().await;
+        let table = state.progress.take_table()?;
+        let data = state.naming(table, "current_collection_in_progress");
+        state.output.notify("IN_PROGRESS", data).await;
+        Some(Scan { table, rows: 0, held: None })
+    }
+
+    /// See [`Progress::resume_key`].
+    pub(crate) async fn resume_key(&self, table: usize, order: Option<String>) -> Vec<String> {
+        self.0.lock().await.progress.resume_key(table, order)
+    }
+
+    /// Adds a row of about `bytes`.
+    pub(crate) async fn push(
+        &self,
+        scan: &mut Scan<E::Row>,
+        row: E::Row,
+        bytes: usize,
+        key: Option<Vec<String>>,
+    ) {
+        scan.rows += 1;
+        let next = HeldRow { table: scan.table, row, bytes, is_first: scan.rows == 1, key };
+        let mut state = self.0.lock().await;
+        state.release().await;
+        if let Some(held) = scan.held.replace(next) {
+            let marker = if held.is_first { "first_in_data_collection" } else { "true" };
+            state.write(held, marker).await;
+        }
+    }
+
+    pub(crate) async fn end_table(&self, Scan { table, rows, held }: Scan<E::Row>) {
+        let mut state = self.0.lock().await;
+        if held.is_some() {
+            state.release().await;
+            state.held = held;
+        } else {
+            state.progress.complete(table);
+        }
+        tracing::info!("snapshot read {rows} rows of {}", state.progress.tables[table]);
+        let mut data = state.naming(table, "scanned_collection");
+        data.extend([("total_rows_scanned", rows.to_string()), ("status", "SUCCEEDED".to_owned())]);
+        state.output.notify("TABLE_SCAN_COMPLETED", data).await;
+    }
+
+    /// Writes the last row, after all tables have ended.
+    pub(crate) async fn finish(self) {
+        let mut state = self.0.into_inner();
+        state.output.running = state.output.complete.clone();
+        state.is_first = false;
+        if let Some(held) = state.held.take() {
+            state.write(HeldRow { key: None, ..held }, "last").await;
+        }
+        state.output.notify("COMPLETED", Vec::new()).await;
+        state.output.out.flush().await;
+    }
+}
+
+impl<R> Scan<R> {
+    /// Tells whether the next row has to be pushed with its key.
+    pub(crate) fn wants_key(&self) -> bool {
+        progress::is_marked(self.rows + 1)
+    }
+}
+
+impl<E: RowEncoder> State<'_, '_, E> {
+    fn naming(&self, table: usize, field: &'static str) -> Vec<(&'static str, String)> {
+        let tables = &self.progress.tables;
+        vec![("data_collections", tables.join(",")), (field, tables[table].clone())]
+    }
+
+    /// Writes the last row of a table, now that it is known not to end the snapshot.
+    async fn release(&mut self) {
+        if let Some(held) = self.held.take() {
+            let table = held.table;
+            self.write(held, "last_in_data_collection").await;
+            self.progress.complete(table);
+        }
+    }
+
+    async fn write(&mut self, held: HeldRow<E::Row>, marker: &'static str) {
+        let output = &mut *self.output;
+        if let Some(mark) = self.progress.written(held.table, held.key) {
+            E::set_mark(&mut output.running, mark);
+        }
+        let marker = if std::mem::take(&mut self.is_first) { "first" } else { marker };
+        let records = self.encoder.records(output.recorder, held.row, marker);
+        output.out.push(records, output.running.clone(), output.at_ms, held.bytes).await;
+    }
+}
