@@ -27,6 +27,7 @@ pub(crate) enum ColumnType {
     },
     Point,
     Json,
+    Uuid,
     Nullable(Box<ColumnType>),
     Array(Box<ColumnType>),
     Map(Box<ColumnType>, Box<ColumnType>),
@@ -34,7 +35,7 @@ pub(crate) enum ColumnType {
     Tuple(Vec<(String, ColumnType)>),
     /// `Variant` and `Dynamic`, and the inside of a JSON value: anything, also null.
     Any,
-    /// A type whose values the server checks itself, such as `UUID` or `Enum8`.
+    /// A type whose values the server checks itself, such as `IPv4` or `Enum8`.
     Other,
 }
 
@@ -80,6 +81,7 @@ impl ColumnType {
             ("Float64", _) => ColumnType::Float { bits: 64 },
             ("Point", _) => ColumnType::Point,
             ("JSON", _) => ColumnType::Json,
+            ("UUID", _) => ColumnType::Uuid,
             ("Variant" | "Dynamic", _) => ColumnType::Any,
             _ => {
                 let bits = name.trim_start_matches('U').strip_prefix("Int")?.parse().ok();

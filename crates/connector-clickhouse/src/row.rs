@@ -1,7 +1,7 @@
 //! Turns records into rows, and rows into lines of JSONEachRow.
 
 use connector::debezium::{Envelope, Operation};
-use connector::{Data, Refused, Schema, SinkRecord, Value};
+use connector::{Data, Kind, Refused, Schema, SinkRecord, Value};
 use convert::JsonCodec;
 
 use crate::settings::Config;
@@ -90,11 +90,19 @@ impl Row {
 
     /// Finds the column of a field: the one with its name, or else one that differs only in case
     /// and has no field of its own.
-    pub(crate) fn column(&self, table: &Table, field: &str) -> Option<usize> {
+    fn column(&self, table: &Table, field: &str) -> Option<usize> {
         table.position(field).or_else(|| {
             let is_free = |name: &str| self.data.field(name).is_none();
             table.similar(field).find(|at| is_free(&table.columns[*at].name))
         })
+    }
+
+    pub(crate) fn has_column(&self, table: &Table, field: &str) -> bool {
+        self.column(table, field).is_some()
+            || table.nested(field).next().is_some()
+                && self.fields().any(|(name, value, _)| {
+                    name == field && (value.is_null() || structs(value).is_some())
+                })
     }
 
     /// Returns the line for the fields that have a column.
@@ -104,6 +112,7 @@ impl Row {
         config: &Config,
         dates: DateRules,
     ) -> Result<Vec<u8>, Refused> {
+        let mut nested = Vec::new();
         let mut members = Vec::with_capacity(table.columns.len());
         let mut is_taken = vec![false; table.columns.len()];
         let metadata = self.change.map(|change| {
@@ -113,7 +122,16 @@ impl Row {
             ]
         });
         for (name, value, schema) in self.fields() {
-            let Some(at) = self.column(table, name) else { continue };
+            let Some(at) = self.column(table, name) else {
+                if let Some(items) = structs(value) {
+                    nested.extend(
+                        table
+                            .nested(name)
+                            .map(|(at, member)| (at, member_array(items, schema, member))),
+                    );
+                }
+                continue;
+            };
             let column = &table.columns[at];
             if self.change.is_some() && [VERSION, IS_DELETED].contains(&column.name.as_str()) {
                 continue;
@@ -123,6 +141,9 @@ impl Row {
             }
             members.push((column, value, schema));
         }
+        let nested = nested.iter().filter(|(at, _)| !is_taken[*at]);
+        members
+            .extend(nested.map(|(at, it)| (&table.columns[*at], &it.value, it.schema.as_deref())));
         if members.is_empty() {
             let reason = "no field of the record value matches a column of the table";
             return Err(Refused(reason.to_owned()));
@@ -153,4 +174,30 @@ impl Row {
         out.extend_from_slice(b"}\n");
         Ok(out)
     }
+}
+
+/// Returns the items of a value that can fill a `Nested` column.
+fn structs(value: &Value) -> Option<&[Value]> {
+    let Value::Array(items) = value else { return None };
+    items.iter().all(|item| matches!(item, Value::Struct(_) | Value::Map(_))).then_some(items)
+}
+
+/// Takes one member from each struct of an array. A missing member is a null without a schema, which
+/// the server replaces with its default.
+fn member_array(items: &[Value], schema: Option<&Schema>, member: &str) -> Data {
+    let (at, schema) = match schema.map(|it| &it.kind) {
+        Some(Kind::Array(item)) => {
+            item.field(member).map(|(at, it)| (at, it.schema.clone())).unzip()
+        }
+        _ => (None, None),
+    };
+    let values = items.iter().map(|item| match item {
+        Value::Struct(values) => values.get(at?),
+        Value::Map(pairs) => {
+            pairs.iter().find(|(key, _)| key.as_text() == Some(member)).map(|it| &it.1)
+        }
+        _ => None,
+    });
+    let value = Value::Array(values.map(|found| found.cloned().unwrap_or(Value::Null)).collect());
+    Data { schema: schema.map(|it| Schema::new(Kind::Array(it)).into()), value }
 }

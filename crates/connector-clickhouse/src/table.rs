@@ -73,6 +73,17 @@ impl Table {
         self.positions.get(name).copied()
     }
 
+    /// The array columns `NAME.MEMBER` as which the server stores a `Nested` column, with their members.
+    pub(crate) fn nested(&self, name: &str) -> impl Iterator<Item = (usize, &str)> {
+        let arrays = self
+            .columns
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| matches!(it.column_type, ColumnType::Array(_)));
+        arrays
+            .filter_map(move |(at, it)| Some((at, it.name.strip_prefix(name)?.strip_prefix('.')?)))
+    }
+
     /// The positions of the columns with this name in any case.
     pub(crate) fn similar(&self, name: &str) -> impl Iterator<Item = usize> {
         let name = name.to_lowercase();
@@ -124,7 +135,7 @@ impl Tables {
         row: &Row,
     ) -> Result<Arc<Table>, RemoteError> {
         if let Some(Cached { table, expires, ignored }) = self.cached.get(name) {
-            let is_known = |field| ignored.contains(field) || row.column(table, field).is_some();
+            let is_known = |field| ignored.contains(field) || row.has_column(table, field);
             if self.env.now() < *expires
                 && (ignored.len() >= IGNORED_MAX || row.fields().all(|(field, ..)| is_known(field)))
             {
@@ -142,7 +153,7 @@ impl Tables {
             table = Table::read(server, name).await?;
         }
         let mut ignored = self.cached.remove(name).map(|old| old.ignored).unwrap_or_default();
-        for (field, ..) in row.fields().filter(|(field, ..)| row.column(&table, field).is_none()) {
+        for (field, ..) in row.fields().filter(|(field, ..)| !row.has_column(&table, field)) {
             if ignored.len() < IGNORED_MAX && ignored.insert(field.to_owned()) {
                 tracing::warn!(table = %name, field, "ignoring a field that has no column");
             }
@@ -161,7 +172,7 @@ impl Tables {
     ) -> Result<(), RemoteError> {
         let mut missing = Vec::new();
         for (field, _, schema) in row.fields() {
-            let Some(schema) = schema.filter(|_| row.column(table, field).is_none()) else {
+            let Some(schema) = schema.filter(|_| !row.has_column(table, field)) else {
                 continue;
             };
             let type_name = for_field(schema, self.config.structs_as_json).ok_or_else(|| {

@@ -23,6 +23,11 @@ pub(crate) fn write(
             out.extend_from_slice(b"null");
         }
         _ if value.is_null() => return Err("null, but the type is not Nullable".to_owned()),
+        ColumnType::Nullable(inner)
+            if **inner == ColumnType::Uuid && value.as_text() == Some("") =>
+        {
+            out.extend_from_slice(b"null")
+        }
         ColumnType::Nullable(inner) => write(out, value, schema, inner, dates)?,
         ColumnType::Integer { bits, signed } => {
             out.extend_from_slice(number::integer(value, logical, *bits, *signed)?.as_bytes());

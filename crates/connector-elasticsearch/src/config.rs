@@ -24,6 +24,7 @@ pub(crate) struct Config {
     pub(crate) ignore_schemas: bool,
     pub(crate) schemaless: Vec<String>,
     pub(crate) compact_maps: bool,
+    pub(crate) has_logical_types: bool,
     pub(crate) nulls: Nulls,
     /// For documents that the server cannot parse or map.
     pub(crate) malformed: Handling,

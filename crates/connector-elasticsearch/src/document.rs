@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use connector::{Data, Kind, Refused, Schema, SinkRecord, Value};
+use connector_io::logical::standard::Style;
 use convert::JsonCodec;
 use convert::java_text;
 use serde_json::{Value as Json, json};
@@ -111,6 +112,14 @@ fn document(
     if !matches!(data.value, Value::Struct(_) | Value::Map(_)) {
         return Err(Refused("a document must be a JSON object".to_owned()));
     }
+    let rewritten = match data.schema.as_ref().filter(|_| config.has_logical_types) {
+        Some(schema) => Some(Data::new(
+            Style::Text.schema(schema),
+            Style::Text.value(schema, &data.value).map_err(Refused)?,
+        )),
+        None => None,
+    };
+    let data = rewritten.as_ref().unwrap_or(data);
     let nested = match &data.schema {
         Some(schema) if has_lists(schema, config.compact_maps) => Some(Data {
             schema: Some(as_lists(schema, config.compact_maps)),

@@ -1,6 +1,7 @@
 //! The types of fields, from the schema of a value.
 
 use connector::{Kind, Schema, logical};
+use connector_io::logical::standard::{DATE_TEXT, DECIMAL_TEXT};
 use serde_json::{Value as Json, json};
 
 /// Returns the mapping for values of this schema; `None` if it is no struct.
@@ -10,8 +11,10 @@ pub(crate) fn mapping(schema: &Schema, compact_maps: bool) -> Option<Json> {
 
 fn of(schema: &Schema, compact_maps: bool) -> Json {
     match schema.name.as_deref() {
-        Some(logical::DATE | logical::TIME | logical::TIMESTAMP) => return json!({"type": "date"}),
-        Some(logical::DECIMAL) => return json!({"type": "double"}),
+        Some(logical::DATE | logical::TIME | logical::TIMESTAMP | DATE_TEXT) => {
+            return json!({"type": "date"});
+        }
+        Some(logical::DECIMAL | DECIMAL_TEXT) => return json!({"type": "double"}),
         _ => {}
     }
     let plain = |name: &str| json!({ "type": name });

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use connector::{Importance, Setting, SettingError, Settings};
+use connector_io::logical::standard::LOGICAL_TYPES;
 use connector_io::{
     Auth, Endpoint, RetryPolicy, TRUSTSTORE, TRUSTSTORE_PASSWORD, read_proxy, tls_settings,
 };
@@ -251,6 +252,7 @@ pub(super) const ELASTICSEARCH: &[Setting] = &[
     SCHEMALESS,
     SCHEMALESS_TOPICS,
     COMPACT,
+    LOGICAL_TYPES,
     NULLS_FAIL,
     MALFORMED,
     VERSION,
@@ -288,6 +290,7 @@ pub(super) const OPENSEARCH: &[Setting] = &[
     SCHEMALESS,
     SCHEMALESS_TOPICS,
     COMPACT,
+    LOGICAL_TYPES,
     NULLS_IGNORE,
     MALFORMED,
     INDEX_METHOD,
@@ -431,6 +434,7 @@ fn common(
         ignore_schemas: settings.boolean(&SCHEMALESS)?,
         schemaless: topics(&SCHEMALESS_TOPICS)?,
         compact_maps: settings.boolean(&COMPACT)?,
+        has_logical_types: settings.boolean(&LOGICAL_TYPES)?,
         nulls: match word(nulls)?.as_str() {
             "ignore" => Nulls::Ignore,
             "delete" => Nulls::Delete,

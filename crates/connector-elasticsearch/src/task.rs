@@ -7,6 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use connector::{Assigned, Error, Errors, Refused, SinkRecord, SinkTask, TopicPartition};
+use connector_io::logical::standard::Style;
 use connector_io::{Error as RemoteError, Method, Retries, encode};
 use convert::JsonCodec;
 use env::Env;
@@ -75,7 +76,10 @@ impl Task {
         let ignores =
             config.ignore_schemas || config.schemaless.iter().any(|known| **known == **topic);
         let schema = record.record.value.schema.as_ref().filter(|_| !ignores);
-        let types = schema.and_then(|schema| mapping(schema, config.compact_maps));
+        let rewritten =
+            schema.filter(|_| config.has_logical_types).map(|it| Style::Text.schema(it));
+        let types =
+            rewritten.as_ref().or(schema).and_then(|schema| mapping(schema, config.compact_maps));
         let path = encode(index, b"");
         let made = match (self.server.mapping(index).await?, types) {
             (None, _) if config.is_external => {

@@ -42,10 +42,12 @@ impl View {
         Ok(match (self, format) {
             (View::Value, _) => Cow::Borrowed(value),
             (View::Key, _) if record.key.value.is_null() => return missing("key"),
-            (View::Key, Format::Parquet(_)) => Cow::Owned(wrap("RecordKey", "key", &record.key)),
+            (View::Key, Format::Parquet { .. }) => {
+                Cow::Owned(wrap("RecordKey", "key", &record.key))
+            }
             (View::Key, _) => Cow::Borrowed(&record.key),
             (View::Headers, _) if record.headers.is_empty() => return missing("headers"),
-            (View::Headers, Format::Parquet(_) | Format::Lines(Layout::Json { .. }, _)) => {
+            (View::Headers, Format::Parquet { .. } | Format::Lines(Layout::Json { .. }, _)) => {
                 Cow::Owned(wrap("RecordHeaders", "headers", &headers(record)?))
             }
             (View::Headers, _) => Cow::Owned(headers(record)?),

@@ -106,3 +106,14 @@ def test_cdc_types(run: Run) -> None:
     connectors.expect("types", "added column", lambda: query(server, "SELECT * FROM t FINAL")[0][-1], "1.25")
     source.execute("DELETE FROM t")
     connectors.expect("types", "deletion", lambda: query(server, select), [])
+
+
+def test_nested_and_empty_uuid(run: Run, connectors: Connectors) -> None:
+    server = run.start(databases.Chdb)
+    query(server, "CREATE TABLE carts (id Int32, owner Nullable(UUID), items Nested(name String, count Int32)) "
+                  "ENGINE = MergeTree ORDER BY id")
+    connectors.send("carts", [{"id": 1, "owner": "", "items": [{"count": 2, "name": "a"}, {"name": "b"}]}])
+    connectors.start("carts", sink(server, "carts") | {"value.converter": "JsonConverter",
+                                                       "value.converter.schemas.enable": "false"})
+    rows = [["1", "None", "['a', 'b']", "[2, 0]"]]
+    connectors.expect("carts", "the row", lambda: query(server, "SELECT * FROM carts"), rows)

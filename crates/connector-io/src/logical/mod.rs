@@ -2,6 +2,7 @@
 
 mod bits;
 mod geometry;
+pub mod standard;
 #[cfg(test)]
 mod tests;
 pub mod time;

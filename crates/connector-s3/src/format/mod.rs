@@ -20,7 +20,10 @@ pub(crate) enum Format {
     /// A line, or a piece of an array, for each record.
     Lines(Layout, Compression),
     Avro(avro::Options),
-    Parquet(parquet::Codec),
+    Parquet {
+        codec: parquet::Codec,
+        has_logical_types: bool,
+    },
 }
 
 pub(crate) use self::avro::{Codec as AvroCodec, Options as AvroOptions};
@@ -52,7 +55,7 @@ impl Format {
                 format!("{}{}", layout.extension(), compression.extension())
             }
             Format::Avro(_) => ".avro".to_owned(),
-            Format::Parquet(codec) => format!("{}.parquet", codec.extension()),
+            Format::Parquet { codec, .. } => format!("{}.parquet", codec.extension()),
         }
     }
 
@@ -86,7 +89,9 @@ impl Format {
                 schema()?;
                 Box::new(avro::File::begin(*options).map_err(Refused)?)
             }
-            Format::Parquet(codec) => Box::new(parquet::File::begin(schema()?, *codec)?),
+            Format::Parquet { codec, has_logical_types } => {
+                Box::new(parquet::File::begin(schema()?, *codec, *has_logical_types)?)
+            }
         })
     }
 }

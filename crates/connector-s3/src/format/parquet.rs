@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use connector::{Data, Kind, Refused, Schema, SinkRecord, Value, logical};
+use connector_io::logical::standard::{INSTANT_MICROS, LOCAL_MICROS, Style};
 use parquet::basic::{
-    Compression, ConvertedType, GzipLevel, Repetition, Type as Physical, ZstdLevel,
+    Compression, ConvertedType, GzipLevel, LogicalType, Repetition, TimeUnit, Type as Physical,
+    ZstdLevel,
 };
 use parquet::column::writer::ColumnWriter;
 use parquet::data_type::ByteArray;
@@ -85,6 +87,7 @@ impl Default for Values {
 /// A file of records with one schema.
 pub(super) struct File {
     writer: SerializedFileWriter<Vec<u8>>,
+    has_logical_types: bool,
     root: Vec<Node>,
     columns: Vec<Column>,
     rows: usize,
@@ -93,7 +96,13 @@ pub(super) struct File {
 }
 
 impl File {
-    pub(super) fn begin(schema: &Schema, codec: Codec) -> Result<Self, Refused> {
+    pub(super) fn begin(
+        schema: &Schema,
+        codec: Codec,
+        has_logical_types: bool,
+    ) -> Result<Self, Refused> {
+        let rewritten = has_logical_types.then(|| Style::Columns.schema(schema));
+        let schema = rewritten.as_deref().unwrap_or(schema);
         if schema.fields().is_empty() {
             return Err(Refused("Parquet requires a struct with at least one field".to_owned()));
         }
@@ -121,6 +130,7 @@ impl File {
         let writer = SerializedFileWriter::new(Vec::new(), message, Arc::new(properties));
         Ok(File {
             writer: writer.map_err(refused)?,
+            has_logical_types,
             root,
             columns,
             rows: 0,
@@ -234,6 +244,12 @@ fn leaf(
     let mut made = Type::primitive_type_builder(name, physical)
         .with_repetition(repetition)
         .with_converted_type(meaning);
+    if schema.is(INSTANT_MICROS) || schema.is(LOCAL_MICROS) {
+        made = made.with_logical_type(Some(LogicalType::timestamp(
+            schema.is(INSTANT_MICROS),
+            TimeUnit::MICROS,
+        )));
+    }
     if meaning == ConvertedType::DECIMAL {
         let number = |name: &str| schema.parameters.get(name)?.parse::<i32>().ok();
         let scale = number("scale").unwrap_or(0);
@@ -433,7 +449,10 @@ fn size(value: &Value) -> usize {
 impl Writer for File {
     fn stage(&mut self, _: &SinkRecord, data: &Data) -> Result<(), Refused> {
         self.columns.iter_mut().for_each(Column::roll_back);
-        let Value::Struct(values) = &data.value else {
+        let schema = data.schema.as_ref().filter(|_| self.has_logical_types);
+        let rewritten =
+            schema.map(|it| Style::Columns.value(it, &data.value)).transpose().map_err(Refused)?;
+        let Value::Struct(values) = rewritten.as_ref().unwrap_or(&data.value) else {
             return Err(Refused("the value is not a struct".to_owned()));
         };
         let at = Levels { definition: 0, repetition: 0, lists: 0 };

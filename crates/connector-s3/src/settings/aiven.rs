@@ -1,6 +1,7 @@
 //! The settings that Aiven's sinks share: formats and object names.
 
 use connector::{Compat, Importance, Setting, SettingError, Settings};
+use connector_io::logical::standard::LOGICAL_TYPES;
 use object_storage::cloud::{Location, Service};
 
 use super::confluent::{AVRO_CODEC, avro_codec};
@@ -73,6 +74,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     TEMPLATE,
     TIMEZONE,
     TIME_SOURCE,
+    LOGICAL_TYPES,
     COMPRESSION,
     RECORDS,
     TYPE,
@@ -159,11 +161,14 @@ fn format(settings: &Settings, compression: Compression) -> Result<Format, Setti
         "avro" => {
             Format::Avro(AvroOptions { codec: avro_codec(settings)?, meta_data: true, compression })
         }
-        "parquet" => Format::Parquet(match compression {
-            Compression::Gzip(_) => ParquetCodec::Gzip,
-            Compression::Zstd => ParquetCodec::Zstd,
-            Compression::None | Compression::Snappy => ParquetCodec::Snappy,
-        }),
+        "parquet" => Format::Parquet {
+            has_logical_types: settings.boolean(&LOGICAL_TYPES)?,
+            codec: match compression {
+                Compression::Gzip(_) => ParquetCodec::Gzip,
+                Compression::Zstd => ParquetCodec::Zstd,
+                Compression::None | Compression::Snappy => ParquetCodec::Snappy,
+            },
+        },
         _ => {
             let base64 = settings.required(&ENCODING)?.eq_ignore_ascii_case("base64");
             Format::Lines(Layout::Csv { parts, base64 }, compression)

@@ -1,6 +1,7 @@
 //! The settings that Confluent's sinks share: formats, object names and rotation.
 
 use connector::{Compat, Importance, Setting, SettingError, Settings};
+use connector_io::logical::standard::LOGICAL_TYPES;
 use convert::DateFormat;
 use object_storage::cloud::Location;
 
@@ -213,6 +214,7 @@ pub(crate) const SETTINGS: &[Setting] = &[
     META_DATA,
     AVRO_CODEC,
     PARQUET_CODEC,
+    LOGICAL_TYPES,
     BYTES_EXTENSION,
     BYTES_SEPARATOR,
     SIZE,
@@ -359,13 +361,16 @@ fn format(
             meta_data: settings.boolean(&META_DATA)?,
             compression: Compression::None,
         }),
-        "ParquetFormat" => Format::Parquet(match word(settings, &PARQUET_CODEC)?.as_str() {
-            "snappy" => ParquetCodec::Snappy,
-            "gzip" => ParquetCodec::Gzip,
-            "lz4" => ParquetCodec::Lz4,
-            "zstd" => ParquetCodec::Zstd,
-            _ => ParquetCodec::None,
-        }),
+        "ParquetFormat" => Format::Parquet {
+            has_logical_types: settings.boolean(&LOGICAL_TYPES)?,
+            codec: match word(settings, &PARQUET_CODEC)?.as_str() {
+                "snappy" => ParquetCodec::Snappy,
+                "gzip" => ParquetCodec::Gzip,
+                "lz4" => ParquetCodec::Lz4,
+                "zstd" => ParquetCodec::Zstd,
+                _ => ParquetCodec::None,
+            },
+        },
         _ => {
             let reason = format!("has the unknown format class {class:?}");
             return Err(SettingError::new(setting.name, reason));
