@@ -1,6 +1,7 @@
 //! Brings rows of tables into topics: asks for new ones again and again.
 
 mod form;
+mod origin;
 mod position;
 mod reading;
 mod selection;

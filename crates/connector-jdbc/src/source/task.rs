@@ -11,11 +11,15 @@ use connector::{
 use env::{Env, Instant};
 
 use super::form::ResultColumn;
+use super::origin::{Origin, Probe};
 use super::position::{Followed, Position, query};
 use super::reading::{Part, Query, Reader, Row};
 use super::settings::{Mode, SourceConfig};
 use super::tables::{followed, tables};
 use crate::table::TableName;
+
+/// The runtime drops a poll at each commit, so the check of a large table without an index may never end.
+const PROBES_MAX: u32 = 3;
 
 pub(super) struct Task {
     env: Env,
@@ -34,6 +38,10 @@ struct PolledTable {
     partition: Arc<JsonObject>,
     topic: Arc<str>,
     position: Position,
+    /// The text of the [`Origin`] that the position refers to.
+    origin: Option<String>,
+    /// Checks of the origin in a row that were interrupted.
+    probes: u32,
     /// Known once the table was looked at.
     followed: Option<Followed>,
     /// The last result's columns and their schema, which most often is the next one's, too.
@@ -94,6 +102,8 @@ impl Task {
         };
         PolledTable {
             position: known.map_or_else(begin, Position::read),
+            origin: known.and_then(|it| it.get(SourceOffsets::ORIGIN)?.as_str()).map(str::to_owned),
+            probes: 0,
             partition: Arc::new(partition),
             topic: topic.into(),
             table,
@@ -146,27 +156,30 @@ impl Task {
         }
     }
 
-    /// Waits until a table is due, and asks for its new rows.
-    async fn begin_next(&mut self) -> Result<(), Error> {
+    /// Waits until a table is due, and asks for its new rows. Returns a checkpoint if its origin
+    /// has changed.
+    async fn begin_next(&mut self) -> Result<Option<SourceRecord>, Error> {
         let looks = self.tables_to_poll.is_empty() || self.env.now() >= self.list_at;
         if self.config.query.is_none() && looks {
             self.find_tables().await?;
         }
         let due = self.tables_to_poll.iter().enumerate().min_by_key(|(_, polled)| polled.next_at);
         let Some((at, next_at)) = due.map(|(at, polled)| (at, polled.next_at)) else {
-            return Ok(());
+            return Ok(None);
         };
         self.env.sleep_until(next_at).await;
-        let PolledTable { table, position, followed: known, .. } = &mut self.tables_to_poll[at];
+        let polled = &mut self.tables_to_poll[at];
+        let PolledTable { table, position, followed: known, .. } = polled;
         let followed = match known {
             Some(followed) => followed,
             None => known.insert(followed(&mut self.reader, &self.config, table.as_ref()).await?),
         };
         let now = self.env.clock().wall_ms().saturating_mul(1_000);
         let text = query(&self.config, table.as_ref(), *position, followed, now);
-        self.reader.ask(Query { text, table: table.clone(), rows: self.config.rows });
+        let checkpoint = polled.check_origin(&mut self.reader, &self.config).await?;
+        self.reader.ask(Query { text, table: polled.table.clone(), rows: self.config.rows });
         self.current = Some(Current { polled: at, held: None });
-        Ok(())
+        Ok(checkpoint)
     }
 
     fn shape(&mut self, at: usize, columns: Vec<ResultColumn>) -> Result<(), Error> {
@@ -239,6 +252,7 @@ impl Task {
     fn end(&mut self, current: Current) -> Vec<SourceRecord> {
         let polled = &mut self.tables_to_poll[current.polled];
         polled.next_at = self.env.now() + Duration::from_millis(self.config.interval_ms);
+        polled.probes = polled.probes.min(PROBES_MAX - 1);
         let Some(((value, time), shape)) = current.held.zip(polled.shape.clone()) else {
             return Vec::new();
         };
@@ -293,6 +307,37 @@ impl SourceConfig {
 }
 
 impl PolledTable {
+    async fn check_origin(
+        &mut self,
+        reader: &mut Reader,
+        config: &SourceConfig,
+    ) -> Result<Option<SourceRecord>, Error> {
+        let (Mode::Incrementing, Some(table), Some(followed), ..PROBES_MAX) =
+            (config.mode, &self.table, &self.followed, self.probes)
+        else {
+            return Ok(None);
+        };
+        let former = self.origin.as_deref().and_then(Origin::parse);
+        let mut probe =
+            Probe { reader, dialect: config.address.dialect(), table, counter: &followed.counter };
+        self.probes += 1;
+        let checked = probe.check(former.as_ref(), self.position.counter).await;
+        self.probes = 0;
+        let Some(origin) = checked?.filter(|it| Some(it) != former.as_ref()) else {
+            return Ok(None);
+        };
+        self.origin = Some(origin.text());
+        let has_read = self.position.counter != config.first_counter;
+        Ok(has_read.then(|| SourceRecord::checkpoint(Arc::clone(&self.partition), self.offset())))
+    }
+
+    fn offset(&self) -> Arc<JsonObject> {
+        let mut offset = self.position.offset();
+        offset
+            .extend(self.origin.as_deref().map(|it| (SourceOffsets::ORIGIN.to_owned(), it.into())));
+        Arc::new(offset)
+    }
+
     fn record(&self, shape: &Shape, value: Value, time: Option<i64>) -> SourceRecord {
         SourceRecord {
             record: Record {
@@ -304,7 +349,7 @@ impl PolledTable {
                 timestamp: None,
             },
             source_partition: Arc::clone(&self.partition),
-            source_offset: Arc::new(self.position.offset()),
+            source_offset: self.offset(),
             happened_at: time.map(|micros| micros.div_euclid(1_000)),
         }
     }
@@ -314,8 +359,10 @@ impl PolledTable {
 impl SourceTask for Task {
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         loop {
-            if self.current.is_none() {
-                self.begin_next().await?;
+            if self.current.is_none()
+                && let Some(checkpoint) = self.begin_next().await?
+            {
+                return Ok(vec![checkpoint]);
             }
             let part = self.reader.part().await;
             let Some(mut current) = self.current.take() else { continue };

@@ -38,12 +38,20 @@ pub(crate) async fn test(env: &Env, plan: Plan, mut format: Box<dyn Format>) -> 
         report.skipped(&["changes"]);
         return report;
     };
-    if let Err(error) = (Reader { plan: &plan, deployment }).watch(&Start::Now, 0).await {
+    let reader = Reader { plan: &plan, deployment };
+    if let Err(error) = reader.watch(&Start::Now, 0).await {
         report.bad("changes", error.to_string());
         report.skipped(&["samples"]);
         return report;
     }
-    report.good("changes", "a change stream can be opened");
+    let namespaces = reader.namespaces().await.unwrap_or_default();
+    let is_captured = |it| plan.streams && matches!(plan.snapshot.command(it), Ok(Some(_)));
+    let silent = namespaces.iter().filter(|(it, has_changes)| !has_changes && is_captured(it));
+    let warnings: Vec<String> = silent.map(|(it, _)| reader::no_changes(it)).collect();
+    match warnings.is_empty() {
+        true => report.good("changes", "a change stream can be opened"),
+        false => report.warning("changes", warnings.join("; ")),
+    }
     let (sender, mut batches) = mpsc::channel(1);
     drop(env.spawn("mongodb reader", reader::run(connection, plan, Start::Snapshot(None), sender)));
     match tokio::time::timeout(SAMPLES_TIMEOUT, batches.recv()).await {

@@ -1,7 +1,7 @@
 //! Reads the snapshot and the change stream. It runs as its own async task, because the runtime may
 //! drop a poll at any time, and a dropped request would lose its batch.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bson::{Bson, Document, RawDocumentBuf, Timestamp, doc};
@@ -151,8 +151,11 @@ impl Reader<'_> {
         };
         // One batch is held back until it is known whether it is the last.
         let mut held = None;
-        for namespace in self.namespaces().await? {
+        for (namespace, has_changes) in self.namespaces().await? {
             let Some(mut command) = self.plan.snapshot.command(&namespace)? else { continue };
+            if self.plan.streams && !has_changes {
+                tracing::warn!("{}", no_changes(&namespace));
+            }
             if let Some(time) = time {
                 command
                     .insert("readConcern", doc! { "level": "majority", "afterClusterTime": time });
@@ -175,8 +178,9 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The collections in the stream's scope, in Debezium's order: by the collection's name.
-    async fn namespaces(&self) -> Result<Vec<Namespace>, Error> {
+    /// The collections in the stream's scope, in Debezium's order: by the collection's name. Each
+    /// comes with whether the server has change events for it.
+    pub(super) async fn namespaces(&self) -> Result<Vec<(Namespace, bool)>, Error> {
         let databases = match &self.plan.database {
             Some(database) => vec![database.clone()],
             None => {
@@ -187,24 +191,36 @@ impl Reader<'_> {
                 names.filter(|name| !INTERNAL_DATABASES.contains(name)).map(str::to_owned).collect()
             }
         };
-        let mut found = BTreeSet::new();
+        let mut found = BTreeMap::new();
         for database in databases {
             if let Some(collection) = &self.plan.collection {
-                found.insert((collection.clone(), database));
+                found.insert((collection.clone(), database), true);
             } else if self.plan.snapshot.includes_database(&database)? {
                 let command =
                     doc! { "listCollections": 1, "nameOnly": true, "authorizedCollections": true };
                 let mut cursor = self.deployment.cursor(&database, command, 0, None).await?;
                 while let Some(batch) = cursor.next().await? {
                     for collection in documents(&batch)? {
-                        found.insert((collection.get_str("name")?.to_owned(), database.clone()));
+                        let has_changes =
+                            !matches!(collection.get_str("type"), Ok("view" | "timeseries"));
+                        found.insert(
+                            (collection.get_str("name")?.to_owned(), database.clone()),
+                            has_changes,
+                        );
                     }
                 }
             }
         }
-        let own = found.into_iter().filter(|(collection, _)| !collection.starts_with("system."));
-        Ok(own.map(|(collection, database)| Namespace { database, collection }).collect())
+        let own =
+            found.into_iter().filter(|((collection, _), _)| !collection.starts_with("system."));
+        Ok(own
+            .map(|((collection, database), it)| (Namespace { database, collection }, it))
+            .collect())
     }
+}
+
+pub(super) fn no_changes(Namespace { database, collection }: &Namespace) -> String {
+    format!("{database}.{collection} is a view or a time series, which has no change events")
 }
 
 fn batch_token(batch: &RawBatch) -> Option<ResumeToken> {

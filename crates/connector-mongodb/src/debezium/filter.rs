@@ -1,6 +1,6 @@
 //! Which databases, collections and operations are captured.
 
-use bson::{Document, doc};
+use bson::{Document, RawDocument, doc};
 use connector::{Setting, SettingError, Settings};
 use java_regex::Regex;
 
@@ -62,6 +62,24 @@ impl Filter {
             && self.collections.as_ref().map_or(Ok(true), |list| list.accepts(&name))?)
     }
 
+    /// Warns of a drop or rename, which changes a captured collection without events for its documents.
+    pub(super) fn warn_if_replaced(&self, event: &RawDocument) -> Result<(), Error> {
+        for (field, what) in [("ns", "dropped or renamed"), ("to", "replaced by a rename or $out")]
+        {
+            let Ok(name) = event.get_document(field) else { continue };
+            let (database, collection) = (name.get_str("db")?, name.get_str("coll")?);
+            if self
+                .includes(&Namespace { database: database.into(), collection: collection.into() })?
+            {
+                tracing::warn!(
+                    "{database}.{collection} was {what}, which its topic does not show; to take a \
+                     new snapshot, delete the connector's offsets"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// The same filter for the server, which then neither looks up nor sends other documents.
     pub(super) fn stage(&self) -> Document {
         let mut conditions = vec![doc! { "operationType": { "$in": &self.operations } }];
@@ -74,7 +92,8 @@ impl Filter {
                 conditions.push(doc! { "$expr": { "$eq": [matches, includes] } });
             }
         }
-        doc! { "$match": { "$and": conditions } }
+        let replacements = doc! { "operationType": { "$in": ["drop", "rename"] } };
+        doc! { "$match": { "$or": [{ "$and": conditions }, replacements] } }
     }
 }
 

@@ -269,6 +269,7 @@ impl Format for Records {
 
     fn change(&mut self, event: &RawDocument, out: &mut Vec<SourceRecord>) -> Result<(), Error> {
         let op = match event.get_str("operationType")? {
+            "drop" | "rename" => return self.filter.warn_if_replaced(event),
             operation if !self.filter.includes_operation(operation) => return Ok(()),
             "insert" => "c",
             "delete" => "d",

@@ -1,0 +1,184 @@
+//! Notices that a table was re-created, so that its incrementing column may have started again.
+//!
+//! No database has an ID that changes only then. So a table counts as another one if the catalog shows
+//! that it was written anew, and its first row is another one too.
+
+use connector::Error;
+use connector_io::Error as RemoteError;
+
+use super::reading::{Reader, Row};
+use crate::dialect::Dialect;
+use crate::table::TableName;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    /// A checksum of what the catalog changes when the table is created, truncated or rewritten.
+    storage: u32,
+    /// The lowest value of the incrementing column.
+    first: i64,
+    /// A checksum of each value in that row.
+    values: Vec<u32>,
+}
+
+/// A table with its incrementing column.
+pub(super) struct Probe<'a> {
+    pub(super) reader: &'a mut Reader,
+    pub(super) dialect: Dialect,
+    pub(super) table: &'a TableName,
+    pub(super) counter: &'a str,
+}
+
+fn checksum(bytes: &[u8]) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(bytes);
+    crc.sum()
+}
+
+/// Leaves out the trailing zeros of a fraction, which change with a column's scale.
+fn without_padding(value: &[u8]) -> &[u8] {
+    match std::str::from_utf8(value) {
+        Ok(text) if text.contains('.') => {
+            text.trim_end_matches('0').trim_end_matches('.').as_bytes()
+        }
+        _ => value.trim_ascii_end(),
+    }
+}
+
+fn integer(row: &Row) -> Option<i64> {
+    std::str::from_utf8(row.first()?.as_ref()?).ok()?.parse().ok()
+}
+
+impl Origin {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let (storage, first, values) = serde_json::from_str(text).ok()?;
+        Some(Origin { storage, first, values })
+    }
+
+    /// Kafka Connect allows only scalars in an offset.
+    pub(super) fn text(&self) -> String {
+        serde_json::json!([self.storage, self.first, self.values]).to_string()
+    }
+
+    /// Old rows may have been deleted since `former`, and columns added or dropped.
+    fn continues(&self, former: &Origin) -> bool {
+        let has_all =
+            |one: &Origin, of: &Origin| of.values.iter().all(|it| one.values.contains(it));
+        self.storage == former.storage
+            || self.first > former.first
+            || has_all(self, former)
+            || has_all(former, self)
+    }
+}
+
+impl Probe<'_> {
+    /// Returns the table's origin; `None` for an empty table, a view, or a server without that catalog.
+    ///
+    /// # Errors
+    /// The table is not the one of `former`, in which `position` was reached.
+    pub(super) async fn check(
+        &mut self,
+        former: Option<&Origin>,
+        position: Option<i64>,
+    ) -> Result<Option<Origin>, Error> {
+        let now = match self.origin().await {
+            Err(error @ RemoteError::Retriable(_)) => return Err(error.into()),
+            found => found.unwrap_or_default(),
+        };
+        let (Some(origin), Some(former), Some(position)) = (&now, former, position) else {
+            return Ok(now);
+        };
+        let (table, counter) = (self.table, self.counter);
+        if origin.storage == former.storage {
+            return Ok(now);
+        }
+        let query = format!(
+            "SELECT MAX({}) FROM {}",
+            self.dialect.quote(counter),
+            self.dialect.table(table)
+        );
+        let last = self.reader.all(query).await?.first().and_then(integer).unwrap_or(position);
+        let has_other_start = origin.first != former.first && origin.first <= position;
+        if !origin.continues(former) || has_other_start && last < position {
+            return Err(Error::Failed(format!(
+                "table {table} was rewritten and has another first row. If it was re-created or \
+                 truncated, delete its offset, or rows with {counter} up to {position} are missed; \
+                 if it was only altered, set its offset to {position} again"
+            )));
+        }
+        if has_other_start || last < position {
+            tracing::warn!(
+                "table {table} was rewritten, and has {counter} {} to {last}; if it was restored \
+                 or re-created, change its offset, or rows up to {position} are missed",
+                origin.first
+            );
+        }
+        Ok(now)
+    }
+
+    async fn origin(&mut self) -> Result<Option<Origin>, RemoteError> {
+        let rows = self.reader.all(self.storage_query()).await?;
+        let Some(storage) = rows.first().and_then(|row| row.first()?.as_deref()).map(checksum)
+        else {
+            return Ok(None);
+        };
+        let (table, counter) = (self.dialect.table(self.table), self.dialect.quote(self.counter));
+        let query = format!(
+            "SELECT t.{counter}, t.* FROM {table} t WHERE t.{counter} IS NOT NULL ORDER BY 1 LIMIT 1"
+        );
+        Ok(self.reader.all(query).await?.first().and_then(|row| {
+            let values = row
+                .iter()
+                .skip(1)
+                .flatten()
+                .map(|value| checksum(without_padding(value)))
+                .collect();
+            Some(Origin { storage, first: integer(row)?, values })
+        }))
+    }
+
+    fn storage_query(&self) -> String {
+        let (sql, TableName { schema, name }) = (self.dialect, self.table);
+        let (schema, name) =
+            (sql.literal(schema.as_deref().unwrap_or_default()), sql.literal(name));
+        match sql {
+            Dialect::Postgres => format!(
+                "SELECT concat_ws(' ', oid, relfilenode, system_identifier) \
+                 FROM pg_class, pg_control_system() WHERE oid = to_regclass({}) AND relkind IN ('r', 'p')",
+                sql.literal(&sql.table(self.table))
+            ),
+            Dialect::Mysql => format!(
+                "SELECT CAST(create_time AS CHAR) FROM information_schema.tables \
+                 WHERE table_schema = {schema} AND table_name = {name} AND table_type <> 'VIEW'"
+            ),
+            Dialect::Sqlite => format!(
+                "SELECT schema_version FROM pragma_schema_version, sqlite_schema \
+                 WHERE name = {name} AND type = 'table'"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_rewrite_with_another_first_row_is_another_table() {
+        let former = Origin::parse("[7,5,[5,20,30]]").unwrap();
+        assert_eq!(
+            [&b"10.50"[..], b"10.000", b"10"].map(without_padding),
+            [&b"10.5"[..], b"10", b"10"]
+        );
+        assert_eq!(Origin::parse(&former.text()).as_ref(), Some(&former));
+        for (what, now, continues) in [
+            ("an update", "[7,5,[5,21,30]]", true),
+            ("an added column", "[8,5,[5,40,20,30]]", true),
+            ("a dropped column", "[8,5,[5,30]]", true),
+            ("a truncation that keeps the counter", "[8,9,[9,21,31]]", true),
+            ("another first row", "[8,5,[5,21,30]]", false),
+            ("a counter that starts again", "[8,1,[1,20,30]]", false),
+        ] {
+            assert_eq!(Origin::parse(now).unwrap().continues(&former), continues, "{what}");
+        }
+    }
+}
