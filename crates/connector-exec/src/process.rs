@@ -32,6 +32,7 @@ pub(crate) struct Process {
     /// How many bytes of it have no end of a line.
     searched: usize,
     has_errors: bool,
+    has_printed: bool,
     /// The last that it said on its stream for errors.
     words: Vec<u8>,
 }
@@ -54,6 +55,7 @@ impl Process {
             incoming: BytesMut::new(),
             searched: 0,
             has_errors: true,
+            has_printed: false,
             words: Vec::new(),
         })
     }
@@ -83,7 +85,10 @@ impl Process {
             if let Some(at) = fresh.iter().rposition(|byte| *byte == b'\n') {
                 let lines = self.incoming.split_to(self.searched + at + 1).freeze();
                 self.searched = 0;
-                return Ok(Some(lines));
+                let lines = self.without_stray(lines);
+                if !lines.is_empty() {
+                    return Ok(Some(lines));
+                }
             }
             self.searched = self.incoming.len();
             if self.searched > LINE_BYTES_MAX {
@@ -93,6 +98,29 @@ impl Process {
                 return Ok(None);
             }
         }
+    }
+
+    /// Treats lines without a JSON object, which a stray `print` has written, as standard error.
+    fn without_stray(&mut self, lines: Bytes) -> Bytes {
+        let each = || lines.split_inclusive(|byte| *byte == b'\n');
+        // Text without a line break may stand before a record, which must not vanish with it.
+        let has_object = |line: &&[u8]| line.contains(&b'{');
+        if each().all(|line| has_object(&line)) {
+            return lines;
+        }
+        let (kept, stray): (Vec<_>, Vec<_>) = each().partition(has_object);
+        let stray = stray.concat();
+        if !stray.trim_ascii().is_empty() && !std::mem::replace(&mut self.has_printed, true) {
+            tracing::warn!("a custom connector prints lines without JSON, which are ignored");
+        }
+        self.words.extend(stray);
+        self.trim_words();
+        kept.concat().into()
+    }
+
+    fn trim_words(&mut self) {
+        let extra = self.words.len().saturating_sub(STDERR_BYTES_MAX);
+        self.words.drain(..extra);
     }
 
     /// Moves bytes on whichever stream is ready. Returns whether the output is still open. The order
@@ -107,8 +135,7 @@ impl Process {
             }
             read = errors.read_buf(&mut self.words), if self.has_errors => {
                 self.has_errors = read.is_ok_and(|count| count > 0);
-                let extra = self.words.len().saturating_sub(STDERR_BYTES_MAX);
-                self.words.drain(..extra);
+                self.trim_words();
             }
         }
         Ok(true)

@@ -156,9 +156,10 @@ fn a_program_that_misbehaves_is_named_with_what_it_said() {
             "bad.sh ended with exit status: 3; stderr: no such table",
         ),
         (
-            "echo hello; sleep 4321",
+            "printf hello; echo '{}'; sleep 4321",
             "bad.sh wrote a line that is not a valid record: expected value",
         ),
+        ("echo hello; exit 3", "bad.sh ended with exit status: 3; stderr: hello"),
         ("yes | tr -d '\\n'", "bad.sh wrote a line longer than"),
         ("echo \"$line\" >&2; kill -9 $$", "bad.sh ended with signal: 9 (SIGKILL)"),
     ] {
@@ -166,6 +167,12 @@ fn a_program_that_misbehaves_is_named_with_what_it_said() {
         assert!(error.starts_with(expected), "{error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
+}
+
+#[test]
+fn a_stray_print_costs_no_record() {
+    let records = first_poll(r#"printf 'connected\n{"topic": "t"}\ndone\n'"#).expect("a record");
+    assert_eq!(records.iter().map(|it| &*it.record.topic).collect::<Vec<_>>(), ["t"]);
 }
 
 #[test]
