@@ -71,3 +71,11 @@ fn a_mistake_is_an_error_and_drops_nothing() {
         assert!(found.contains(error), "{found}");
     }
 }
+
+#[test]
+fn objects_of_an_array_may_differ_in_their_fields() {
+    let json = r#"{"items":[{"n":1,"note":null},{"note":7,"n":2.5},{}]}"#;
+    let condition =
+        "items[1]->n + items[2]->n = 3.5 AND items[2]->note = 7 AND items[3]->n IS NULL";
+    assert_eq!(apply(&[("where", condition)], json), format!("t {json}"));
+}

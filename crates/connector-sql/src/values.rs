@@ -1,11 +1,14 @@
 //! Converts between the values of Kafka Connect and those of SQL.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use connector::{Data, Decimal, Kind, Schema, Value, logical};
 use sql_types::{Field, SqlType, Value as SqlValue};
 
 const PRECISION: &str = "connect.decimal.precision";
+/// Each object of an array gets the fields of all, which would make a record of distinct ones quadratic.
+const CELLS_MAX: usize = 1_000_000;
 
 /// A value with its type. A null or an empty array without a schema has none.
 pub(crate) type Typed = (Option<SqlType>, SqlValue);
@@ -88,18 +91,9 @@ fn inferred(value: &Value) -> Result<Typed, String> {
         Value::Float64(value) => (SqlType::Double, SqlValue::Double(*value)),
         Value::String(text) => (SqlType::String, SqlValue::string(&**text)),
         Value::Bytes(bytes) => (SqlType::Bytes, SqlValue::Bytes(bytes[..].into())),
-        Value::Array(values) => {
-            return inferred_array(values);
-        }
-        Value::Map(pairs) => {
-            let field = |(key, value): &(Value, Value)| {
-                let (name, (ty, value)) =
-                    (key.as_text().unwrap_or_default().to_uppercase(), inferred(value)?);
-                Ok((Field::new(name, ty.unwrap_or(SqlType::String)), value))
-            };
-            let (fields, values): (Vec<_>, Vec<_>) =
-                pairs.iter().map(field).collect::<Result<_, String>>()?;
-            (SqlType::structure(fields), SqlValue::Struct(values.into()))
+        Value::Array(_) | Value::Map(_) => {
+            let ty = common_type(&[value])?;
+            return Ok((ty.clone(), fitted(value, ty.as_ref())?));
         }
         other => (
             SqlType::Bigint,
@@ -109,25 +103,75 @@ fn inferred(value: &Value) -> Result<Typed, String> {
     Ok((Some(ty), converted))
 }
 
-/// Integers beside doubles become doubles, and items of other different types become their text.
-fn inferred_array(values: &[Value]) -> Result<Typed, String> {
-    let (types, items): (Vec<_>, Vec<_>) = values.iter().map(inferred).collect::<Result<_, _>>()?;
-    let mut types: Vec<SqlType> = types.into_iter().flatten().collect();
-    types.dedup();
-    if types.len() <= 1 {
-        return Ok((types.pop().map(SqlType::array), SqlValue::Array(items.into())));
-    }
-    let ty = if types.iter().all(SqlType::is_number) { SqlType::Double } else { SqlType::String };
-    let items = items.into_iter().zip(values).map(|(item, value)| match (item, &ty) {
-        (SqlValue::Bigint(number), SqlType::Double) => Ok(SqlValue::Double(number as f64)),
-        (item, SqlType::Double) | (item @ (SqlValue::Null | SqlValue::String(_)), _) => Ok(item),
-        _ => {
-            let json = convert::JsonCodec::new(false).write(&Data::plain(value.clone()))?;
-            Ok(SqlValue::string(String::from_utf8_lossy(&json)))
+fn field_name(key: &Value) -> String {
+    key.as_text().unwrap_or_default().to_uppercase()
+}
+
+/// Returns the type for values at the same place in an array's items. Objects get the fields of all,
+/// integers beside doubles become doubles, and values of other different types become their text.
+fn common_type(values: &[&Value]) -> Result<Option<SqlType>, String> {
+    let (mut items, mut objects, mut types) = (None::<Vec<&Value>>, Vec::new(), Vec::new());
+    for value in values {
+        match value {
+            Value::Array(values) => items.get_or_insert_default().extend(values),
+            Value::Map(pairs) => objects.push(&pairs[..]),
+            scalar => types.extend(inferred(scalar)?.0),
         }
+    }
+    types.dedup();
+    Ok(match (items, &objects[..], &types[..]) {
+        (None, [], [] | [_]) => types.pop(),
+        (None, [], _) if types.iter().all(SqlType::is_number) => Some(SqlType::Double),
+        (Some(items), [], []) => common_type(&items)?.map(SqlType::array),
+        (None, _, []) => Some(common_struct(&objects)?),
+        _ => Some(SqlType::String),
+    })
+}
+
+fn common_struct(objects: &[&[(Value, Value)]]) -> Result<SqlType, String> {
+    let (mut fields, mut places) = (Vec::<(String, Vec<&Value>)>::new(), HashMap::new());
+    for (key, value) in objects.iter().copied().flatten() {
+        let place = *places.entry(field_name(key)).or_insert_with_key(|name| {
+            fields.push((name.clone(), Vec::new()));
+            fields.len() - 1
+        });
+        fields[place].1.push(value);
+    }
+    if fields.len().saturating_mul(objects.len()) > CELLS_MAX {
+        return Err(format!("an array of objects with more than {CELLS_MAX} fields in all"));
+    }
+    let fields = fields.into_iter().map(|(name, values)| {
+        Ok(Field::new(name, common_type(&values)?.unwrap_or(SqlType::String)))
     });
-    let items = items.collect::<Result<_, String>>()?;
-    Ok((Some(SqlType::array(ty)), SqlValue::Array(items)))
+    Ok(SqlType::structure(fields.collect::<Result<Vec<_>, String>>()?))
+}
+
+/// Converts a value to the type that [`common_type`] has found for it.
+fn fitted(value: &Value, ty: Option<&SqlType>) -> Result<SqlValue, String> {
+    let array = |values: &[Value], item| {
+        values.iter().map(|it| fitted(it, item)).collect::<Result<_, _>>().map(SqlValue::Array)
+    };
+    Ok(match (value, ty) {
+        (Value::Null | Value::String(_), _) => inferred(value)?.1,
+        (Value::Array(values), None) => array(values, None)?,
+        (Value::Array(values), Some(SqlType::Array(item))) => array(values, Some(item))?,
+        (Value::Map(pairs), Some(SqlType::Struct(fields))) => {
+            let named: HashMap<_, _> =
+                pairs.iter().rev().map(|(key, it)| (field_name(key), it)).collect();
+            let field = |it: &Field| {
+                named.get(&*it.name).map_or(Ok(SqlValue::Null), |value| fitted(value, Some(&it.ty)))
+            };
+            SqlValue::Struct(fields.iter().map(field).collect::<Result<_, _>>()?)
+        }
+        (_, Some(SqlType::String)) => {
+            let json = convert::JsonCodec::new(false).write(&Data::plain(value.clone()))?;
+            SqlValue::string(String::from_utf8_lossy(&json))
+        }
+        (_, Some(SqlType::Double)) if let Some(number) = value.as_integer() => {
+            SqlValue::Double(number as f64)
+        }
+        _ => inferred(value)?.1,
+    })
 }
 
 pub(crate) fn schema_of(ty: &SqlType) -> Result<Arc<Schema>, String> {
