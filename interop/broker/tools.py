@@ -168,6 +168,8 @@ def mask(text, places):
     """What remains of an output when ids, times, hosts and the wording of help are taken out."""
     for found, shown in places:
         text = text.replace(found, shown)
+    # Ottla lists the logger of a module only once that module has logged something.
+    text = re.sub(r"(?m)^  \w+(::\w+)+=INFO sensitive=false .*\n", "", text)
     text = re.sub(r" crc: [0-9]+ ", " crc: {crc} ", text)
     text = re.sub(r"(?<=is not a valid JSON): .*|(?<=election data is empty), since .*", "", text)
     text = ID.sub(mask_id, TIME.sub("{time}", UUID.sub("{uuid}", text)))

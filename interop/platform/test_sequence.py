@@ -17,7 +17,8 @@ def play(directory, sequence, dice):
     with opened(directory) as shop:
         for number, event in enumerate(sequence, 1):
             errors = {product.name: error for product, error in undergo(shop, event, dice).items()}
-            assert not errors, f"after {', '.join(it.__name__ for it in sequence[:number])}: {errors}"
+            past = ", ".join(it.__name__ for it in sequence[:number])
+            assert not errors, f"after {past}: {errors}\n{shop.site.last_warnings()}"
 
 
 def test_a_killed_node_and_a_hung_one(network, directory):

@@ -106,6 +106,13 @@ class Site:
         """Returns the nodes that a load balancer would use."""
         return [node for node in self.cluster.nodes if node.host.is_running() and node not in self.silent]
 
+    def last_warnings(self) -> str:
+        """Returns each node's last errors and warnings, for a report that is read without the logs."""
+        logs = {host.name: host.output().splitlines() for host in self.cluster.hosts}
+        found = [[f"{name}: {line[:300]}" for line in lines if level in line][-5:]
+                 for name, lines in logs.items() for level in ("ERROR", "WARN")]
+        return "\n".join(itertools.chain(*found))
+
     def any_node(self) -> Node:
         return secrets.choice(self.nodes())
 
