@@ -25,12 +25,11 @@ class Topics:
             producer.produce(topic, value, key, partition, on_delivery=lambda error, _: expect(not error, str(error)))
         expect(producer.flush(TIMEOUT_SECONDS) == 0, f"cannot write to {topic}")
 
-    def values(self, topic: str) -> list[bytes]:
-        """Reads the first partition."""
+    def values(self, topic: str, partition: int = 0) -> list[bytes]:
         settings = {"group.id": "unused", "enable.partition.eof": "true", "fetch.wait.max.ms": "10"}
         found = []
         with contextlib.closing(Consumer({"bootstrap.servers": self.bootstrap, **settings})) as consumer:
-            consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+            consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
             while (record := consumer.poll(TIMEOUT_SECONDS)) is not None and not record.error():
                 found.append(record.value() or b"")
             expect(record is not None and record.error() == KafkaError._PARTITION_EOF, f"cannot read {topic}")
