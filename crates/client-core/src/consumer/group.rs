@@ -92,7 +92,7 @@ fn encode_subscription(topics: &[Str]) -> Result<Bytes, Error> {
     topics.sort();
     let subscription =
         ConsumerProtocolSubscription { topics, ..ConsumerProtocolSubscription::default() };
-    let mut writer = Writer::new();
+    let mut writer = Writer::contiguous();
     writer.i16(PROTOCOL_VERSION);
     subscription.encode(&mut writer, PROTOCOL_VERSION)?;
     Ok(writer.into_bytes())
@@ -110,7 +110,7 @@ fn encode_assignment(topics: BTreeMap<Str, Vec<i32>>) -> Result<Bytes, Error> {
         assigned_partitions: topics.into_iter().map(partitions).collect(),
         ..assigned::ConsumerProtocolAssignment::default()
     };
-    let mut writer = Writer::new();
+    let mut writer = Writer::contiguous();
     writer.i16(PROTOCOL_VERSION);
     assignment.encode(&mut writer, PROTOCOL_VERSION)?;
     Ok(writer.into_bytes())

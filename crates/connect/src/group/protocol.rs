@@ -56,7 +56,7 @@ const CONFIG_MISMATCH: i16 = 1;
 impl WorkerState {
     /// `current` is the assignment that the worker has.
     pub(crate) fn encode(&self, version: i16, current: &Assignment) -> Result<Bytes, EncodeError> {
-        let mut writer = Writer::new();
+        let mut writer = Writer::contiguous();
         writer.i16(version);
         writer.str(&Str::copy_from(&self.url), false)?;
         writer.i64(self.offset);
@@ -89,7 +89,7 @@ impl WorkerState {
 
 impl Assignment {
     pub(crate) fn encode(&self, version: i16) -> Result<Bytes, EncodeError> {
-        let mut writer = Writer::new();
+        let mut writer = Writer::contiguous();
         writer.i16(version);
         writer.i16(if self.is_behind { CONFIG_MISMATCH } else { 0 });
         writer.str(&Str::copy_from(&self.leader), false)?;
@@ -185,5 +185,14 @@ mod tests {
             let bytes = state.encode(version, &assignment).expect("it is short");
             assert_eq!(WorkerState::decode(bytes).expect("it is whole"), state);
         }
+    }
+
+    #[test]
+    fn a_worker_with_many_connectors_tells_of_all() {
+        let units =
+            (0..500).map(|n| Unit { connector: format!("connector-{n}"), task: 0 }).collect();
+        let state = WorkerState { url: "http://h:1/".to_owned(), offset: 3, units };
+        let bytes = state.encode(2, &Assignment::default()).expect("it fits");
+        assert_eq!(WorkerState::decode(bytes).expect("it is whole"), state);
     }
 }

@@ -102,7 +102,7 @@ async fn join(member: &Member, member_id: &mut Str) -> Result<JoinGroupResponse,
         topics: vec![Str::copy_from(member.topic_name())],
         ..ConsumerProtocolSubscription::default()
     };
-    let mut writer = Writer::new();
+    let mut writer = Writer::contiguous();
     writer.i16(PROTOCOL_VERSION);
     subscription.encode(&mut writer, PROTOCOL_VERSION)?;
     let metadata = writer.into_bytes();
@@ -187,7 +187,7 @@ fn encode_assignment(topic: Str, partitions: Vec<i32>) -> Result<Bytes, Error> {
         assigned_partitions: vec![assigned::TopicPartition { topic, partitions }],
         ..assigned::ConsumerProtocolAssignment::default()
     };
-    let mut writer = Writer::new();
+    let mut writer = Writer::contiguous();
     writer.i16(PROTOCOL_VERSION);
     assignment.encode(&mut writer, PROTOCOL_VERSION)?;
     Ok(writer.into_bytes())
