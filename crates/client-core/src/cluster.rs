@@ -64,13 +64,22 @@ struct Sender {
 impl Cluster {
     /// Creates the client. It connects with the first request.
     pub fn new(env: &Env, config: ClientConfig) -> Self {
+        Self::with_silence_max(env, config, None)
+    }
+
+    /// See [`Dialing::silence_max`].
+    pub(crate) fn with_silence_max(
+        env: &Env,
+        config: ClientConfig,
+        silence_max: Option<std::time::Duration>,
+    ) -> Self {
         let dialing = Dialing {
             env: env.clone(),
             thread: None,
             security: config.security.clone(),
             client_id: Str::copy_from(&config.client_id),
             timeout: config.request_timeout,
-            silence_max: None,
+            silence_max,
         };
         let servers = Arc::new(Servers::new(dialing, config.bootstrap_servers.clone()));
         Self(Arc::new(Inner {

@@ -16,6 +16,7 @@ use crate::cluster::Cluster;
 use crate::connection::{Connection, within};
 use crate::consumer::GroupMetadata;
 use crate::error::Error;
+use crate::lease::{Grantor, Lease};
 
 /// The epoch of a member that joins.
 pub(crate) const JOINING: i32 = 0;
@@ -72,6 +73,7 @@ struct Shared<P> {
     /// Makes the next heartbeat leave at once.
     wake: Notify,
     news: Notify,
+    grantor: Grantor,
 }
 
 /// A member. It sends heartbeats until it is dropped.
@@ -116,6 +118,7 @@ impl<P: Protocol> GroupSession<P> {
             state: Mutex::new(state),
             wake: Notify::new(),
             news: Notify::new(),
+            grantor: Grantor::new(),
         });
         let task = env.spawn("group heartbeats", Box::pin(Arc::clone(&shared).run()));
         Self { shared, task }
@@ -124,6 +127,11 @@ impl<P: Protocol> GroupSession<P> {
     /// The member's own connections, on which no fetch waits.
     pub(crate) fn cluster(&self) -> &Cluster {
         &self.shared.cluster
+    }
+
+    /// Returns a lease on the present membership, if the member is in a broker.
+    pub(crate) fn lease(&self) -> Option<Lease> {
+        self.shared.is_in_broker.then(|| self.shared.grantor.lease())
     }
 
     pub(crate) fn member(&self) -> GroupMetadata {
@@ -244,6 +252,7 @@ impl<P: Protocol> Shared<P> {
                 }
                 Err(error) => {
                     self.state().failure = Some(error);
+                    self.grantor.revoke();
                     self.news.notify_one();
                     return;
                 }
@@ -256,6 +265,7 @@ impl<P: Protocol> Shared<P> {
         let mut state = self.state();
         tracing::warn!("lost the membership in group {}: {reason}", state.member.group_id);
         (state.is_lost, state.has_news) = (true, true);
+        self.grantor.revoke();
         state.protocol.forget();
         self.news.notify_one();
     }
@@ -267,6 +277,7 @@ impl<P: Protocol> Shared<P> {
             let state = self.state();
             state.protocol.request(&state.member)
         };
+        let sent = self.cluster.env().now();
         let response = coordinator.call(&request).await?;
         let (mut state, now) = (self.state(), self.cluster.env().now());
         let mut beat = state.protocol.apply(response)?;
@@ -284,6 +295,7 @@ impl<P: Protocol> Shared<P> {
             true => interval.min(TAKEOVER_INTERVAL),
             false => interval,
         };
+        self.grantor.renew(sent, interval);
         Ok((now.duration_since(state.changed) / 4).min(interval).max(PAUSE_MIN))
     }
 

@@ -12,6 +12,7 @@ mod group_session;
 mod impersonation;
 mod import;
 mod kerberos;
+mod lease;
 mod membership;
 mod producer;
 mod properties;

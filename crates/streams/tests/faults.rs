@@ -272,14 +272,38 @@ fn results_equal_those_of_an_undisturbed_run() {
     }
 }
 
+fn count() -> Topology {
+    let builder = StreamsBuilder::new();
+    let counts = strings(&builder, "input").group_by_key(Grouped::default()).count();
+    write(&counts.to_stream().map_values(|count| count.to_string()), "counts");
+    builder.build().unwrap()
+}
+
+#[test]
+fn a_zombie_in_a_broker_does_not_write_after_its_successor() {
+    let properties = [("group.protocol", "streams"), ("commit.interval.ms", "2000")];
+    World::run(1, 1, async |world| {
+        world.create(&[("input", 1), ("counts", 1)]).await;
+        let mut host = world.host("zombie");
+        host.node_id = Some(7);
+        let zombie = host.start(count(), &properties);
+        zombie.running().await.unwrap();
+        world.produce("input", &[("a", "", 1)]).await;
+        sleep_ms(200).await;
+        world.sim.network().cut(host.node.address(), world.brokers[0].address());
+        world.produce("input", &[("a", "", 2)]).await;
+        let successor = world.host("successor").start(count(), &properties);
+        world.processed(&["input"]).await;
+        successor.close().await.unwrap();
+        world.sim.network().heal();
+        world.produce("input", &[("a", "", 3)]).await;
+        world.processed(&["input"]).await;
+        assert_eq!(show(&world.read("counts").await), "a=2,3");
+    });
+}
+
 #[test]
 fn a_zombie_restores_what_its_successor_has_written_before_its_own_last_record() {
-    let count = || {
-        let builder = StreamsBuilder::new();
-        let counts = strings(&builder, "input").group_by_key(Grouped::default()).count();
-        write(&counts.to_stream().map_values(|count| count.to_string()), "counts");
-        builder.build().unwrap()
-    };
     let properties = [
         ("session.timeout.ms", "3000"),
         ("heartbeat.interval.ms", "500"),

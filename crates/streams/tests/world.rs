@@ -238,7 +238,7 @@ impl World {
     /// Returns a host for instances, whose state directory survives them.
     pub(crate) fn host(&self, name: &str) -> Host {
         let (node, state) = (self.sim.node(name), LocalState::simulated());
-        Host { node, state, brokers: self.brokers.len(), mode: Mode::Group }
+        Host { node_id: None, node, state, brokers: self.brokers.len(), mode: Mode::Group }
     }
 }
 
@@ -248,6 +248,8 @@ fn client(env: &Env, brokers: usize) -> Cluster {
 }
 
 pub(crate) struct Host {
+    /// The broker in which the application runs, as SQL does.
+    pub(crate) node_id: Option<i32>,
     pub(crate) node: SimNode,
     pub(crate) state: LocalState,
     pub(crate) mode: Mode,
@@ -264,6 +266,10 @@ impl Host {
     pub(crate) fn create_with(&self, topology: Topology, config: StreamsConfig) -> KafkaStreams {
         self.node.kill();
         let cluster = client(&self.node.start(), self.brokers);
+        let cluster = Cluster::new(
+            cluster.env(),
+            ClientConfig { node_id: self.node_id, ..cluster.config().clone() },
+        );
         let embedding = Embedding { cluster, state: self.state.clone(), mode: self.mode };
         KafkaStreams::embedded(topology, config, embedding).unwrap()
     }

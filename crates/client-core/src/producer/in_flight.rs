@@ -325,6 +325,9 @@ async fn send(
     if let Some(transaction) = &shared.transaction {
         transaction.enlist(shared, (&queue.topic, queue.partition), &connection).await?;
     }
+    if let Some(lease) = &shared.lease {
+        lease.wait(cluster.env()).await?;
+    }
     let to = (leader, &connection);
     shared.outbox.send(shared, to, (topic, queue.partition), batch).await.map(State::Sent)
 }

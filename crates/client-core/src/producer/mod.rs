@@ -34,6 +34,7 @@ use crate::BoxFuture;
 use crate::cluster::Cluster;
 use crate::connection::within;
 use crate::error::Error;
+use crate::lease::Lease;
 use identity::Identities;
 use outbox::Outbox;
 use partition_queue::{Memory, RECORD_OVERHEAD_MAX};
@@ -53,6 +54,7 @@ struct Shared {
     topics: Topics,
     identities: Identities,
     transaction: Option<Transaction>,
+    lease: Option<Lease>,
     stats: Stats,
     queues: Queues,
     outbox: Outbox,
@@ -129,6 +131,14 @@ pub struct Producer {
 impl Producer {
     /// Creates a producer. It does not contact the cluster yet.
     pub fn new(cluster: &Cluster, config: ProducerConfig) -> Self {
+        Self::with_lease(cluster, config, None)
+    }
+
+    pub(crate) fn with_lease(
+        cluster: &Cluster,
+        config: ProducerConfig,
+        lease: Option<Lease>,
+    ) -> Self {
         let memory = config.buffer_memory.min(u32::MAX as usize).min(Semaphore::MAX_PERMITS);
         let transaction = config.transactional_id.clone().map(Transaction::new);
         let idempotent = (config.idempotent || transaction.is_some()) && config.acks == Acks::All;
@@ -140,6 +150,7 @@ impl Producer {
             config: ProducerConfig { idempotent, in_flight_max, buffer_memory: memory, ..config },
             identities: Identities::default(),
             transaction,
+            lease,
             stats: Stats::default(),
             unsettled: AtomicUsize::new(0),
             settled: Notify::new(),

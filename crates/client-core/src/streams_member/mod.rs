@@ -16,7 +16,9 @@ use crate::consumer::{
 };
 use crate::error::{Error, check};
 use crate::group_session::{GroupSession, LEAVING, is_loss};
+use crate::lease::LEASE_MIN;
 use crate::producer::Producer;
+use crate::producer::ProducerConfig;
 use protocol::StreamsProtocol;
 
 /// The settings of a member.
@@ -122,6 +124,19 @@ impl StreamsMember {
         let member =
             GroupMetadata { member_id, ..GroupMetadata::without_member(config.group_id.clone()) };
         Self(GroupSession::join(cluster, member, timeout, StreamsProtocol::new(config)))
+    }
+
+    /// Creates a producer with its own connections for the member's tasks. In a broker, one without
+    /// transactions writes only while heartbeats succeed, and fails once the member has lost its place.
+    pub fn producer(&self, cluster: &Cluster, config: ProducerConfig) -> Producer {
+        let lease = self.0.lease().filter(|_| config.transactional_id.is_none());
+        let cluster = match lease {
+            Some(_) => {
+                Cluster::with_silence_max(cluster.env(), cluster.config().clone(), Some(LEASE_MIN))
+            }
+            None => cluster.separate(),
+        };
+        Producer::with_lease(&cluster, config, lease)
     }
 
     /// Returns the assignment if it has changed since the last call. A member that calls neither

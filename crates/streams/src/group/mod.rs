@@ -8,7 +8,7 @@ mod streams;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use client::{CommittedOffsets, Producer, TopicPartition};
+use client::{Cluster, CommittedOffsets, Producer, ProducerConfig, TopicPartition};
 use streams_core::TaskId;
 
 pub(crate) use admin::{delete, instance_note, prepare, transactional_id};
@@ -98,6 +98,14 @@ impl Member {
             Self::Streams(member) => member.changed().await,
             Self::Classic(member) => member.changed().await,
             Self::Standalone(_) => std::future::pending().await,
+        }
+    }
+
+    /// Creates a producer with its own connections.
+    pub(crate) fn producer(&self, cluster: &Cluster, config: ProducerConfig) -> Producer {
+        match self {
+            Self::Streams(member) => member.inner.producer(cluster, config),
+            _ => Producer::new(&cluster.separate(), config),
         }
     }
 

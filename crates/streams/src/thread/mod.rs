@@ -129,7 +129,7 @@ impl StreamThread {
         self.follow_layout().await?;
         if self.output.is_none() {
             let opened = Box::pin(async {
-                let mut output = Output::open(&self.session, self.index).await?;
+                let mut output = Output::open(&self.session, &self.member, self.index).await?;
                 output.add_failed_topics().await.map(|()| output)
             });
             let Some(output) = self.instance.unless_stopping(opened).await else { return Ok(()) };
@@ -285,7 +285,7 @@ impl StreamThread {
         let farewell = async {
             if instance.is_transactional() && !is_clean {
                 // Readers need not wait for `transaction.timeout.ms`.
-                Output::open(&self.session, self.index).await?;
+                Output::open(&self.session, &self.member, self.index).await?;
             }
             self.member.leave().await.map_err(Fault::from)
         };

@@ -51,14 +51,18 @@ struct Deferred {
 
 impl Output {
     /// Under exactly-once this fences the thread's previous producer, and aborts its transaction.
-    pub(super) async fn open(session: &Session, thread: usize) -> Result<Self, Fault> {
+    pub(super) async fn open(
+        session: &Session,
+        member: &group::Member,
+        thread: usize,
+    ) -> Result<Self, Fault> {
         let instance = Arc::clone(&session.instance);
         let transactional_id = instance
             .is_transactional()
             .then(|| group::transactional_id(instance.id(), &session.process_id, thread));
         let config = ProducerConfig { transactional_id, ..instance.config.producer() };
         let refresh_due = instance.env().now() + config.metadata_age_max;
-        let producer = Producer::new(&instance.cluster.separate(), config);
+        let producer = member.producer(&instance.cluster, config);
         if instance.is_transactional() {
             producer.init_transactions().await?;
             producer.begin_transaction()?;

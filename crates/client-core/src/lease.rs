@@ -1,0 +1,72 @@
+//! Keeps a producer without transactions from writing after its group member was replaced.
+//!
+//! A member in a broker is evicted seconds after that broker goes silent. What it still has to write is
+//! then older than its successor's records, and would set aggregates back. So its producer sends only
+//! shortly after a successful heartbeat, and TCP discards what it cannot deliver in that time. A member
+//! that is replaced and back within one lease can still write: only transactions fence it for sure.
+
+use std::time::Duration;
+
+use env::{Env, Instant, watch};
+use wire::ErrorCode;
+
+use crate::connection::within;
+use crate::error::Error;
+
+/// The shortest lease, and how long a host may leave a request unacknowledged.
+pub(crate) const LEASE_MIN: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Term {
+    /// How often the member has lost its place.
+    number: u64,
+    until: Option<Instant>,
+}
+
+/// The member's side.
+pub(crate) struct Grantor(watch::Sender<Term>);
+
+/// The producer's side. It ends for good when the member loses its place.
+pub(crate) struct Lease {
+    number: u64,
+    terms: watch::Receiver<Term>,
+}
+
+impl Grantor {
+    pub(crate) fn new() -> Self {
+        Self(watch::Sender::new(Term::default()))
+    }
+
+    pub(crate) fn lease(&self) -> Lease {
+        let number = self.0.borrow().number;
+        Lease { number, terms: self.0.subscribe() }
+    }
+
+    /// Notes that a heartbeat from `sent` has succeeded, and that the next follows within `interval`.
+    pub(crate) fn renew(&self, sent: Instant, interval: Duration) {
+        let number = self.0.borrow().number;
+        self.0.send_replace(Term { number, until: Some(sent + LEASE_MIN.max(interval * 2)) });
+    }
+
+    pub(crate) fn revoke(&self) {
+        let number = self.0.borrow().number + 1;
+        self.0.send_replace(Term { number, until: None });
+    }
+}
+
+impl Lease {
+    /// Returns when a request may be sent. The error is retriable unless the lease has ended.
+    pub(crate) async fn wait(&self, env: &Env) -> Result<(), Error> {
+        let mut terms = self.terms.clone();
+        let decided =
+            terms.wait_for(|term| term.number != self.number || Some(env.now()) < term.until);
+        match within(env, LEASE_MIN, decided).await {
+            Some(Ok(term)) if term.number == self.number => Ok(()),
+            Some(_) => Err(Error::refused(ErrorCode::FencedMemberEpoch.code(), None)),
+            None => Err(Error::refused(
+                ErrorCode::CoordinatorNotAvailable.code(),
+                Some("the group has not confirmed this member for too long"),
+            )),
+        }
+    }
+}
