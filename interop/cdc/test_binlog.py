@@ -454,6 +454,20 @@ def test_snapshot_resumes(run: Run) -> None:
     assert later == [*(("r", key) for key in range(4001, 44 * 256 + 1)), ("d", 1)]
 
 
+def test_snapshot_reads_a_replaced_table_again(run: Run) -> None:
+    run.sql(f"""CREATE TABLE t (id int PRIMARY KEY, a longtext);
+        INSERT INTO t (id) SELECT 1 + a.n * 256 + b.n FROM {BYTES} a, {BYTES} b WHERE a.n < 44;
+        UPDATE t SET a = repeat('x', 2000000) WHERE id = 5000""")
+    run.put({"max.batch.size": "100"})
+    run.fails("producer.override.max.request.size")
+    # The catalog's times are in seconds.
+    age = "SELECT now() > create_time FROM information_schema.tables WHERE table_schema = database()"
+    until("the table is a second old", lambda: "0" not in run.sql(age))
+    run.sql("""CREATE TABLE n LIKE t; INSERT INTO n SELECT id, 'new' FROM t; DROP TABLE t; RENAME TABLE n TO t""")
+    run.start({"max.batch.size": "200"})
+    assert {it["after"]["id"]: it["after"]["a"] for it in run.events("t")} == dict.fromkeys(range(1, 11265), "new")
+
+
 def test_parallel_snapshot(run: Run) -> None:
     """A row that is too large interrupts it within table a, when b has begun."""
     for name in "abc":

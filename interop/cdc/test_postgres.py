@@ -4,6 +4,7 @@ Each test has a database of its own. Some also need Debezium, or an earlier rele
 """
 
 import functools
+import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -505,3 +506,30 @@ def test_predecessor_advances_the_slot(server: Server, stack: ExitStack, directo
     eventually("the former tasks", former.tasks, [])
     it.insert(3)
     successor.has("r1 c2 c3")
+
+
+@pytest.mark.parametrize("is_restored", [True, False], ids=["restored", "only_the_slot"])
+def test_copy_of_the_files(worker: Callable[[str], Worker], stack: ExitStack, directory: Path,
+                           is_restored: bool) -> None:
+    """The WAL passes the offset again before the connector looks. A slot alone also falls back in a crash."""
+    server = started(stack, Server(directory, None))
+    it = Case(f"copy_{is_restored:d}", server, worker)
+    stack.callback(it.close)
+    connector = it.connector().start()
+    files = server.directory / "data" / ("" if is_restored else "pg_replslot")
+    server.stop()
+    subprocess.run(["cp", "-a", files, directory / "copy"], check=True)
+    server.start()
+    it.insert(2)
+    connector.wait_confirmed()
+    connector.stop()
+    server.stop()
+    shutil.rmtree(files)
+    (directory / "copy").rename(files)
+    server.start()
+    it.insert(3)
+    it.sql("SELECT pg_switch_wal()")
+    if is_restored:
+        connector.resume().fails_with("new transactions before the offset")
+    else:
+        connector.resume().has("r1 c2 c3")

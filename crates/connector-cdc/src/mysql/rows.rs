@@ -130,7 +130,13 @@ impl Rows<'_> {
         let types: Option<Option<String>> =
             connection.exec_first(order, (&path[0], &path[1])).await?;
         let names: Vec<&str> = key.iter().map(|column| column.name.as_str()).collect();
-        let order = types.flatten().map(|types| format!("{}: {types}", names.join(",")));
+        // Another table may have taken the name.
+        let created = "SELECT CAST(create_time AS CHAR) FROM information_schema.tables \
+                       WHERE table_schema = ? AND table_name = ?";
+        let created: Option<Option<String>> =
+            connection.exec_first(created, (&path[0], &path[1])).await?;
+        let created = created.flatten().unwrap_or_default();
+        let order = types.flatten().map(|types| format!("{}: {types}; {created}", names.join(",")));
         let mut rest = PendingTable::new("", path);
         rest.after = writer.resume_key(index, order).await;
         Ok(chunks::select(&rest, mapped, &key))

@@ -21,6 +21,7 @@ mod quote;
 mod reader;
 mod relation;
 mod resume;
+mod rewind;
 mod settings;
 mod setup;
 mod slot;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use connector::JsonObject;
+use connector::{JsonObject, SourceOffsets};
 use serde_json::Value as Json;
 
 use crate::feed::SourcePosition;
@@ -38,6 +38,8 @@ pub(crate) struct PgPosition {
     pub(crate) slot_limit: Option<u64>,
     /// The hash of the settings that selected the tables.
     pub(crate) table_filter: Option<u32>,
+    /// When the server sent this position, by its own clock, in microseconds since 1970.
+    pub(crate) sent_at: Option<i64>,
     /// Counts what the reader handed over since it started; it is not stored.
     pub(crate) number: u64,
 }
@@ -80,6 +82,7 @@ impl PgPosition {
             incremental: offset.get(incremental::OFFSET).and_then(Json::as_str).map(Arc::from),
             slot_limit: number(SLOT_LIMIT).map(i64::cast_unsigned),
             table_filter: number(TABLE_FILTER).and_then(|hash| u32::try_from(hash).ok()),
+            sent_at: number(SourceOffsets::ORIGIN),
             number: 0,
         })
     }
@@ -119,6 +122,9 @@ impl SourcePosition for PgPosition {
         }
         if let Some(limit) = self.slot_limit {
             put(SLOT_LIMIT, limit.cast_signed().into());
+        }
+        if let Some(at) = self.sent_at {
+            put(SourceOffsets::ORIGIN, at.into());
         }
         if let Some(hash) = self.table_filter {
             put(TABLE_FILTER, hash.into());

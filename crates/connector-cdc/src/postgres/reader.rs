@@ -15,8 +15,9 @@ use super::error::PgError;
 use super::messages::MessageSchemas;
 use super::position::{PgPosition, SnapshotPosition, lsn_text};
 use super::resume::Resume;
+use super::rewind;
 use super::setup::{self, Alteration};
-use super::slot::{self, Slot, WalEnd};
+use super::slot::{self, Slot};
 use super::snapshot::{self, Snapshot};
 use super::stream::{self, Confirmed, NEW_TABLE, Stream};
 use crate::feed::Outbox;
@@ -79,8 +80,7 @@ impl Reader<'_> {
         let mut queries = Connection::open(self.env, address, false).await?;
         let mut changes = Connection::open(self.env, address, true).await?;
         let slot = slot::find(&mut queries, self.config).await?;
-        let end = slot::wal_end(&mut queries).await?;
-        let start = self.begin(position.clone(), slot.as_ref(), end)?;
+        let start = self.begin(&mut queries, position.clone(), slot.as_ref()).await?;
         // The task of a hung worker may still advance the slot, so no older offset may be stored meanwhile.
         if slot.as_ref().is_some_and(|slot| slot.is_active)
             && self.config.options.snapshot != SnapshotMode::InitialOnly
@@ -277,11 +277,11 @@ impl Reader<'_> {
     }
 
     /// Decides where to begin, and refuses to go on where changes would be missing.
-    fn begin(
+    async fn begin(
         &self,
+        queries: &mut Connection,
         position: Option<PgPosition>,
         slot: Option<&Slot>,
-        end: WalEnd,
     ) -> Result<StartPosition, PgError> {
         let mode = self.config.options.snapshot;
         let Some(position) =
@@ -296,7 +296,12 @@ impl Reader<'_> {
         if mode == SnapshotMode::Always && position.number == 0 {
             return Ok(StartPosition::Snapshot);
         }
-        match slot::discontinuity(&self.config.slot, slot, &position, end, self.config.mismatch) {
+        let (config, end) = (self.config, slot::wal_end(queries).await?);
+        let mut reason = slot::discontinuity(&config.slot, slot, &position, end, config.mismatch);
+        if let (None, Some(slot)) = (&reason, slot) {
+            reason = rewind::discontinuity(queries, config, slot, &position).await?;
+        }
+        match reason {
             None => Ok(StartPosition::Changes(position)),
             Some(reason) if mode == SnapshotMode::WhenNeeded => {
                 tracing::warn!("{reason}; taking a new snapshot");

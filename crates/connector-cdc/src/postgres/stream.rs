@@ -26,7 +26,7 @@ use crate::incremental::{Incremental, PendingTable, Signal};
 use crate::records::{Operation, Recorder};
 
 /// The time from 1970 to 2000, where PostgreSQL begins to count, in microseconds.
-const EPOCH: i64 = 946_684_800_000_000;
+pub(super) const EPOCH: i64 = 946_684_800_000_000;
 /// Stands for the signal of a snapshot that the connector starts itself.
 pub(super) const NEW_TABLE: &str = "new-table";
 /// The publication is checked once in so many status intervals.
@@ -182,14 +182,14 @@ impl Stream<'_> {
             b'w' => {
                 let lsn = body.try_get_u64().map_err(malformed)?;
                 body.try_get_u64().map_err(malformed)?;
-                body.try_get_u64().map_err(malformed)?;
+                self.position.sent_at = body.try_get_i64().map_err(malformed)?.checked_add(EPOCH);
                 self.seen = self.seen.max(lsn);
                 let size = body.len();
                 self.change(lsn, pgoutput::read(body)?, size).await
             }
             b'k' => {
                 let end = body.try_get_u64().map_err(malformed)?;
-                body.try_get_u64().map_err(malformed)?;
+                self.position.sent_at = body.try_get_i64().map_err(malformed)?.checked_add(EPOCH);
                 self.seen = self.seen.max(end);
                 match body.try_get_u8().map_err(malformed)? {
                     0 => Ok(()),
