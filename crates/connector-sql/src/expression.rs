@@ -49,6 +49,12 @@ impl Expression {
             parse_expression(text).map_err(|it| SettingError::new(setting, it.to_string()))?;
         let (functions, mut rejection) = (Functions::builtin(), None);
         syntax.walk(&mut |expr| {
+            if let ExprKind::Column { name, .. } = &expr.kind
+                && ["ROWPARTITION", "ROWOFFSET"].contains(&name.as_str())
+            {
+                rejection =
+                    Some(format!("names {name}, which is not available; add it with InsertField"));
+            }
             let ExprKind::Call { name, arguments } = &expr.kind else { return };
             if functions.get(name).is_none() {
                 rejection = Some(format!("calls the unknown function {name}"));
@@ -82,6 +88,18 @@ impl Expression {
         let (types, row) =
             read.map_err(|reason| self.error(format!("{reason} (topic {})", record.topic)))?;
         if !self.compiled.contains_key(&types) {
+            // Without a schema, a misspelled name is no error.
+            for (path, _) in self
+                .paths
+                .iter()
+                .zip(&types)
+                .filter(|it| it.1.is_none() && self.compiled.is_empty())
+            {
+                tracing::warn!(
+                    "the SQL expression of {}: the first record has no {path}",
+                    self.setting
+                );
+            }
             let mut assumed: Vec<_> =
                 types.iter().map(|it| it.clone().unwrap_or(SqlType::String)).collect();
             self.infer(&self.syntax, &types, &mut assumed);

@@ -54,6 +54,12 @@ fn make(settings: &Settings, _: Part) -> Result<Box<dyn Transform>, SettingError
     };
     let mut assignments = Vec::new();
     for (field, text) in settings.below("set.").values() {
+        if field.contains('.') || field.contains("->") {
+            return Err(SettingError::new(
+                format!("set.{field}"),
+                "can set only a top-level field",
+            ));
+        }
         assignments
             .push((field.as_str().into(), Expression::parse(&format!("set.{field}"), text)?));
     }
@@ -77,6 +83,13 @@ impl Predicate for Expression {
     }
 }
 
+/// Tells whether a CDC source has written this value about itself.
+fn is_cdc_metadata(value: &Data) -> bool {
+    let kinds = [".Heartbeat", ".TransactionMetadataValue", ".SchemaChangeValue", ".Notification"];
+    let name = value.schema.as_ref().and_then(|it| it.name.as_deref()).unwrap_or_default();
+    name.starts_with("io.debezium.") && kinds.iter().any(|kind| name.ends_with(kind))
+}
+
 impl Transform for SqlTransform {
     fn apply(
         &mut self,
@@ -84,8 +97,8 @@ impl Transform for SqlTransform {
         _: Option<i64>,
     ) -> Result<Option<Record>, TransformError> {
         // A tombstone has no fields to judge it by, and a sink needs it to delete what it has got.
-        let is_tombstone = record.value.value.is_null();
-        let applies = |it: &&mut Expression| !(is_tombstone && it.reads_fields());
+        let has_no_row = record.value.value.is_null() || is_cdc_metadata(&record.value);
+        let applies = |it: &&mut Expression| !(has_no_row && it.reads_fields());
         if let Some(filter) = self.filter.as_mut().filter(applies)
             && !filter.test(&record)?
         {
@@ -99,7 +112,7 @@ impl Transform for SqlTransform {
                 _ => return Err(topic.error("the result is not a topic name")),
             },
         };
-        if !is_tombstone && !self.assignments.is_empty() {
+        if !has_no_row && !self.assignments.is_empty() {
             self.assign(&mut record)?;
         }
         Ok(Some(Record { topic: topic.unwrap_or(record.topic), ..record }))

@@ -23,6 +23,12 @@ pub(crate) fn position<'a>(
     names.clone().position(|name| name == wanted).or_else(|| names.position(upper))
 }
 
+impl std::fmt::Display for Path {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0.join("->"))
+    }
+}
+
 impl Path {
     pub(crate) fn of(expr: &Expr) -> Option<Path> {
         let (mut names, last) = match &expr.kind {
@@ -67,7 +73,7 @@ impl Path {
             .try_fold((&data.value, data.schema.as_deref()), |(value, schema), name| {
                 field(value, schema, name)
             })?;
-        to_sql(value, schema).map_err(|error| format!("{} has {error}", self.0.join("->")))
+        to_sql(value, schema).map_err(|error| format!("{self} has {error}"))
     }
 }
 

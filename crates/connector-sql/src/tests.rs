@@ -64,6 +64,7 @@ fn a_mistake_is_an_error_and_drops_nothing() {
         ("m > 1", "no field M among n, price"),
         ("n", "not a BOOLEAN"),
         ("n / 0 > 1", "zero"),
+        ("ROWPARTITION = 0", "not available"),
         ("nope(n)", "unknown function"),
         ("RANDOM() > 0.5", "not deterministic"),
     ] {
@@ -78,4 +79,12 @@ fn objects_of_an_array_may_differ_in_their_fields() {
     let condition =
         "items[1]->n + items[2]->n = 3.5 AND items[2]->note = 7 AND items[3]->n IS NULL";
     assert_eq!(apply(&[("where", condition)], json), format!("t {json}"));
+}
+
+#[test]
+fn a_heartbeat_passes_and_a_nested_field_cannot_be_set() {
+    let heartbeat = r#"{"schema": {"type": "struct", "name": "io.debezium.connector.common.Heartbeat",
+        "fields": [{"field": "ts_ms", "type": "int64"}]}, "payload": {"ts_ms": 1}}"#;
+    assert_eq!(apply(&[("where", "op <> 'd'"), ("set.a", "op")], heartbeat), r#"t {"ts_ms":1}"#);
+    assert!(apply(&[("set.address.city", "'x'")], "{}").contains("top-level"));
 }
