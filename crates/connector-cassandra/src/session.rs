@@ -110,7 +110,10 @@ impl Connection {
     }
 
     /// Returns the name, kind and type of each column.
-    async fn describe(&self, table: &Table) -> Result<Vec<(String, String, String)>, RemoteError> {
+    pub(crate) async fn describe(
+        &self,
+        table: &Table,
+    ) -> Result<Vec<(String, String, String)>, RemoteError> {
         let text = "SELECT column_name, kind, type FROM system_schema.columns \
                     WHERE keyspace_name = ? AND table_name = ?";
         let result = Box::pin(self.0.query_unpaged(text, (&table.keyspace, &table.name))).await;

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use connector::{Error, Errors, Progress, Refused, SinkRecord, SinkTask, TopicPartition};
 use connector_io::Error as RemoteError;
 use env::Env;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use crate::row::bind;
 use crate::session::{Connection, Writer};
@@ -22,25 +22,47 @@ pub(crate) struct Task {
     config: Config,
     errors: Arc<dyn Errors>,
     session: Option<Arc<Session>>,
+    /// Names, kinds and types of the columns for which the writers were prepared.
+    columns: Vec<(String, String, String)>,
     progress: Progress,
     times: TimestampGenerator,
+}
+
+async fn describe(
+    connection: &Connection,
+    config: &Config,
+) -> Result<Vec<(String, String, String)>, RemoteError> {
+    Ok(try_join_all(config.tables.iter().map(|table| connection.describe(table))).await?.concat())
 }
 
 impl Task {
     pub(crate) fn new(env: &Env, config: Config, errors: Arc<dyn Errors>) -> Self {
         let (progress, times) = (Progress::default(), TimestampGenerator::default());
-        Task { env: env.clone(), config, errors, session: None, progress, times }
+        Task {
+            env: env.clone(),
+            config,
+            errors,
+            session: None,
+            columns: Vec::new(),
+            progress,
+            times,
+        }
     }
 
     async fn connect(&mut self) -> Result<Arc<Session>, RemoteError> {
-        if let Some(session) = &self.session {
+        // A re-created table may have other types of the same size, which the server would not reject.
+        if let Some(session) = &self.session
+            && describe(&session.0, &self.config).await? == self.columns
+        {
             return Ok(Arc::clone(session));
         }
         let connection = Connection::open(&self.env, &self.config.address).await?;
+        let columns = describe(&connection, &self.config).await?;
         let mut writers = Vec::with_capacity(self.config.tables.len());
         for table in &self.config.tables {
             writers.push(connection.writer(table).await?);
         }
+        self.columns = columns;
         Ok(Arc::clone(self.session.insert(Arc::new((connection, writers)))))
     }
 
