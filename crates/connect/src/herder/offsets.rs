@@ -169,6 +169,17 @@ async fn alter_group(
         }
     }
     if !set.is_empty() {
+        // A commit for an unknown partition is retried until it times out.
+        let mut names: Vec<Str> = set.keys().map(|(topic, _)| topic.clone()).collect();
+        names.dedup();
+        for topic in admin.cluster().metadata(Some(&names)).await?.topics {
+            if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                return Err(ApiError::bad(format!(
+                    "topic {} does not exist",
+                    topic.name.unwrap_or_default()
+                )));
+            }
+        }
         admin.alter_group_offsets(group, &set).await?;
     }
     if !removed.is_empty() {

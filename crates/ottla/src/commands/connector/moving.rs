@@ -89,9 +89,11 @@ pub(super) async fn move_connector(
     let validation = check(&to, &config).await?;
     let defaults = keep_defaults(&from, &mut config, &validation).await?;
     from.ask(Method::PUT, "/stop", None).await?;
+    let mut has_group_offsets = false;
     let moved = async {
         from.until_stopped(env).await?;
         let offsets = from.insist(env, Method::GET, "/offsets", None).await?;
+        has_group_offsets = offsets["offsets"][0]["offset"].get("kafka_offset").is_some();
         create(env, &to, name, (&config, &offsets)).await
     };
     if let Err(error) = moved.await {
@@ -108,6 +110,15 @@ pub(super) async fn move_connector(
         to.insist(env, Method::PUT, resumption(&state), None).await?;
     }
     let mut text = format!("moved {name} to {}\n{defaults}", to.worker.at.url());
+    if has_group_offsets
+        && let (Some(old), Some(new)) = (cluster_id(&from).await, cluster_id(&to).await)
+        && old != new
+    {
+        text.push_str(
+            "warning: the destination is another Kafka cluster. Unless its topics have the same \
+             offsets, as a mirror's do, the sink skips records: reset its offsets\n",
+        );
+    }
     let own = |setting: &&str| config.get(*setting).is_some();
     if !["key.converter", "value.converter"].iter().all(own) {
         text.push_str(
@@ -116,6 +127,10 @@ pub(super) async fn move_connector(
         );
     }
     Ok(text)
+}
+
+async fn cluster_id(side: &Side<'_>) -> Option<Value> {
+    side.worker.ask(Method::GET, "/".to_owned(), None).await.ok()?.get("kafka_cluster_id").cloned()
 }
 
 /// What brings a stopped connector into the state that it had.
