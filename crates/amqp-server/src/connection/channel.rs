@@ -6,6 +6,7 @@ use std::sync::Arc;
 use amqp_codec::{Method, MethodId, Payload, id};
 use amqp_core::channel::{Assembler, Confirms, Publish, Unacked};
 use amqp_core::queue::{ConsumerId, Verdict};
+
 use amqp_core::{Code, Message};
 use bytes::Bytes;
 use client::Str;
@@ -141,6 +142,16 @@ impl Connection {
             .retain(|(failed, error, _)| *failed != number || error.code.closes_connection());
         self.client.node.statistics.channels.down();
         self.publisher.buffered -= channel.roll_back() + channel.assembler.buffered();
+        // A queue that is deleted with its last consumer must not dead-letter the requeued messages first.
+        let (first, others) = std::mem::take(&mut channel.consumers)
+            .into_iter()
+            .partition(|(_, it)| it.is_last_of_limited_queue(&self.client.node));
+        channel.consumers = others;
+        for (id, subscription) in first {
+            subscription.source.advance();
+            subscription.source.flush().await;
+            _ = self.end_subscription(id, &subscription).await;
+        }
         for (_, held) in channel.unacked.take_all() {
             self.settle(&channel.shared_prefetch, held, Verdict::Requeue);
         }

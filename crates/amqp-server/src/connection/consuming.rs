@@ -27,6 +27,12 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
+    /// Tells whether its end deletes a queue that drops its head when it is full.
+    pub(super) fn is_last_of_limited_queue(&self, node: &crate::node::Node) -> bool {
+        let queue = self.local.queue();
+        queue.auto_delete && queue.settings.drops_head() && self.local.consumer_count(node) == 1
+    }
+
     fn is_for_replies(&self) -> bool {
         self.local.queue().name == names::REPLY_TO
     }

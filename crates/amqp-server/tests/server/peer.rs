@@ -213,7 +213,7 @@ impl Peer {
     }
 
     /// Returns the numbers of messages and consumers.
-    async fn declare_as(
+    pub(crate) async fn declare_as(
         &mut self,
         queue: &str,
         [passive, exclusive, auto_delete]: [bool; 3],

@@ -157,6 +157,24 @@ fn a_full_queue_drops_a_requeued_message() {
 }
 
 #[test]
+fn an_auto_delete_queue_goes_before_its_requeued_messages_overflow() {
+    with_both_kinds(&[], async |world, peer| {
+        let arguments =
+            [to_fanout(), ("x-max-length", Value::I8(1))].map(|(name, it)| (name.to_owned(), it));
+        peer.declare_as("auto", [false, false, true], Table(arguments.into())).await.unwrap();
+        peer.consume("auto", 0).await.unwrap();
+        for body in ["a", "b", "c"] {
+            peer.publish("auto", &[body]).await;
+            peer.next().await;
+        }
+        // The error closes the channel.
+        assert_eq!(peer.counts("missing").await, Err(404));
+        world.env.sleep(seconds(1)).await;
+        assert_eq!((peer.counts("auto").await, peer.counts("dead").await), (Err(404), Ok((0, 0))));
+    });
+}
+
+#[test]
 fn a_limit_in_bytes_covers_all_priorities() {
     let arguments = [("x-max-priority", Value::I8(2)), ("x-max-length-bytes", Value::I8(6))];
     with_both_kinds(&arguments, async |_, peer| {
