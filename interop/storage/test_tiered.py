@@ -160,6 +160,7 @@ def test_aiven(directory: pathlib.Path, stack: contextlib.ExitStack, compression
 
 def take_turns(directory: pathlib.Path, stack: contextlib.ExitStack, kind: type[Apache], settings: Settings) -> None:
     store = pathlib.Path(str(settings.get("rsm.config.dir") or settings["rsm.config.storage.root"]))
+    settings = {**settings, "rlmm.config.remote.log.metadata.topic.num.partitions": 1}
     # A deleted topic's segments that Apache Kafka has uploaded stay for the grace period.
     ours = nodes.Ottla(directory / "ottla", {**NO_HTTP, **settings, "remote.log.sweep.grace.ms": 0})
     theirs = kind(directory / "apache", {
@@ -174,6 +175,9 @@ def take_turns(directory: pathlib.Path, stack: contextlib.ExitStack, kind: type[
         start_reassignment(servers, [number])
         eventually(f"{name} is rebuilt and leads", lambda: placement(servers), (number, [number]))
         history.check(servers, f"{name} serves the history")
+    # Apache Kafka leaves the deletion to the topic's leader, and Ottla to the leader of this partition.
+    start_reassignment(servers, [2], "__remote_log_metadata")
+    eventually("Apache Kafka has the metadata", lambda: placement(servers, "__remote_log_metadata"), (2, [2]))
     ottla("kafka-topics", "--bootstrap-server", servers, "--delete", "--topic", TOPIC)
     eventually("the deleted topic leaves no file", lambda: list(store.rglob("*.log")), [])
 

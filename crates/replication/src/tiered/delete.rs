@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use metadata::{Image, features};
 use tier::{Event, PartitionId, RemoteSegment, SegmentState};
 
 use super::{Failure, Tiering};
@@ -78,7 +79,9 @@ impl Tiering {
         let margin_ms = self.config.load().remote_log.sweep_grace_ms;
         for (id, segments) in self.metadata.all() {
             let is_dropped = match image.topics.by_id(id.0) {
-                None => self.source_of(id).is_ok_and(|source| source.leader == self.node_id),
+                None => self
+                    .source_of(id)
+                    .is_ok_and(|source| purger(&image, source.leader) == self.node_id),
                 Some(topic) => replicas.get(&topic.name, id.1).is_ok_and(|partition| {
                     partition.topic_id() == id.0 && !partition.is_tiered() && partition.is_leader()
                 }),
@@ -101,4 +104,11 @@ impl Tiering {
             });
         }
     }
+}
+
+/// Returns the broker that purges for the leader of a metadata partition. One of Apache Kafka does not, so
+/// the first of Ottla's stands in for it.
+fn purger(image: &Image, leader: i32) -> i32 {
+    let brokers = image.cluster.unfenced().filter(|it| it.features.contains_key(features::TENANTS));
+    brokers.map(|it| it.id).min_by_key(|id| (*id != leader, *id)).unwrap_or(leader)
 }
