@@ -131,7 +131,7 @@ impl<P: Protocol> GroupSession<P> {
 
     /// Returns a lease on the present membership, if the member is in a broker.
     pub(crate) fn lease(&self) -> Option<Lease> {
-        self.shared.is_in_broker.then(|| self.shared.grantor.lease())
+        self.shared.is_in_broker.then(|| self.shared.grantor.lease(self.cluster().env()))
     }
 
     pub(crate) fn member(&self) -> GroupMetadata {

@@ -5,6 +5,7 @@
 //! shortly after a successful heartbeat, and TCP discards what it cannot deliver in that time. A member
 //! that is replaced and back within one lease can still write: only transactions fence it for sure.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use env::{Env, Instant, watch};
@@ -30,6 +31,9 @@ pub(crate) struct Grantor(watch::Sender<Term>);
 pub(crate) struct Lease {
     number: u64,
     terms: watch::Receiver<Term>,
+    env: Env,
+    /// A broker reads nothing while it throttles, which TCP would take for silence.
+    throttled_until: Mutex<Instant>,
 }
 
 impl Grantor {
@@ -37,9 +41,14 @@ impl Grantor {
         Self(watch::Sender::new(Term::default()))
     }
 
-    pub(crate) fn lease(&self) -> Lease {
+    pub(crate) fn lease(&self, env: &Env) -> Lease {
         let number = self.0.borrow().number;
-        Lease { number, terms: self.0.subscribe() }
+        Lease {
+            number,
+            terms: self.0.subscribe(),
+            env: env.clone(),
+            throttled_until: Mutex::new(env.now()),
+        }
     }
 
     /// Notes that a heartbeat from `sent` has succeeded, and that the next follows within `interval`.
@@ -55,8 +64,19 @@ impl Grantor {
 }
 
 impl Lease {
+    /// Takes the `throttle_time_ms` of a response.
+    pub(crate) fn throttle(&self, ms: i32) {
+        let mut until = self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        *until = (*until).max(self.env.now() + Duration::from_millis(ms.try_into().unwrap_or(0)));
+    }
+
     /// Returns when a request may be sent. The error is retriable unless the lease has ended.
-    pub(crate) async fn wait(&self, env: &Env) -> Result<(), Error> {
+    pub(crate) async fn wait(&self) -> Result<(), Error> {
+        let (env, until) =
+            (&self.env, *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner));
+        if until > env.now() {
+            env.sleep_until(until).await;
+        }
         let mut terms = self.terms.clone();
         let decided =
             terms.wait_for(|term| term.number != self.number || Some(env.now()) < term.until);

@@ -326,7 +326,7 @@ async fn send(
         transaction.enlist(shared, (&queue.topic, queue.partition), &connection).await?;
     }
     if let Some(lease) = &shared.lease {
-        lease.wait(cluster.env()).await?;
+        lease.wait().await?;
     }
     let to = (leader, &connection);
     shared.outbox.send(shared, to, (topic, queue.partition), batch).await.map(State::Sent)

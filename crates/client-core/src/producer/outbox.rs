@@ -18,6 +18,7 @@ use super::{Shared, transaction};
 use crate::cluster::Role;
 use crate::connection::{Answer, Connection};
 use crate::error::{Error, check};
+use crate::lease::Lease;
 
 /// The response to a request, which all its batches wait for.
 enum Response {
@@ -45,6 +46,7 @@ pub(super) struct Sent {
     topic: Arc<Topic>,
     partition: i32,
     response: SharedResponse,
+    lease: Option<Arc<Lease>>,
 }
 
 impl Outbox {
@@ -82,7 +84,12 @@ impl Outbox {
                 send_request(shared, connection, std::mem::replace(&mut waiting, rest)).await;
             }
         }
-        Ok(Sent { topic, partition, response: response.await.map_err(|_| Error::Closed)? })
+        Ok(Sent {
+            topic,
+            partition,
+            lease: shared.lease.clone(),
+            response: response.await.map_err(|_| Error::Closed)?,
+        })
     }
 }
 
@@ -133,7 +140,13 @@ impl Sent {
         let mut response = self.response.lock().await;
         loop {
             match &mut *response {
-                Response::Awaited(answer) => *response = Response::Arrived(answer.wait().await),
+                Response::Awaited(answer) => {
+                    let arrived = answer.wait().await;
+                    if let (Some(lease), Ok(arrived)) = (&self.lease, &arrived) {
+                        lease.throttle(arrived.throttle_time_ms);
+                    }
+                    *response = Response::Arrived(arrived);
+                }
                 Response::Arrived(Ok(arrived)) => return self.read(arrived),
                 Response::Arrived(Err(error)) => return Err(error.clone()),
                 Response::Never => return Ok(-1),

@@ -52,6 +52,10 @@ impl StreamThread {
             Some(Event::TopologyRejected) => {
                 let replaced = Box::pin(self.member.replace_topology(&self.session, self.index));
                 self.instance.unless_stopping(replaced).await.transpose()?;
+                // The producer belongs to the former member.
+                self.abandon();
+                self.target = None;
+                return Ok(());
             }
         }
         if self.reconcile_due.take_if(|due| *due <= now).is_some()
