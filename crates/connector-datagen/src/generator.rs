@@ -112,6 +112,7 @@ impl Generator {
         let sum = |parts: &[Generator]| parts.iter().map(Self::size).fold(0, u64::saturating_add);
         let inner = match self {
             Self::Text(pattern) => pattern.size(),
+            Self::Options(values) => values.iter().map(size_of).max().unwrap_or(0) as u64,
             Self::Affixed(prefix, text, suffix) => {
                 text.size().saturating_add((prefix.len() + suffix.len()) as u64)
             }
@@ -122,5 +123,15 @@ impl Generator {
             _ => 0,
         };
         inner.saturating_add(1)
+    }
+}
+
+fn size_of(value: &Value) -> usize {
+    match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Array(items) | Value::Struct(items) => items.iter().map(|it| 1 + size_of(it)).sum(),
+        Value::Map(pairs) => pairs.iter().map(|(key, it)| 2 + size_of(key) + size_of(it)).sum(),
+        _ => 0,
     }
 }

@@ -151,7 +151,30 @@ impl<'a> Rules<'a> {
         let mut names = json.and_then(Json::as_object).into_iter().flatten().map(|(name, _)| name);
         match names.find(|name| !RULES.contains(&name.as_str())) {
             Some(name) => Err(format!("unknown arg.properties {name}; use {}", RULES.join(", "))),
-            None => Ok(Rules(json)),
+            None => Rules(json).checked(),
+        }
+    }
+
+    fn checked(self) -> Result<Self, String> {
+        let objects: [(_, &[_]); 3] = [
+            ("range", &["min", "max"]),
+            ("length", &["min", "max"]),
+            ("iteration", &["start", "restart", "step", "initial"]),
+        ];
+        for (rule, keys) in objects {
+            let Some(json) =
+                self.get(rule).filter(|it| rule != "length" || it.as_number().is_none())
+            else {
+                continue;
+            };
+            if !json.as_object().is_some_and(|it| it.keys().all(|key| keys.contains(&key.as_str())))
+            {
+                return Err(format!("{rule} must be an object with {}", keys.join(", ")));
+            }
+        }
+        match self.get("odds").is_some_and(|it| it.as_number().is_none()) {
+            true => Err("odds must be a number".to_owned()),
+            false => Ok(self),
         }
     }
 

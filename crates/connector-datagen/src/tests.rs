@@ -52,6 +52,12 @@ fn rules_decide_the_values_or_are_rejected() {
         ),
         (r#""array", "items": "int""#, r#""options": [[1]]"#, "[1] [1] [1] [1]"),
         (r#""int""#, r#""options": [3000000000]"#, "an option does not match"),
+        (r#""int""#, r#""range": {"mx": 9}"#, "range must be an object with min, max"),
+        (
+            r#""array", "items": {"type": "string", "arg.properties": {"options": ["0123456789"]}}"#,
+            r#""length": 1000000"#,
+            "a record could have more than",
+        ),
         (r#""int""#, r#""rnage": {}"#, "unknown arg.properties rnage"),
         (r#""string""#, r#""regex": "(a{9999}){9999}""#, "a record could have more than"),
     ] {

@@ -98,6 +98,14 @@ struct FileSinkTask {
 }
 
 impl FileSinkTask {
+    fn sync(&self) -> io::Result<()> {
+        match self.file.sync_data() {
+            // A device such as /dev/null cannot be synced.
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+            synced => synced,
+        }
+    }
+
     /// Opens the path again, since the file may have been rotated, deleted or truncated.
     fn append(&mut self, lines: &[u8]) -> io::Result<()> {
         if self.is_torn && self.file.len()? > self.end {
@@ -105,9 +113,8 @@ impl FileSinkTask {
         }
         let file = self.env.files().open(&self.path, OpenOptions::create())?;
         let end = file.len()?;
-        // A device such as /dev/null has no length, and cannot be synced.
-        if end != self.end && self.file.len()? > 0 {
-            self.file.sync_data()?;
+        if end != self.end {
+            self.sync()?;
         }
         (self.file, self.end, self.is_torn) = (file, end, true);
         self.file.write_all_at(lines, end)?;
@@ -135,8 +142,7 @@ impl SinkTask for FileSinkTask {
         &mut self,
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
-        let synced = self.file.sync_data();
-        synced.map_err(|error| Error::Retry(format!("{}: {error}", self.path)))?;
+        self.sync().map_err(|error| Error::Retry(format!("{}: {error}", self.path)))?;
         Ok(read.clone())
     }
 }

@@ -54,22 +54,10 @@ async fn run(
     history.create().await?;
     let mode = config.options.snapshot;
     let is_interrupted = position.as_ref().is_some_and(|it| it.snapshot == Some(false));
-    let position = match position {
-        // Other writers of offsets may not have completed the schema history.
-        Some(position) if is_interrupted && position.file_origin.is_none() => None,
-        Some(_) if mode == SnapshotMode::InitialOnly && !is_interrupted => return Ok(()),
-        Some(position) => match discontinuity(config, &mut queries, &position).await? {
-            None => Some(position),
-            Some(reason) if is_interrupted || mode == SnapshotMode::WhenNeeded => {
-                tracing::warn!(
-                    "{reason}; taking a new snapshot, which has no events for deleted rows"
-                );
-                None
-            }
-            Some(reason) => return Err(changes_missing(reason, &position)),
-        },
-        None => None,
-    };
+    if mode == SnapshotMode::InitialOnly && position.is_some() && !is_interrupted {
+        return Ok(());
+    }
+    let position = resumable(config, &mut queries, position).await?;
     let is_resumed = position.is_some();
     let has_rows = mode != SnapshotMode::Never && mode != SnapshotMode::Recovery;
     let connection = &mut queries;
@@ -112,6 +100,28 @@ async fn run(
             blocking_snapshot(&mut stream.output, &mut queries).await?;
         }
         stream.follow(&mut queries).await?;
+    }
+}
+
+/// Returns the stored position, unless a new snapshot takes its place.
+async fn resumable(
+    config: &Config,
+    queries: &mut Conn,
+    position: Option<BinlogPosition>,
+) -> Result<Option<BinlogPosition>, MySqlError> {
+    let Some(position) = position else { return Ok(None) };
+    let is_interrupted = position.snapshot == Some(false);
+    // Other writers of offsets may not have completed the schema history.
+    if is_interrupted && position.file_origin.is_none() {
+        return Ok(None);
+    }
+    match discontinuity(config, queries, &position).await? {
+        None => Ok(Some(position)),
+        Some(reason) if is_interrupted || config.options.snapshot == SnapshotMode::WhenNeeded => {
+            tracing::warn!("{reason}; taking a new snapshot, which has no events for deleted rows");
+            Ok(None)
+        }
+        Some(reason) => Err(changes_missing(reason, &position)),
     }
 }
 

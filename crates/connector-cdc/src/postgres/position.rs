@@ -196,6 +196,7 @@ mod tests {
     #[test]
     fn an_offset_survives_being_stored() {
         let position = PgPosition {
+            sent_at: Some(9),
             lsn: 200,
             progress: None,
             commit: Some(100),

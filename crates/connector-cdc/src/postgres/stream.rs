@@ -88,6 +88,11 @@ pub(crate) struct OpenTransaction {
     replicated: Option<(Arc<str>, u64)>,
 }
 
+/// Early releases of PostgreSQL 10 to 12 send 0.
+fn send_time(micros: i64) -> Option<i64> {
+    micros.checked_add(EPOCH).filter(|_| micros > 0)
+}
+
 impl Stream<'_> {
     /// Follows changes until something fails, or a signal wants to have tables read first.
     pub(crate) async fn follow(&mut self) -> Result<(), PgError> {
@@ -182,14 +187,14 @@ impl Stream<'_> {
             b'w' => {
                 let lsn = body.try_get_u64().map_err(malformed)?;
                 body.try_get_u64().map_err(malformed)?;
-                self.position.sent_at = body.try_get_i64().map_err(malformed)?.checked_add(EPOCH);
+                self.position.sent_at = send_time(body.try_get_i64().map_err(malformed)?);
                 self.seen = self.seen.max(lsn);
                 let size = body.len();
                 self.change(lsn, pgoutput::read(body)?, size).await
             }
             b'k' => {
                 let end = body.try_get_u64().map_err(malformed)?;
-                self.position.sent_at = body.try_get_i64().map_err(malformed)?.checked_add(EPOCH);
+                self.position.sent_at = send_time(body.try_get_i64().map_err(malformed)?);
                 self.seen = self.seen.max(end);
                 match body.try_get_u8().map_err(malformed)? {
                     0 => Ok(()),

@@ -88,7 +88,9 @@ impl Probe<'_> {
             return Ok(now);
         };
         let (table, counter) = (self.table, self.counter);
-        if origin.storage == former.storage {
+        // The catalog does not show every truncation, but that leaves another first row with no higher ID.
+        let is_rewritten = origin.storage != former.storage;
+        if !is_rewritten && (origin == former || origin.first > former.first) {
             return Ok(now);
         }
         let query = format!(
@@ -100,14 +102,14 @@ impl Probe<'_> {
         let has_other_start = origin.first != former.first && origin.first <= position;
         if !origin.continues(former) || has_other_start && last < position {
             return Err(Error::Failed(format!(
-                "table {table} was rewritten and has another first row. If it was re-created or \
+                "table {table} has another first row. If it was re-created or \
                  truncated, delete its offset, or rows with {counter} up to {position} are missed; \
                  if it was only altered, set its offset to {position} again"
             )));
         }
-        if has_other_start || last < position {
+        if is_rewritten && has_other_start || last < position {
             tracing::warn!(
-                "table {table} was rewritten, and has {counter} {} to {last}; if it was restored \
+                "table {table} now has {counter} {} to {last}; if it was restored \
                  or re-created, change its offset, or rows up to {position} are missed",
                 origin.first
             );
@@ -142,7 +144,8 @@ impl Probe<'_> {
             (sql.literal(schema.as_deref().unwrap_or_default()), sql.literal(name));
         match sql {
             Dialect::Postgres => format!(
-                "SELECT concat_ws(' ', oid, relfilenode, system_identifier) \
+                "SELECT concat_ws(' ', oid, relfilenode, system_identifier, \
+                 (SELECT sum(pg_relation_filenode(inhrelid)::bigint) FROM pg_inherits WHERE inhparent = pg_class.oid)) \
                  FROM pg_class, pg_control_system() WHERE oid = to_regclass({}) AND relkind IN ('r', 'p')",
                 sql.literal(&sql.table(self.table))
             ),
