@@ -53,6 +53,9 @@ def delivery(connect, pipeline, numbers):
     def check():
         if failure := connect.failure("copy"):
             return failure
+        if isinstance(pipeline, pipelines.Avro):
+            # A converter checks its cached IDs every ten seconds, and only while records flow.
+            pipeline.write(FORMER[:1])
         found = set(pipeline.read())
         missing, wrong = sorted({*numbers} - found), sorted(found - {*numbers, *FORMER})
         expect(not missing and not wrong, f"wrong: {wrong}, missing: {missing}, status: {connect.status('copy')[1:]}")
