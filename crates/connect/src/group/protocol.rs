@@ -192,7 +192,8 @@ mod tests {
         let units =
             (0..500).map(|n| Unit { connector: format!("connector-{n}"), task: 0 }).collect();
         let state = WorkerState { url: "http://h:1/".to_owned(), offset: 3, units };
-        let bytes = state.encode(2, &Assignment::default()).expect("it fits");
+        let current = Assignment { leader: "w".to_owned(), ..Assignment::default() };
+        let bytes = state.encode(2, &current).expect("it fits");
         assert_eq!(WorkerState::decode(bytes).expect("it is whole"), state);
     }
 }

@@ -250,7 +250,10 @@ fn a_stop_was_not_clean_if_the_disk_has_damaged_records_since() {
     append(&mut log, batch(1, 10, NOW), 0);
     close(&dirs, &mut log);
     drop((dirs, log));
-    host.disk().corrupt(node.path("00000000000000000000.log"), magic).unwrap();
+    // The magic byte alone would be repaired, so the checksum after it is damaged too.
+    for at in [magic, magic + 1] {
+        host.disk().corrupt(node.path("00000000000000000000.log"), at).unwrap();
+    }
     let (dirs, log) = world.start().log(&settings);
     assert_eq!(log.log_end_offset(), 2);
     // With the epoch the controller would hold that this replica has all that is committed.
