@@ -284,6 +284,10 @@ impl StreamsGroup {
         let (metadata, before) = (sender.metadata, sender.before);
         let joins = request.member_epoch == 0;
         let has_moved = current.assigned != before.current.assigned;
+        // The response with the last change may have been lost.
+        let is_full = request.rebalance_timeout_ms != -1 && request.process_id.is_some();
+        let is_behind = is_full
+            && request.owned().is_some_and(|owned| owned != current.assigned.without_epochs());
         if metadata.user_endpoint != before.metadata.user_endpoint
             || ((joins || has_moved) && metadata.user_endpoint.is_some())
         {
@@ -327,7 +331,7 @@ impl StreamsGroup {
             task_offset_interval_ms: ctx.settings.task_offset_interval_ms,
             acceptable_recovery_lag: Some(ctx.settings.acceptable_recovery_lag),
             needs_description,
-            tasks: (joins || has_moved).then(|| current.assigned.without_epochs()),
+            tasks: (joins || has_moved || is_behind).then(|| current.assigned.without_epochs()),
             endpoint_epoch: if status.is_stored { self.endpoint_epoch } else { 0 },
             endpoints,
             statuses,

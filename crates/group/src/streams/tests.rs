@@ -287,6 +287,19 @@ fn tasks_end_when_topics_do_not_fit_any_more() {
     assert_eq!(world.state(), "NotReady");
 }
 
+#[test]
+fn a_full_heartbeat_gets_an_assignment_that_its_member_has_missed() {
+    let mut world = World::new(&ALL);
+    world.beat(joining("a"));
+    world.beat(joining("b"));
+    let full =
+        |tasks| owning(StreamsHeartbeat { member_epoch: 2, topology: None, ..joining("a") }, tasks);
+    for _ in 0..2 {
+        assert_eq!(world.beat(full("0_0 0_1 1_0 1_1")), "epoch 2: 0_0 1_0");
+    }
+    assert_eq!(world.beat(full("0_0 1_0")), "epoch 3");
+}
+
 /// A second member: the first gives up half of its tasks before the second gets them.
 #[test]
 fn tasks_move_without_being_owned_twice() {
