@@ -95,6 +95,7 @@ def stored(bootstrap, worker, folder):
                 continue  # Ottla's workers all read it; Apache Kafka's call the one with the connector, unless tasks are meant, too.
             if kind == "configs" and "properties" in value:
                 value = json.dumps(json.loads(value), sort_keys=True)  # the order of settings says nothing
+            value = re.sub(r'"ottla_origin":\d+,', "", value)  # COMPAT.md lists it.
             value = re.sub(r'"generation":\d+', '"generation":N', value)
             value = re.sub(r'"discoverTimestamp":\d+', '"discoverTimestamp":N', value)
             lines.append(mask(f"{key} = {value}", worker, folder))
