@@ -61,8 +61,11 @@ impl Origin {
 
     /// Old rows may have been deleted since `former`, and columns added or dropped.
     fn continues(&self, former: &Origin) -> bool {
-        let has_all =
-            |one: &Origin, of: &Origin| of.values.iter().all(|it| one.values.contains(it));
+        let count =
+            |origin: &Origin, value| origin.values.iter().filter(|it| **it == value).count();
+        let has_all = |one: &Origin, of: &Origin| {
+            of.values.iter().all(|it| count(one, *it) >= count(of, *it))
+        };
         self.storage == former.storage
             || self.first > former.first
             || has_all(self, former)
@@ -179,6 +182,7 @@ mod tests {
             ("a dropped column", "[8,5,[5,30]]", true),
             ("a truncation that keeps the counter", "[8,9,[9,21,31]]", true),
             ("another first row", "[8,5,[5,21,30]]", false),
+            ("a value that equals the ID", "[8,5,[5,5,30]]", false),
             ("a counter that starts again", "[8,1,[1,20,30]]", false),
         ] {
             assert_eq!(Origin::parse(now).unwrap().continues(&former), continues, "{what}");
