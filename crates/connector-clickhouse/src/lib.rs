@@ -6,6 +6,7 @@
 mod check;
 mod column_type;
 mod error;
+mod members;
 mod number;
 mod row;
 mod server;

@@ -1,11 +1,12 @@
 //! Turns records into rows, and rows into lines of JSONEachRow.
 
 use connector::debezium::{Envelope, Operation};
-use connector::{Data, Kind, Refused, Schema, SinkRecord, Value};
+use connector::{Data, Refused, SinkRecord, Value};
 use convert::JsonCodec;
 
+use crate::members::{self, Member, structs};
 use crate::settings::Config;
-use crate::table::Table;
+use crate::table::{NestedColumn, Table};
 use crate::temporal::DateRules;
 use crate::value;
 use crate::version::Versions;
@@ -74,18 +75,8 @@ impl Row {
     }
 
     /// Names, values and schemas of the fields.
-    pub(crate) fn fields(&self) -> impl Iterator<Item = (&str, &Value, Option<&Schema>)> {
-        let (values, pairs) = match &self.data.value {
-            Value::Struct(values) => (&values[..], &[][..]),
-            Value::Map(pairs) => (&[][..], &pairs[..]),
-            _ => (&[][..], &[][..]),
-        };
-        let fields = self.data.schema.as_ref().map_or(&[][..], |schema| schema.fields());
-        let fields = fields.iter().zip(values);
-        let fields = fields.map(|(field, value)| (&*field.name, value, Some(&*field.schema)));
-        fields.chain(
-            pairs.iter().map(|(key, value)| (key.as_text().unwrap_or_default(), value, None)),
-        )
+    pub(crate) fn fields(&self) -> impl Iterator<Item = Member<'_>> {
+        members::of(&self.data.value, self.data.schema.as_deref())
     }
 
     /// Finds the column of a field: the one with its name, or else one that differs only in case
@@ -97,9 +88,44 @@ impl Row {
         })
     }
 
+    /// As [`Row::column`], for the parts of a `Nested` column.
+    fn nested<'a>(
+        &'a self,
+        table: &'a Table,
+        field: &'a str,
+    ) -> impl Iterator<Item = NestedColumn<'a>> + Clone {
+        let is_exact = table.nested().any(|it| it.name == field);
+        let is_similar = move |name: &str| {
+            !is_exact && name.eq_ignore_ascii_case(field) && self.data.field(name).is_none()
+        };
+        table.nested().filter(move |it| it.name == field || is_similar(it.name))
+    }
+
+    /// Returns the paths of the fields and their members that the table has no place for.
+    pub(crate) fn unmatched(&self, table: &Table) -> Vec<String> {
+        let mut paths = Vec::new();
+        for field @ (name, value, schema) in self.fields() {
+            if let Some(at) = self.column(table, name) {
+                members::add_unmatched(field, &table.columns[at].column_type, &mut paths);
+            } else if self.has_column(table, name) {
+                let columns = self.nested(table, name).map(|it| (it.member, it.item_type));
+                for item in structs(value).unwrap_or_default() {
+                    members::add_unmatched_of_struct(
+                        (name, item, members::item_schema(schema)),
+                        &columns,
+                        &mut paths,
+                    );
+                }
+            } else {
+                paths.push(name.to_owned());
+            }
+        }
+        paths
+    }
+
     pub(crate) fn has_column(&self, table: &Table, field: &str) -> bool {
         self.column(table, field).is_some()
-            || table.nested(field).next().is_some()
+            || self.nested(table, field).next().is_some()
                 && self.fields().any(|(name, value, _)| {
                     name == field && (value.is_null() || structs(value).is_some())
                 })
@@ -124,11 +150,10 @@ impl Row {
         for (name, value, schema) in self.fields() {
             let Some(at) = self.column(table, name) else {
                 if let Some(items) = structs(value) {
-                    nested.extend(
-                        table
-                            .nested(name)
-                            .map(|(at, member)| (at, member_array(items, schema, member))),
-                    );
+                    let columns = self.nested(table, name);
+                    let has_column = |name: &str| columns.clone().any(|it| it.member == name);
+                    let array = |member| members::array(items, schema, member, has_column);
+                    nested.extend(columns.clone().map(|it| (it.position, array(it.member))));
                 }
                 continue;
             };
@@ -174,30 +199,4 @@ impl Row {
         out.extend_from_slice(b"}\n");
         Ok(out)
     }
-}
-
-/// Returns the items of a value that can fill a `Nested` column.
-fn structs(value: &Value) -> Option<&[Value]> {
-    let Value::Array(items) = value else { return None };
-    items.iter().all(|item| matches!(item, Value::Struct(_) | Value::Map(_))).then_some(items)
-}
-
-/// Takes one member from each struct of an array. A missing member is a null without a schema, which
-/// the server replaces with its default.
-fn member_array(items: &[Value], schema: Option<&Schema>, member: &str) -> Data {
-    let (at, schema) = match schema.map(|it| &it.kind) {
-        Some(Kind::Array(item)) => {
-            item.field(member).map(|(at, it)| (at, it.schema.clone())).unzip()
-        }
-        _ => (None, None),
-    };
-    let values = items.iter().map(|item| match item {
-        Value::Struct(values) => values.get(at?),
-        Value::Map(pairs) => {
-            pairs.iter().find(|(key, _)| key.as_text() == Some(member)).map(|it| &it.1)
-        }
-        _ => None,
-    });
-    let value = Value::Array(values.map(|found| found.cloned().unwrap_or(Value::Null)).collect());
-    Data { schema: schema.map(|it| Schema::new(Kind::Array(it)).into()), value }
 }

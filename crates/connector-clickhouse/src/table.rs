@@ -42,6 +42,14 @@ pub(crate) struct Column {
     lowercase: String,
 }
 
+/// One of the array columns `NAME.MEMBER` as which the server stores a `Nested` column.
+pub(crate) struct NestedColumn<'a> {
+    pub(crate) position: usize,
+    pub(crate) name: &'a str,
+    pub(crate) member: &'a str,
+    pub(crate) item_type: &'a ColumnType,
+}
+
 /// The columns that can be written; none if the table does not exist.
 pub(crate) struct Table {
     pub(crate) columns: Vec<Column>,
@@ -73,15 +81,12 @@ impl Table {
         self.positions.get(name).copied()
     }
 
-    /// The array columns `NAME.MEMBER` as which the server stores a `Nested` column, with their members.
-    pub(crate) fn nested(&self, name: &str) -> impl Iterator<Item = (usize, &str)> {
-        let arrays = self
-            .columns
-            .iter()
-            .enumerate()
-            .filter(|(_, it)| matches!(it.column_type, ColumnType::Array(_)));
-        arrays
-            .filter_map(move |(at, it)| Some((at, it.name.strip_prefix(name)?.strip_prefix('.')?)))
+    pub(crate) fn nested(&self) -> impl Iterator<Item = NestedColumn<'_>> + Clone {
+        self.columns.iter().enumerate().filter_map(|(position, column)| {
+            let ColumnType::Array(item_type) = &column.column_type else { return None };
+            let (name, member) = column.name.split_once('.')?;
+            Some(NestedColumn { position, name, member, item_type })
+        })
     }
 
     /// The positions of the columns with this name in any case.
@@ -135,9 +140,9 @@ impl Tables {
         row: &Row,
     ) -> Result<Arc<Table>, RemoteError> {
         if let Some(Cached { table, expires, ignored }) = self.cached.get(name) {
-            let is_known = |field| ignored.contains(field) || row.has_column(table, field);
+            let is_known = |field: &String| ignored.contains(field);
             if self.env.now() < *expires
-                && (ignored.len() >= IGNORED_MAX || row.fields().all(|(field, ..)| is_known(field)))
+                && (ignored.len() >= IGNORED_MAX || row.unmatched(table).iter().all(is_known))
             {
                 return Ok(Arc::clone(table));
             }
@@ -153,8 +158,8 @@ impl Tables {
             table = Table::read(server, name).await?;
         }
         let mut ignored = self.cached.remove(name).map(|old| old.ignored).unwrap_or_default();
-        for (field, ..) in row.fields().filter(|(field, ..)| !row.has_column(&table, field)) {
-            if ignored.len() < IGNORED_MAX && ignored.insert(field.to_owned()) {
+        for field in row.unmatched(&table) {
+            if ignored.len() < IGNORED_MAX && ignored.insert(field.clone()) {
                 tracing::warn!(table = %name, field, "ignoring a field that has no column");
             }
         }

@@ -176,10 +176,8 @@ fn object(
 /// The name of a tuple's element, which may differ from that of its field in case.
 fn element_name(column: &ColumnType, field: &str) -> Value {
     let ColumnType::Tuple(elements) = column else { return Value::text(field) };
-    let names = || elements.iter().map(|(name, _)| name.as_str());
-    let found = names().find(|name| *name == field);
-    let found = found.or_else(|| names().find(|name| name.eq_ignore_ascii_case(field)));
-    Value::text(found.unwrap_or(field))
+    let found = crate::members::find(elements.iter().map(|(name, _)| (name.as_str(), ())), field);
+    Value::text(found.map_or(field, |(name, ())| name))
 }
 
 fn member_type<'a>(column: &'a ColumnType, at: usize, name: Option<&str>) -> &'a ColumnType {
