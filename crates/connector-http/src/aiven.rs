@@ -180,6 +180,7 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
         batch,
         nulls: Nulls::Refuse,
         refusals: OnRejection::Report,
+        reports_error_body: false,
     })
 }
 

@@ -24,6 +24,8 @@ pub(crate) struct Config {
     pub(crate) batch: Batch,
     pub(crate) nulls: Nulls,
     pub(crate) refusals: OnRejection,
+    /// Whether an error report has the response body as its value, instead of a description.
+    pub(crate) reports_error_body: bool,
 }
 
 /// How a value becomes text.

@@ -153,6 +153,14 @@ const PROXY_USER: Setting =
 const PROXY_PASSWORD: Setting =
     Setting::password("http.proxy.password", "Password for the proxy.").or_nothing().group("Proxy");
 
+const ERROR_REPORTS: Setting = Setting::string(
+    "report.errors.as",
+    "The value of an error report: error_string describes the failure, and http_response is \
+     the response body.",
+)
+.default("error_string")
+.group("Reporter");
+
 pub(super) const COMPAT: &[Compat] = &[
     Compat::family("https.ssl.*"),
     Compat::rejected(
@@ -172,9 +180,13 @@ pub(super) const COMPAT: &[Compat] = &[
     Compat::harmless("regex.*"),
     Compat::harmless("oauth2.client.header.separator"),
     Compat::harmless("oauth2.jwt.*"),
-    // The reporter writes to the worker's own cluster.
+    // The runtime's reporter reads these.
+    Compat::family("reporter.bootstrap.servers"),
+    Compat::family("reporter.producer.security.protocol"),
+    Compat::family("reporter.producer.sasl.*"),
+    Compat::family("reporter.producer.ssl.*"),
+    // A report keeps its record's key, and the producer's login also creates the topics.
     Compat::harmless("reporter.*"),
-    Compat::harmless("report.errors.as"),
     Compat::harmless("confluent.license"),
     Compat::harmless("confluent.topic*"),
     Compat::harmless("http.connect.timeout.ms"),
@@ -221,6 +233,7 @@ pub(super) const ALL: &[Setting] = &[
     reporter::ERRORS.partitions,
     reporter::ERRORS.replication_factor,
     reporter::ERRORS.value_format,
+    ERROR_REPORTS,
 ];
 
 pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
@@ -271,7 +284,20 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
             "ignore" => OnRejection::Ignore,
             _ => OnRejection::Report,
         },
+        reports_error_body: reports_error_body(settings)?,
     })
+}
+
+fn reports_error_body(settings: &Settings) -> Result<bool, SettingError> {
+    // Without an error topic, earlier releases accepted any value.
+    if settings.text(&reporter::ERRORS.name)?.is_none_or(|name| name.trim().is_empty()) {
+        return Ok(false);
+    }
+    match settings.required(&ERROR_REPORTS)?.trim().to_ascii_lowercase().as_str() {
+        "error_string" => Ok(false),
+        "http_response" => Ok(true),
+        _ => Err(SettingError::new(ERROR_REPORTS.name, "must be error_string or http_response")),
+    }
 }
 
 fn retried(settings: &Settings) -> Result<Vec<RangeInclusive<u16>>, SettingError> {

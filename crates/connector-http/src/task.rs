@@ -137,18 +137,18 @@ impl Task {
                     .await
             }
             Err(error @ RemoteError::Rejected(_)) if records.len() == 1 => {
-                let (text, status) = (error.to_string(), response.status.to_string());
+                let (reason, status) = (error.to_string(), response.status.to_string());
+                let text = if self.config.reports_error_body {
+                    &response.body[..]
+                } else {
+                    reason.as_bytes()
+                };
                 let headers = [
                     ("response_content", &response.body[..]),
                     ("status_code", status.as_bytes()),
                     ("payload", &request.body[..]),
                 ];
-                self.errors
-                    .reply(
-                        records,
-                        Reply { is_error: true, text: text.as_bytes(), headers: &headers },
-                    )
-                    .await
+                self.errors.reply(records, Reply { is_error: true, text, headers: &headers }).await
             }
             Err(_) => Ok(()),
         }

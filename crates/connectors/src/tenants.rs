@@ -54,7 +54,8 @@ const OPEN_TEXTS: &[&str] = &[
      http.proxy.password http.proxy.user http.url oauth2.access.token.url oauth2.client.id \
      oauth2.client.scope oauth2.client.secret oauth2.response.token.property \
      oauth2.token.property oauth2.token.url reporter.error.topic.name reporter.result.topic.name \
-     reporter.error.topic.value.format reporter.result.topic.value.format retry.on.status.codes",
+     reporter.error.topic.value.format reporter.result.topic.value.format report.errors.as \
+     retry.on.status.codes",
     // Elasticsearch and OpenSearch
     "data.stream.dataset data.stream.namespace data.stream.timestamp.field data.stream.type \
      external.version.header proxy.host proxy.password proxy.username topic.index.map \

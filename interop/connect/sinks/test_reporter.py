@@ -9,7 +9,7 @@ from topics import Topics
 
 from harness.eventually import eventually
 from harness.servers import output
-from harness.worker import STRING, start_built_in
+from harness.worker import STRING, start_broker, start_built_in
 
 
 class Picky(http.server.BaseHTTPRequestHandler):
@@ -22,24 +22,30 @@ class Picky(http.server.BaseHTTPRequestHandler):
 
 
 @pytest.mark.requires("kcat")
-def test_reports(stack, directory):
+@pytest.mark.parametrize("is_elsewhere", [False, True], ids=["own_cluster", "other_cluster"])
+def test_reports(stack, directory, is_elsewhere):
     server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Picky))
     threading.Thread(target=server.serve_forever).start()
     stack.callback(server.shutdown)
     connect = start_built_in(stack, directory)
+    servers = start_broker(stack, directory / "other").bootstrap if is_elsewhere else ""
     Topics(connect.bootstrap).write("t", [("a", "one"), ("b", "bad"), ("c", "two")])
     connect.create("hook", {
         "connector.class": web.HTTP, "topics": "t", "key.converter": STRING, "value.converter": STRING,
         "http.api.url": f"http://127.0.0.1:{server.server_port}/", "batch.max.size": 3, "behavior.on.error": "log",
-        "reporter.bootstrap.servers": connect.bootstrap, "reporter.result.topic.name": "${connector}-success",
+        "reporter.bootstrap.servers": servers, "reporter.result.topic.name": "${connector}-success",
         "reporter.result.topic.replication.factor": 1, "reporter.error.topic.name": "errors",
+        **({"report.errors.as": "http_response"} if is_elsewhere else {}),
     })
     connect.wait_running("hook")
 
     def read(topic, layout):
-        return output("kcat", "-C", "-b", connect.bootstrap, "-t", topic, "-e", "-q", "-f", f"{layout}\n").splitlines()
+        brokers = servers or connect.bootstrap
+        return output("kcat", "-C", "-b", brokers, "-t", topic, "-e", "-q", "-f", f"{layout}\n").splitlines()
 
     eventually("the results", lambda: read("hook-success", "%k %s"), ['a "ok"', 'c "ok"'])
     (headers,) = read("errors", "%h")
     assert headers.startswith("input_record_offset=1,")
     assert headers.endswith("input_record_topic=t,response_content=no,status_code=400,payload=bad")
+    (value,) = read("errors", "%s")
+    assert value == '"no"' if is_elsewhere else "400" in value

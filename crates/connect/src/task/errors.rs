@@ -177,11 +177,9 @@ impl ErrorPolicy {
         cluster: &Cluster,
         config: ProducerConfig,
     ) -> Result<Self, Error> {
-        let producer = || Producer::new(cluster, config.clone());
-        self.open_dead_letters(settings, cluster, producer()).await?;
+        self.open_dead_letters(settings, cluster, Producer::new(cluster, config.clone())).await?;
         if defined.iter().any(|it| it.name == RESULTS.name.name) {
-            self.reporter =
-                Some(Reporter::open(&self.id.connector, settings, cluster, producer()).await?);
+            self.reporter = Reporter::open(&self.id.connector, settings, cluster, config).await?;
         }
         Ok(self)
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Cluster, Producer, ProducerRecord};
+use client::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord, Security};
 use connector::reporter::{ERRORS, RESULTS, Reply, ReporterTopic};
 use connector::{Error, SettingError, Settings, SinkRecord};
 use wire::Str;
@@ -12,6 +12,8 @@ use super::topics::create_side_topic;
 
 /// A longer response or header is cut, so that the record fits a topic's default limit.
 const TEXT_BYTES_MAX: usize = 100_000;
+
+const SERVERS: &str = "reporter.bootstrap.servers";
 
 pub(super) struct Reporter {
     results: Option<Topic>,
@@ -25,14 +27,17 @@ struct Topic {
 }
 
 impl Topic {
+    fn given_name<'a>(of: &ReporterTopic, settings: &'a Settings) -> &'a str {
+        settings.given(of.name.name).unwrap_or_default().trim()
+    }
+
     async fn open(
         of: &ReporterTopic,
         connector: &str,
         settings: &Settings,
         cluster: &Cluster,
     ) -> Result<Option<Self>, Error> {
-        let name =
-            settings.text(&of.name)?.unwrap_or_default().trim().replace("${connector}", connector);
+        let name = Self::given_name(of, settings).replace("${connector}", connector);
         if name.is_empty() {
             return Ok(None);
         }
@@ -58,16 +63,37 @@ impl Topic {
     }
 }
 
+/// Returns the cluster that the reporter's own settings name, or else the worker's.
+///
+/// The worker's credentials are never sent to those servers.
+fn cluster(settings: &Settings, of_worker: &Cluster) -> Result<Cluster, SettingError> {
+    let Some(servers) = settings.given(SERVERS).filter(|it| !it.trim().is_empty()) else {
+        return Ok(of_worker.clone());
+    };
+    let mut config = ClientConfig::new(servers.trim(), "connect-reporter")
+        .map_err(|error| SettingError::new(SERVERS, error.to_string()))?;
+    let given = |name: &str| settings.given(&format!("reporter.producer.{name}")).map(str::trim);
+    config.security = Security::of_client(given).map_err(|error| {
+        SettingError::new("reporter.producer.security.protocol", error.to_string())
+    })?;
+    Ok(Cluster::new(of_worker.env(), config))
+}
+
 impl Reporter {
+    /// Returns `None` if the settings name no topic.
     pub(super) async fn open(
         connector: &str,
         settings: &Settings,
-        cluster: &Cluster,
-        producer: Producer,
-    ) -> Result<Self, Error> {
-        let results = Topic::open(&RESULTS, connector, settings, cluster).await?;
-        let errors = Topic::open(&ERRORS, connector, settings, cluster).await?;
-        Ok(Reporter { results, errors, producer })
+        of_worker: &Cluster,
+        config: ProducerConfig,
+    ) -> Result<Option<Self>, Error> {
+        if [RESULTS, ERRORS].iter().all(|of| Topic::given_name(of, settings).is_empty()) {
+            return Ok(None);
+        }
+        let cluster = cluster(settings, of_worker)?;
+        let results = Topic::open(&RESULTS, connector, settings, &cluster).await?;
+        let errors = Topic::open(&ERRORS, connector, settings, &cluster).await?;
+        Ok(Some(Reporter { results, errors, producer: Producer::new(&cluster, config) }))
     }
 
     pub(super) async fn write(
