@@ -106,6 +106,49 @@ def test_lock(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "row", lambda: database.ids(name), [1])
 
 
+def test_reloaded_table(connectors: Connectors, database: Database) -> None:
+    """A new partition, an updated first row and a deleted last one are ordinary. IDs that start again stop the task."""
+    name = f"{database.name}_reloaded"
+
+    def while_stopped(*statements: str) -> None:
+        connectors.worker.request("PUT", f"/connectors/{name}/stop")
+        connectors.expect(name, "states", lambda: connectors.worker.states(name), ["STOPPED"])
+        database.run(*statements)
+        connectors.worker.request("PUT", f"/connectors/{name}/resume")
+
+    def partition(first: int) -> list[str]:
+        statement = f"CREATE TABLE part{first} PARTITION OF {name} FOR VALUES FROM ({first}) TO ({first + 10})"
+        return [statement] if database.is_postgres else []
+
+    key, layout = ("int", "PARTITION BY RANGE (id)") if database.is_postgres else ("int AUTO_INCREMENT", "")
+    database.run(f"CREATE TABLE {name} (id {key} PRIMARY KEY, state text) {layout}", *partition(0),
+                 f"INSERT INTO {name} VALUES (1, 'new'), (2, 'new')")
+    connectors.start(name, SOURCE | database.url() | {"mode": "incrementing", "table.whitelist": name,
+                                                      "topic.prefix": ""})
+    connectors.expect(name, "rows", lambda: len(connectors.read(name)), 2)
+    while_stopped(*partition(10), f"UPDATE {name} SET state = 'paid'", f"INSERT INTO {name} VALUES (10, 'new')")
+    connectors.expect(name, "rows", lambda: len(connectors.read(name)), 3)
+    while_stopped(f"DELETE FROM {name} WHERE id = 10", f"UPDATE {name} SET state = 'sent'")
+    connectors.expect(name, "a warning", lambda: "now has id 1 to 2" in connectors.worker.log.read_text(), True)
+    while_stopped(f"TRUNCATE {name}", f"INSERT INTO {name} VALUES (1, 'reloaded')")
+    connectors.expect_status(name, "FAILED", "has another first row")
+
+
+@pytest.mark.requires("PostgreSQL")
+def test_unreadable_catalog(run: Run) -> None:
+    """The source reads its rows, and says once that it cannot notice a re-created table."""
+    server = run.start(servers.Postgres)
+    database, connectors = Database(server, look.postgres(server)), Connectors(run, "ottla")
+    database.run("CREATE TABLE closed (id int PRIMARY KEY)", "CREATE USER reader", "GRANT SELECT ON closed TO reader",
+                 "REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC")
+    connectors.start("closed", SOURCE | {"connection.url": f"jdbc:postgresql://{database.address}/postgres?user=reader",
+                                         "mode": "incrementing", "table.whitelist": "closed", "topic.prefix": ""})
+    for number in (1, 2):
+        database.run(f"INSERT INTO closed VALUES ({number})")
+        connectors.expect("closed", "rows", lambda: len(connectors.read("closed")), number)
+    assert connectors.worker.log.read_text().count("is re-created: ") == 1
+
+
 def test_clocks_go_back(connectors: Connectors, database: Database) -> None:
     """The first two rows are in the first 02:xx of that night in Berlin, the next in the second."""
     name = f"{database.name}_dst"

@@ -59,42 +59,34 @@ impl Origin {
         serde_json::json!([self.storage, self.first, self.values]).to_string()
     }
 
-    /// Old rows may have been deleted since `former`, and columns added or dropped.
     fn continues(&self, former: &Origin) -> bool {
+        self.storage == former.storage || self.follows_first_row(former)
+    }
+
+    /// Old rows may have been deleted since `former`, and columns added or dropped.
+    fn follows_first_row(&self, former: &Origin) -> bool {
         let count =
             |origin: &Origin, value| origin.values.iter().filter(|it| **it == value).count();
         let has_all = |one: &Origin, of: &Origin| {
             of.values.iter().all(|it| count(one, *it) >= count(of, *it))
         };
-        self.storage == former.storage
-            || self.first > former.first
-            || has_all(self, former)
-            || has_all(former, self)
+        self.first > former.first || has_all(self, former) || has_all(former, self)
     }
 }
 
 impl Probe<'_> {
-    /// Returns the table's origin; `None` for an empty table, a view, or a server without that catalog.
-    ///
-    /// # Errors
-    /// The table is not the one of `former`, in which `position` was reached.
+    /// Fails if the table, which now has `origin`, is not the one of `former`, in which `position` was reached.
     pub(super) async fn check(
         &mut self,
-        former: Option<&Origin>,
-        position: Option<i64>,
-    ) -> Result<Option<Origin>, Error> {
-        let now = match self.origin().await {
-            Err(error @ RemoteError::Retriable(_)) => return Err(error.into()),
-            found => found.unwrap_or_default(),
-        };
-        let (Some(origin), Some(former), Some(position)) = (&now, former, position) else {
-            return Ok(now);
-        };
+        origin: &Origin,
+        former: &Origin,
+        position: i64,
+    ) -> Result<(), Error> {
         let (table, counter) = (self.table, self.counter);
         // The catalog does not show every truncation, but that leaves another first row with no higher ID.
         let is_rewritten = origin.storage != former.storage;
         if !is_rewritten && (origin == former || origin.first > former.first) {
-            return Ok(now);
+            return Ok(());
         }
         let query = format!(
             "SELECT MAX({}) FROM {}",
@@ -103,7 +95,10 @@ impl Probe<'_> {
         );
         let last = self.reader.all(query).await?.first().and_then(integer).unwrap_or(position);
         let has_other_start = origin.first != former.first && origin.first <= position;
-        if !origin.continues(former) || has_other_start && last < position {
+        let is_reloaded = last < position
+            && (has_other_start
+                || !origin.follows_first_row(former) && self.will_reuse(position).await?);
+        if !origin.continues(former) || is_reloaded {
             return Err(Error::Failed(format!(
                 "table {table} has another first row. If it was re-created or \
                  truncated, delete its offset, or rows with {counter} up to {position} are missed; \
@@ -117,10 +112,20 @@ impl Probe<'_> {
                 origin.first
             );
         }
-        Ok(now)
+        Ok(())
     }
 
-    async fn origin(&mut self) -> Result<Option<Origin>, RemoteError> {
+    /// Tells MySQL's `TRUNCATE`, which resets `AUTO_INCREMENT`, from a deletion of the newest rows.
+    async fn will_reuse(&mut self, position: i64) -> Result<bool, RemoteError> {
+        if !matches!(self.dialect, Dialect::Mysql) {
+            return Ok(false);
+        }
+        let rows = self.reader.all(self.mysql_catalog_query("auto_increment")).await?;
+        Ok(rows.first().and_then(integer).is_some_and(|next| next <= position))
+    }
+
+    /// Returns the table's origin; `None` for an empty table or a view.
+    pub(super) async fn origin(&mut self) -> Result<Option<Origin>, RemoteError> {
         let rows = self.reader.all(self.storage_query()).await?;
         let Some(storage) = rows.first().and_then(|row| row.first()?.as_deref()).map(checksum)
         else {
@@ -141,21 +146,29 @@ impl Probe<'_> {
         }))
     }
 
-    fn storage_query(&self) -> String {
+    fn mysql_catalog_query(&self, column: &str) -> String {
         let (sql, TableName { schema, name }) = (self.dialect, self.table);
-        let (schema, name) =
-            (sql.literal(schema.as_deref().unwrap_or_default()), sql.literal(name));
+        format!(
+            "SELECT CAST({column} AS CHAR) FROM information_schema.tables \
+             WHERE table_schema = {} AND table_name = {} AND table_type <> 'VIEW'",
+            sql.literal(schema.as_deref().unwrap_or_default()),
+            sql.literal(name)
+        )
+    }
+
+    fn storage_query(&self) -> String {
+        let (sql, name) = (self.dialect, self.dialect.literal(&self.table.name));
         match sql {
+            // A new partition leaves the lowest file number as it is, and a truncation changes all.
             Dialect::Postgres => format!(
-                "SELECT concat_ws(' ', oid, relfilenode, system_identifier, \
-                 (SELECT sum(pg_relation_filenode(inhrelid)::bigint) FROM pg_inherits WHERE inhparent = pg_class.oid)) \
-                 FROM pg_class, pg_control_system() WHERE oid = to_regclass({}) AND relkind IN ('r', 'p')",
+                "WITH RECURSIVE parts(id) AS (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass({0}) \
+                 UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = id) \
+                 SELECT concat_ws(' ', oid, relfilenode, system_identifier, \
+                 (SELECT min(pg_relation_filenode(id)::bigint) FROM parts)) \
+                 FROM pg_class, pg_control_system() WHERE oid = to_regclass({0}) AND relkind IN ('r', 'p')",
                 sql.literal(&sql.table(self.table))
             ),
-            Dialect::Mysql => format!(
-                "SELECT CAST(create_time AS CHAR) FROM information_schema.tables \
-                 WHERE table_schema = {schema} AND table_name = {name} AND table_type <> 'VIEW'"
-            ),
+            Dialect::Mysql => self.mysql_catalog_query("create_time"),
             Dialect::Sqlite => format!(
                 "SELECT schema_version FROM pragma_schema_version, sqlite_schema \
                  WHERE name = {name} AND type = 'table'"

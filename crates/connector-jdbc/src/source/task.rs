@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use connector::{
     Data, Error, JsonObject, Record, Schema, SourceOffsets, SourceRecord, SourceTask, Value,
 };
+use connector_io::Error as RemoteError;
 use env::{Env, Instant};
 
 use super::form::ResultColumn;
@@ -42,6 +43,8 @@ struct PolledTable {
     origin: Option<String>,
     /// Checks of the origin in a row that were interrupted.
     probes: u32,
+    /// Whether the log says that the origin cannot be checked.
+    is_unchecked: bool,
     /// Known once the table was looked at.
     followed: Option<Followed>,
     /// The last result's columns and their schema, which most often is the next one's, too.
@@ -104,6 +107,7 @@ impl Task {
             position: known.map_or_else(begin, Position::read),
             origin: known.and_then(|it| it.get(SourceOffsets::ORIGIN)?.as_str()).map(str::to_owned),
             probes: 0,
+            is_unchecked: false,
             partition: Arc::new(partition),
             topic: topic.into(),
             table,
@@ -312,16 +316,35 @@ impl PolledTable {
         reader: &mut Reader,
         config: &SourceConfig,
     ) -> Result<Option<SourceRecord>, Error> {
-        let (Mode::Incrementing, Some(table), Some(followed), ..PROBES_MAX) =
-            (config.mode, &self.table, &self.followed, self.probes)
+        let (Mode::Incrementing, Some(table), Some(followed)) =
+            (config.mode, &self.table, &self.followed)
         else {
             return Ok(None);
         };
+        let mut warn = |reason: &str| {
+            if !std::mem::replace(&mut self.is_unchecked, true) {
+                tracing::warn!("cannot check whether table {table} is re-created: {reason}");
+            }
+        };
+        if self.probes >= PROBES_MAX {
+            warn(&format!("the query takes too long; add an index on {}", followed.counter));
+            return Ok(None);
+        }
         let former = self.origin.as_deref().and_then(Origin::parse);
         let mut probe =
             Probe { reader, dialect: config.address.dialect(), table, counter: &followed.counter };
         self.probes += 1;
-        let checked = probe.check(former.as_ref(), self.position.counter).await;
+        let checked = match (probe.origin().await, &former, self.position.counter) {
+            (Ok(Some(now)), Some(former), Some(position)) => {
+                probe.check(&now, former, position).await.map(|()| Some(now))
+            }
+            (Ok(now), ..) => Ok(now),
+            (Err(error @ RemoteError::Retriable(_)), ..) => Err(error.into()),
+            (Err(error), ..) => {
+                warn(&error.to_string());
+                Ok(None)
+            }
+        };
         self.probes = 0;
         let Some(origin) = checked?.filter(|it| Some(it) != former.as_ref()) else {
             return Ok(None);
