@@ -6,7 +6,6 @@ use std::sync::Arc;
 use amqp_codec::{Method, MethodId, Payload, id};
 use amqp_core::channel::{Assembler, Confirms, Publish, Unacked};
 use amqp_core::queue::{ConsumerId, Verdict};
-
 use amqp_core::{Code, Message};
 use bytes::Bytes;
 use client::Str;
@@ -143,11 +142,12 @@ impl Connection {
         self.client.node.statistics.channels.down();
         self.publisher.buffered -= channel.roll_back() + channel.assembler.buffered();
         // A queue that is deleted with its last consumer must not dead-letter the requeued messages first.
-        let (first, others) = std::mem::take(&mut channel.consumers)
-            .into_iter()
-            .partition(|(_, it)| it.is_last_of_limited_queue(&self.client.node));
-        channel.consumers = others;
-        for (id, subscription) in first {
+        let first = channel
+            .consumers
+            .iter()
+            .filter(|(_, it)| it.ends_limited_queue(&channel, &self.client.node));
+        for id in Vec::from_iter(first.map(|(id, _)| *id)) {
+            let Some(subscription) = channel.consumers.remove(&id) else { continue };
             subscription.source.advance();
             subscription.source.flush().await;
             _ = self.end_subscription(id, &subscription).await;

@@ -27,10 +27,18 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
-    /// Tells whether its end deletes a queue that drops its head when it is full.
-    pub(super) fn is_last_of_limited_queue(&self, node: &crate::node::Node) -> bool {
+    /// Tells whether closing `channel` deletes this subscription's queue, and the queue drops its head
+    /// when it is full.
+    pub(super) fn ends_limited_queue(
+        &self,
+        channel: &super::channel::Channel,
+        node: &crate::node::Node,
+    ) -> bool {
         let queue = self.local.queue();
-        queue.auto_delete && queue.settings.drops_head() && self.local.consumer_count(node) == 1
+        let own = channel.consumers.values().filter(|it| it.local.queue().id == queue.id);
+        queue.auto_delete
+            && queue.settings.drops_head()
+            && self.local.consumer_count(node) as usize == own.count()
     }
 
     fn is_for_replies(&self) -> bool {

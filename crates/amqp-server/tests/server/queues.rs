@@ -158,20 +158,41 @@ fn a_full_queue_drops_a_requeued_message() {
 
 #[test]
 fn an_auto_delete_queue_goes_before_its_requeued_messages_overflow() {
-    with_both_kinds(&[], async |world, peer| {
-        let arguments =
-            [to_fanout(), ("x-max-length", Value::I8(1))].map(|(name, it)| (name.to_owned(), it));
-        peer.declare_as("auto", [false, false, true], Table(arguments.into())).await.unwrap();
-        peer.consume("auto", 0).await.unwrap();
-        for body in ["a", "b", "c"] {
-            peer.publish("auto", &[body]).await;
-            peer.next().await;
-        }
-        // The error closes the channel.
-        assert_eq!(peer.counts("missing").await, Err(404));
-        world.env.sleep(seconds(1)).await;
-        assert_eq!((peer.counts("auto").await, peer.counts("dead").await), (Err(404), Ok((0, 0))));
-    });
+    for (exclusive, consumers) in [(false, 1), (false, 2), (true, 1), (true, 2)] {
+        on_one_node(async |world| {
+            let mut peer = world.log_in(1, "guest", "", "/").await.unwrap();
+            peer.queue("dead").await;
+            peer.bind("dead", "amq.fanout", "").await.unwrap();
+            let arguments = [to_fanout(), ("x-max-length", Value::I8(1))]
+                .map(|(name, it)| (name.to_owned(), it));
+            peer.declare_as("auto", [false, exclusive, true], Table(arguments.into()))
+                .await
+                .unwrap();
+            for consumer_tag in ["one", "two"].into_iter().take(consumers) {
+                let consume = Method::BasicConsume {
+                    queue: "auto",
+                    consumer_tag,
+                    no_local: false,
+                    no_ack: false,
+                    exclusive: false,
+                    no_wait: false,
+                    arguments: Table::default(),
+                };
+                peer.call(consume).await.unwrap();
+            }
+            for body in ["a", "b", "c"] {
+                peer.publish("auto", &[body]).await;
+                peer.next().await;
+            }
+            // The error closes the channel.
+            assert_eq!(peer.counts("missing").await, Err(404));
+            world.env.sleep(seconds(1)).await;
+            assert_eq!(
+                (peer.counts("auto").await, peer.counts("dead").await),
+                (Err(404), Ok((0, 0)))
+            );
+        });
+    }
 }
 
 #[test]
