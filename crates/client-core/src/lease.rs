@@ -72,10 +72,12 @@ impl Lease {
 
     /// Returns when a request may be sent. The error is retriable unless the lease has ended.
     pub(crate) async fn wait(&self) -> Result<(), Error> {
-        let (env, until) =
-            (&self.env, *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner));
-        if until > env.now() {
-            env.sleep_until(until).await;
+        let env = &self.env;
+        let throttled_until =
+            || *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        // Another partition's response may extend the pause.
+        while throttled_until() > env.now() {
+            env.sleep_until(throttled_until()).await;
         }
         let mut terms = self.terms.clone();
         let decided =
@@ -88,5 +90,30 @@ impl Lease {
                 Some("the group has not confirmed this member for too long"),
             )),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use env::Sim;
+
+    use super::*;
+
+    #[test]
+    fn a_throttle_that_is_extended_holds_requests_until_its_new_end() {
+        let sim = Sim::new(1);
+        let node = sim.node("member");
+        sim.block_on(async {
+            let (env, grantor) = (node.start(), Grantor::new());
+            let (lease, began) = (grantor.lease(&env), env.now());
+            grantor.renew(began, Duration::from_secs(60));
+            lease.throttle(2_000);
+            let extend = async {
+                env.sleep(Duration::from_secs(1)).await;
+                lease.throttle(5_000);
+            };
+            tokio::join!(lease.wait(), extend).0.unwrap();
+            assert!(env.now() >= began + Duration::from_secs(6));
+        });
     }
 }
