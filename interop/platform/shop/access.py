@@ -10,6 +10,7 @@ from harness.load import Arrivals
 from harness.waiting import Failure, expect, succeed
 from shop.clicks import CLICKS
 from shop.kafka import REQUEST_SECONDS, Login
+from shop.ledger import WrongOutput
 from shop.product import Product
 from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
 from shop.stored import Registry
@@ -60,6 +61,12 @@ class TenantRegistry(Registry):
     name, user = "Tenant's registry", TENANT
 
 
+def never(names: object, what: str) -> None:
+    """A revocation takes a moment, but access that was never granted is not tried again."""
+    if names:
+        raise WrongOutput(f"{what} without a grant: {names}")
+
+
 class Access(Product):
     """The analyst may read one topic, and the tenant only its own. A former user may read nothing."""
 
@@ -77,13 +84,14 @@ class Access(Product):
         site = self.site
         for user in ("analyst", "intern"):
             visible = site.kafka(user).topics()
+            never(visible - {CLICKS}, f"{user} sees topics")
             expect(visible == ({CLICKS} if user in self.readers else set()), f"{user} sees the topics {visible}")
             subjects = site.http(REGISTRY, "GET", "/subjects", user=user)
-            expect(not subjects, f"{user} sees the subjects {subjects}")
+            never(subjects, f"{user} sees subjects")
         site.ledger.check(CLICKS, VALUE.findall(" ".join(site.kafka("analyst").values(CLICKS))))
         site.ledger.check("acme", site.kafka(TENANT).values(CLICKS))
         foreign = site.kafka(TENANT).topics() & {"cards", "history", "invoices", "acme.clicks"}
-        expect(not foreign, f"the tenant sees the topics {foreign}")
+        never(foreign, "the tenant sees topics")
         for login in self.former:
             for node in site.nodes():
                 try:

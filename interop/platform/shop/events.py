@@ -11,11 +11,12 @@ from harness.cluster import Fault
 from harness.hosts import Host
 from harness.waiting import expect, succeed, until
 from shop.access import Access, Tenant, TenantRegistry
-from shop.business import Shop
+from shop.business import RECOVERY_SECONDS, Shop
 from shop.clicks import CLICKS, RestProxy, S3Sink
 from shop.kafka import Client
+from shop.messages import Amqp, PushQueue
 from shop.orders import Cdc
-from shop.site import CONNECT, CONSOLE, KEY
+from shop.site import CONSOLE, KEY, VALUE
 
 Event = Callable[[Shop, random.Random], None]
 #: How long a node or a server stays away. Nothing signals that every product has noticed.
@@ -106,12 +107,20 @@ def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
 
 
 def restore(shop: Shop, _dice: random.Random) -> None:
-    """All disks are lost. The clicks since the backup are lost with them, but have reached the S3 sink."""
+    """All disks are lost. The clicks since the backup are lost with them, but have reached the S3 sink.
+
+    The orders since the backup are only in the database, whose slot has passed them. Messages wait in both queues.
+    """
     site = shop.site
     keys = site.root / "keys.properties"
     keys.write_text(f"encryption.key.file={site.key_file}\n")
     location = f"file://{site.root}/backups-{next(site.serial)} --key-store {keys}"
+    site.ottla("queue push pause reminders")
+    shop[Cdc].advance_slot()
+    for queue in (shop[PushQueue], shop[Amqp]):
+        succeed(queue.feed)
     site.ottla(f"backup create {location}")
+    shop[Cdc].advance_slot()
     backed_up = set(site.ledger.acknowledged[CLICKS])
     succeed(shop[RestProxy].feed)
     succeed(shop[S3Sink].check)
@@ -124,6 +133,7 @@ def restore(shop: Shop, _dice: random.Random) -> None:
     site.ottla(f"backup restore {location} --exclude '{formation.TOPIC}' --execute")
     # The restore warns that backups leave this secret out.
     site.ottla("queue push secret reminders")
+    site.ottla("queue push resume reminders")
     site.cluster.settings |= amqp
     for host in site.cluster.hosts:
         site.cluster.wait_until_restart_is_safe(host)
@@ -133,6 +143,8 @@ def restore(shop: Shop, _dice: random.Random) -> None:
     for product in shop.products:
         product.start_application()
     wait_until_whole(shop)
+    succeed(lambda: shop[Cdc].expect_failure("set snapshot.mode to when_needed"), RECOVERY_SECONDS)
+    succeed(lambda: shop[Cdc].configure({"snapshot.mode": "when_needed"}))
 
 
 def failback(shop: Shop, _dice: random.Random) -> None:
@@ -166,8 +178,11 @@ def switch_and_return(shop: Shop, *, is_planned: bool) -> None:
             site.kafka().write("cards", values)
         site.ledger.give_up("cards", values)
     cluster.client.shell(f"ottla mirror {'promote' if is_planned else 'failover'} {link} --execute {at_standby}")
+    promoted = Client.of_file(f"{standby.name}:{cluster.port}", there)
     with site.ledger.writing(CLICKS, 6) as values:
-        Client.of_file(f"{standby.name}:{cluster.port}", there).write(CLICKS, values)
+        promoted.write(CLICKS, values)
+    for topic in (CLICKS, "cards"):
+        site.ledger.check(topic, VALUE.findall(" ".join(promoted.values(topic))))
     cluster.client.shell(f"ottla role revoke DeveloperRead --from User:intern --topic {CLICKS} {at_standby}")
     shop[Access].readers.discard("intern")
     back = f"--to-config {site.admin_properties} --from {standby.name}:{cluster.port} --from-config {there}"
@@ -233,8 +248,7 @@ def key_rotated(shop: Shop, dice: random.Random) -> None:
 def registry_away(shop: Shop, _dice: random.Random) -> None:
     """No node's registry can be reached, while a connector that tolerates bad records needs a new schema."""
     site = shop.site
-    config = site.http(CONNECT, "GET", "/connectors/cdc/config") | {"errors.tolerance": "all"}
-    site.http(CONNECT, "PUT", "/connectors/cdc/config", config)
+    shop[Cdc].configure({"errors.tolerance": "all"})
     succeed(shop[Cdc].feed)
     succeed(shop[Cdc].check)
     rule = "rule {} priority 1 ipproto tcp dport 8081 prohibit"

@@ -9,7 +9,7 @@ from typing import Any
 import fastavro
 
 from harness.hosts import RUNNER
-from harness.waiting import expect, succeed
+from harness.waiting import expect, succeed, until
 from shop.product import Product
 from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
 
@@ -66,6 +66,21 @@ class Cdc(Product):
             rows = [f"('{it}', '{customer_of(it)}', {self.clock + n * ms_apart})" for n, it in enumerate(orders)]
             self.clock += count * ms_apart
             self.sql(f"INSERT INTO orders VALUES {', '.join(rows)}")
+
+    def configure(self, settings: dict[str, str]) -> None:
+        config = self.site.http(CONNECT, "GET", "/connectors/cdc/config") | settings
+        self.site.http(CONNECT, "PUT", "/connectors/cdc/config", config)
+
+    def advance_slot(self) -> None:
+        """Places orders, and waits for the worker's next commit of offsets, after which the slot has passed them."""
+        before = self.sql("SELECT pg_current_wal_lsn()").strip()
+        self.feed()
+        passed = f"SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn > '{before}'"
+        until("the slot has advanced", lambda: self.sql(passed).strip(), 180)
+
+    def expect_failure(self, cause: str) -> None:
+        (task,) = self.site.http(CONNECT, "GET", "/connectors/cdc/status")["tasks"]
+        expect(task["state"] == "FAILED" and cause in task["trace"], f"the task is {task}")
 
     def rows(self, topic: str) -> list[Any]:
         @functools.cache

@@ -99,7 +99,7 @@ pub(crate) fn discontinuity(
     let confirmed = slot.confirmed.filter(|confirmed| *confirmed > allowed)?;
     let ahead = format!(
         "replication slot {name} is at {}, ahead of the offset: it was re-created, advanced or \
-         read by another client",
+         read by another client, or the offset was restored from a backup",
         lsn_text(confirmed)
     );
     match mismatch {
