@@ -11,11 +11,13 @@ from harness.nodes import CACHE, ROOT
 #: The release that upgrades start from.
 PREVIOUS = "4bb95915"
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+#: Without this package, Cargo would compile most crates again with other features.
+SHARED_FEATURES = ("--package", "ottla-workspace-features")
 
 
 def build(source: Path, output: Path, *options: str, **variables: str) -> None:
     """Builds into `output`, so the binary under test stays as it is, with the crates that `cargo test` has compiled."""
-    command = ["cargo", "build", "--quiet", "--package", "ottla-workspace-features", "--target-dir", str(output)]
+    command = ["cargo", "build", "--quiet", *SHARED_FEATURES, "--target-dir", str(output)]
     env = {**os.environ, "CARGO_BUILD_BUILD_DIR": str(TARGET), **variables}
     subprocess.run([*command, *options], cwd=source, env=env, check=True)
 
@@ -49,4 +51,4 @@ def test_command(variable: str, package: str, test: str) -> list[str]:
     """Returns the command of an integration test's binary. Its arguments can be appended."""
     if variable in os.environ:
         return [str(ROOT / os.environ[variable])]
-    return ["cargo", "test", "--quiet", "--package", package, "--test", test, "--"]
+    return ["cargo", "test", "--quiet", *SHARED_FEATURES, "--package", package, "--test", test, "--"]

@@ -13,7 +13,7 @@ import time
 from confluent_kafka import Consumer, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from harness import nodes
+from harness import nodes, offsets
 
 GROUP, INPUT, OUTPUT = "copier-group", "copier-in", "copier-out"
 #: So many records at least are left to copy when the wait for the next kill begins.
@@ -25,7 +25,7 @@ def committed(node):
     consumer = Consumer({"bootstrap.servers": node.bootstrap, "group.id": GROUP, "enable.auto.commit": False,
                          "isolation.level": "read_uncommitted", "log_level": 0})
     try:
-        return max(consumer.committed([TopicPartition(INPUT, 0)], timeout=20)[0].offset, 0)
+        return max(offsets.committed(consumer, [TopicPartition(INPUT, 0)], 20)[0].offset, 0)
     finally:
         consumer.close()
 

@@ -18,6 +18,8 @@ import traceback
 from confluent_kafka import Consumer, KafkaException, OFFSET_BEGINNING, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from harness import offsets
+
 # librdkafka tells of every lost connection, and here they are meant to be lost.
 QUIET = logging.getLogger("librdkafka")
 QUIET.disabled = True
@@ -157,7 +159,7 @@ def group_settings(bootstrap):
 def committed(bootstrap):
     """The group's offsets, by partition."""
     asker = Consumer({**group_settings(bootstrap), "partition.assignment.strategy": "range"})
-    found = asker.committed([TopicPartition(TOPIC, p) for p in range(PARTITIONS)], timeout=30)
+    found = offsets.committed(asker, [TopicPartition(TOPIC, p) for p in range(PARTITIONS)], 30)
     asker.close()
     return {p.partition: max(p.offset, 0) for p in found}
 

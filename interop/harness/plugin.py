@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import signal
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -35,6 +36,8 @@ def is_met(requirement: str) -> bool:
 
 
 def pytest_configure() -> None:
+    # As after Ctrl-C, the fixtures then stop their servers.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ["OTTLA"] = str(Path(os.environ.get("OTTLA", ROOT / "target" / "debug" / "ottla")).resolve())
 
 

@@ -9,6 +9,7 @@ from kube_api import Informer, Object
 from namespace import CLUSTER, Bed, Namespace, kafka, pool
 from workload import client, expect_highly_available, incarnations, tls_client, under_load, wait_for_nodes, wait_in_sync
 
+from harness import offsets
 from harness.waiting import expect, until
 
 
@@ -16,7 +17,7 @@ def committed(space: Namespace, offset: int | None = None) -> int:
     consumer = Consumer(client(space, group_id="billing"))
     if offset is not None:
         consumer.commit(offsets=[TopicPartition(workload.TOPIC, 0, offset)], asynchronous=False)
-    (found,) = consumer.committed([TopicPartition(workload.TOPIC, 0)], 60)
+    (found,) = offsets.committed(consumer, [TopicPartition(workload.TOPIC, 0)], 60)
     consumer.close()
     return int(found.offset)
 
