@@ -57,6 +57,8 @@ jobs:
           echo "STRIMZI=$PWD/strimzi" >> "$GITHUB_ENV"
       - name: Run the shard
         run: .ci/run --full --strict --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+        env:
+          SHOP_SEED: ${{ github.run_number }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -65,3 +67,4 @@ jobs:
             target/ci/results.tsv
             /tmp/ottla-*/**/server.log
             /tmp/ottla-*/*.log
+            /tmp/ottla-*/*/log

@@ -76,7 +76,11 @@ impl Options {
                 "--strict" => options.is_strict = true,
                 "--resume" => options.resumes = true,
                 "--list" => options.list = true,
-                other => return Err(format!("unexpected argument {other}")),
+                other => {
+                    return Err(format!(
+                        "unexpected argument {other}; CONTRIBUTING.md lists the options"
+                    ));
+                }
             }
         }
         match options.only.iter().find(|name| STEPS.iter().all(|step| step.name != *name)) {
@@ -102,6 +106,9 @@ impl Options {
         let mut steps = STEPS.iter().filter(is_selected).collect();
         if let Some(shard) = self.shard {
             shard.retain(&mut steps);
+        }
+        if steps.is_empty() {
+            return Err("this shard has no step: use fewer shards".into());
         }
         Ok(steps)
     }
@@ -239,6 +246,7 @@ mod tests {
         assert_eq!(selected("--full").len(), STEPS.len());
         assert_eq!(selected("--only cdc,tidy"), ["tidy", "cdc"]);
         assert_eq!(selected("--only cdc,tidy --shard 2/2"), ["tidy"]);
+        assert!(options("--only cdc --shard 2/2").unwrap().steps().is_err());
         assert!(options("--only cdx").unwrap_err().contains("cdx"));
     }
 

@@ -10,9 +10,10 @@ use std::path::PathBuf;
 
 use super::Count;
 
-/// They name another binary or fewer tests, so a result holds only for the same values.
-const VARIABLES: [&str; 6] =
-    ["OTTLA", "KAFKA_VERSION", "ANSWERS_APIS", "CONSOLE_TASKS", "FORMAT_SEEDS", "STREAMS_SEEDS"];
+/// Variables with these prefixes name another binary or other tests, so a result holds only for the
+/// same values.
+const VARIABLES: &str = "AMQP_ ANSWERS_ CONSOLE_ FORMAT_ KAFKA_VERSION MONGODB_SEED OTTLA PYTEST_ \
+                         QUEUE_KIND SECONDS_OF_LOAD SHOP_ SINKS_ SQL_SEEDS STREAMS_ SYSLOG_";
 
 pub(super) struct Results {
     file: PathBuf,
@@ -21,8 +22,11 @@ pub(super) struct Results {
 
 impl Results {
     pub(super) fn new(mut tree: String) -> io::Result<Self> {
-        for (name, value) in VARIABLES.iter().filter_map(|it| Some((it, std::env::var_os(it)?))) {
-            tree.push_str(&format!(" {name}={value:?}"));
+        for (name, value) in BTreeMap::from_iter(std::env::vars_os()) {
+            let name = name.to_string_lossy();
+            if VARIABLES.split(' ').any(|prefix| name.starts_with(prefix)) {
+                tree.push_str(&format!(" {name}={value:?}"));
+            }
         }
         Ok(Self { file: super::directory()?.join("results.tsv"), tree })
     }
