@@ -1,7 +1,7 @@
 //! Runs with encryption at rest: the plan of a node or a cluster, with or without tiered storage, in
 //! which every topic is encrypted, and keys are rotated, withdrawn or out of reach.
 //!
-//! It reads encrypted files by the format in ARCHITECTURE.md, without the code that writes them.
+//! It reads encrypted files by `docs/internals/stored-formats.md`, without the code that writes them.
 
 use std::collections::HashMap;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Decides whether a node with empty log directories joins a cluster or forms a new one.
 //!
 //! An empty directory may be a disk that is lost or not mounted, so it does not prove that there is
-//! no cluster. ARCHITECTURE.md, "Empty and restored directories", has the whole rule; the quorum's
+//! no cluster. `docs/internals/kafka.md` has the whole rule; the quorum's
 //! part of it is in `quorum::verification`.
 
 pub(crate) mod dispute;
