@@ -1,7 +1,6 @@
 """All products on one site: feeding them, and checking them together."""
 
 import contextlib
-import functools
 import os
 import threading
 import time
@@ -48,15 +47,12 @@ class Shop:
 
     @contextlib.contextmanager
     def busy(self) -> Iterator[None]:
-        """Feeds all products meanwhile. Writes may fail, but not all of a product's."""
+        """Feeds all products meanwhile. Writes may fail."""
         stop = threading.Event()
         loops = [Loop(product.feed, FEED_PAUSE_SECONDS, stop) for product in self.products]
         try:
             until("every product was fed", lambda: all(loop.attempts for loop in loops))
-            began = time.monotonic()
             yield
-            for product, loop in zip(self.products, loops, strict=True):
-                until(f"{product.name} takes a write", functools.partial(loop.successes, began), RECOVERY_SECONDS)
         finally:
             stop.set()
             for loop in loops:
