@@ -6,12 +6,24 @@
 use std::sync::Arc;
 
 use connector::Record;
+use futures_util::future::try_join_all;
 use tokio::sync::Mutex;
 
 use crate::feed::{Outbox, SourcePosition};
 use crate::notifications::{INITIAL, Notice};
 use crate::progress::{self, Progress};
 use crate::records::Recorder;
+
+/// After this many rows, a connection lets the others read.
+const ROWS_PER_TURN: u64 = 128;
+
+/// Runs the scans of all connections. Tokio's budget is off, because the first scan would use it up
+/// in every poll and starve the others; [`SnapshotWriter::push`] yields instead.
+pub(crate) async fn read_in_turns<E>(
+    scans: Vec<impl Future<Output = Result<(), E>>>,
+) -> Result<(), E> {
+    tokio::task::unconstrained(try_join_all(scans)).await.map(drop)
+}
 
 /// Where the records of a snapshot go.
 pub(crate) struct SnapshotOutput<'a, P> {
@@ -116,6 +128,9 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         key: Option<Vec<String>>,
     ) {
         scan.rows += 1;
+        if scan.rows.is_multiple_of(ROWS_PER_TURN) {
+            tokio::task::yield_now().await;
+        }
         let next = HeldRow { table: scan.table, row, bytes, is_first: scan.rows == 1, key };
         let mut state = self.0.lock().await;
         state.release().await;

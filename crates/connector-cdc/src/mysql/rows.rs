@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use connector::Record;
-use futures_util::future::try_join_all;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
 
@@ -17,7 +16,7 @@ use super::source::Origin;
 use crate::incremental::PendingTable;
 use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
-use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter};
+use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter, read_in_turns};
 
 /// A table with no more rows is read in the server's own order, and again after a restart.
 const SMALL_TABLE_ROWS: u32 = 10_000;
@@ -64,7 +63,7 @@ impl Rows<'_> {
 
         let mut scans = vec![self.scan(first, &writer)];
         scans.extend(further.iter_mut().map(|connection| self.scan(connection, &writer)));
-        try_join_all(scans).await?;
+        read_in_turns(scans).await?;
         writer.finish().await;
         Ok(())
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use connector::Record;
 use env::Env;
-use futures_util::future::try_join_all;
 
 use super::capture::CapturedTable;
 use super::catalog::{self, CatalogTable, Types};
@@ -17,7 +16,7 @@ use super::relation::{Describer, Mapped};
 use super::source::Origin;
 use crate::progress::Progress;
 use crate::records::{Operation, Recorder, RowValues};
-use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter};
+use crate::snapshot_writer::{RowEncoder, SnapshotOutput, SnapshotWriter, read_in_turns};
 
 /// The file of a table that can only be scanned sequentially, which a rewrite changes, and the oldest
 /// transaction that the snapshot does not see.
@@ -135,7 +134,7 @@ impl Snapshot<'_> {
         let writer = SnapshotWriter::start(self, output, progress).await;
         let mut scans = vec![self.scan(first, &writer)];
         scans.extend(further.iter_mut().map(|connection| self.scan(connection, &writer)));
-        try_join_all(scans).await?;
+        read_in_turns(scans).await?;
         writer.finish().await;
         Ok(())
     }
