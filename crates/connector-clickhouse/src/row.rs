@@ -94,11 +94,10 @@ impl Row {
         table: &'a Table,
         field: &'a str,
     ) -> impl Iterator<Item = NestedColumn<'a>> + Clone {
-        let is_exact = table.nested().any(|it| it.name == field);
-        let is_similar = move |name: &str| {
-            !is_exact && name.eq_ignore_ascii_case(field) && self.data.field(name).is_none()
-        };
-        table.nested().filter(move |it| it.name == field || is_similar(it.name))
+        let is_exact = table.nested(field).any(|it| it.name == field);
+        table
+            .nested(field)
+            .filter(move |it| it.name == field || !is_exact && self.data.field(it.name).is_none())
     }
 
     /// Returns the paths of the fields and their members that the table has no place for.

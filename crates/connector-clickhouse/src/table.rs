@@ -81,10 +81,15 @@ impl Table {
         self.positions.get(name).copied()
     }
 
-    pub(crate) fn nested(&self) -> impl Iterator<Item = NestedColumn<'_>> + Clone {
+    /// Returns the parts of the `Nested` columns with this name in any case. The name may contain dots.
+    pub(crate) fn nested<'a>(
+        &'a self,
+        field: &'a str,
+    ) -> impl Iterator<Item = NestedColumn<'a>> + Clone {
         self.columns.iter().enumerate().filter_map(|(position, column)| {
             let ColumnType::Array(item_type) = &column.column_type else { return None };
-            let (name, member) = column.name.split_once('.')?;
+            let (name, rest) = column.name.split_at_checked(field.len())?;
+            let member = rest.strip_prefix('.').filter(|_| name.eq_ignore_ascii_case(field))?;
             Some(NestedColumn { position, name, member, item_type })
         })
     }

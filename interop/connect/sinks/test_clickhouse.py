@@ -122,13 +122,14 @@ def test_nested_and_empty_uuid(run: Run, connectors: Connectors) -> None:
 def test_members_in_another_case_or_without_a_column(run: Run, connectors: Connectors) -> None:
     """SQL queries write their names in upper case."""
     server = run.start(databases.Chdb)
-    query(server, "CREATE TABLE baskets (id Int32, items Nested(name String, count Int32), place Tuple(city String)) "
-                  "ENGINE = MergeTree ORDER BY id")
-    basket = {"ITEMS": [{"NAME": "a", "Count": 2, "COLOR": "red"}], "PLACE": {"CITY": "Bonn", "ZIP": "53111"}}
+    query(server, "CREATE TABLE baskets (id Int32, items Nested(name String, count Int32), place Tuple(city String), "
+                  "`order.notes` Nested(text String)) ENGINE = MergeTree ORDER BY id")
+    basket = {"ITEMS": [{"NAME": "a", "Count": 2, "COLOR": "red"}], "PLACE": {"CITY": "Bonn", "ZIP": "53111"},
+              "order.notes": [{"text": "t"}]}
     connectors.send("baskets", [{"ID": 1, **basket}, {"ID": 2, **basket}])
     connectors.start("baskets", sink(server, "baskets") | {"value.converter": "JsonConverter",
                                                            "value.converter.schemas.enable": "false"})
-    select = "SELECT items.name, items.count, place.city FROM baskets"
-    connectors.expect("baskets", "the rows", lambda: query(server, select), [["['a']", "[2]", "Bonn"]] * 2)
+    select = "SELECT items.name, items.count, place.city, `order.notes.text` FROM baskets"
+    connectors.expect("baskets", "the rows", lambda: query(server, select), [["['a']", "[2]", "Bonn", "['t']"]] * 2)
     log = connectors.worker.log.read_text()
     assert [log.count(it) for it in ("ITEMS.COLOR", "PLACE.ZIP", "ITEMS.NAME")] == [1, 1, 0]
