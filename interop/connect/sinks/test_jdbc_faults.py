@@ -63,6 +63,9 @@ def database(run: Run, request: pytest.FixtureRequest) -> Database:
     if request.param == "postgres":
         server = run.start(servers.Postgres)
         return Database(server, look.postgres(server))
+    if request.param == "mysql":
+        server = run.start(databases.MySql)
+        return Database(server, look.mariadb(server))
     # This one requires TLS, which `jdbc:mysql:` uses without being asked.
     authority = secure.Authority(run.folder / "certificates")
     server = servers.started(run.stack, secure.MariaDb(run.folder / "encrypted", authority))
@@ -106,6 +109,8 @@ def test_lock(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "row", lambda: database.ids(name), [1])
 
 
+@pytest.mark.requires("PostgreSQL", *databases.REQUIREMENTS["mariadb"], "openssl", "micromamba")
+@pytest.mark.parametrize("database", ["postgres", "mariadb", "mysql"], indirect=True)
 def test_reloaded_table(connectors: Connectors, database: Database) -> None:
     """A new partition, an updated first row and a deleted last one are ordinary. IDs that start again stop the task."""
     name = f"{database.name}_reloaded"
@@ -117,11 +122,11 @@ def test_reloaded_table(connectors: Connectors, database: Database) -> None:
         connectors.worker.request("PUT", f"/connectors/{name}/resume")
 
     def partition(first: int) -> list[str]:
-        statement = f"CREATE TABLE part{first} PARTITION OF {name} FOR VALUES FROM ({first}) TO ({first + 10})"
+        statement = f"CREATE TABLE upto{first + 10} PARTITION OF {name} FOR VALUES FROM ({first}) TO ({first + 10})"
         return [statement] if database.is_postgres else []
 
     key, layout = ("int", "PARTITION BY RANGE (id)") if database.is_postgres else ("int AUTO_INCREMENT", "")
-    database.run(f"CREATE TABLE {name} (id {key} PRIMARY KEY, state text) {layout}", *partition(0),
+    database.run(f"CREATE TABLE {name} (id {key} PRIMARY KEY, state text) {layout}", *partition(-10), *partition(0),
                  f"INSERT INTO {name} VALUES (1, 'new'), (2, 'new')")
     connectors.start(name, SOURCE | database.url() | {"mode": "incrementing", "table.whitelist": name,
                                                       "topic.prefix": ""})
@@ -130,7 +135,7 @@ def test_reloaded_table(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "rows", lambda: len(connectors.read(name)), 3)
     while_stopped(f"DELETE FROM {name} WHERE id = 10", f"UPDATE {name} SET state = 'sent'")
     connectors.expect(name, "a warning", lambda: "now has id 1 to 2" in connectors.worker.log.read_text(), True)
-    while_stopped(f"TRUNCATE {name}", f"INSERT INTO {name} VALUES (1, 'reloaded')")
+    while_stopped(f"TRUNCATE {'upto10' if database.is_postgres else name}", f"INSERT INTO {name} VALUES (1, 'reloaded')")
     connectors.expect_status(name, "FAILED", "has another first row")
 
 

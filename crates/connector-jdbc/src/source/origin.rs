@@ -120,6 +120,9 @@ impl Probe<'_> {
         if !matches!(self.dialect, Dialect::Mysql) {
             return Ok(false);
         }
+        // MySQL 8 caches the counter for a day. MariaDB has no such cache, and skips the comment.
+        let uncached = "SET @unused = 0 /*!80003 , SESSION information_schema_stats_expiry = 0 */";
+        self.reader.all(uncached.to_owned()).await?;
         let rows = self.reader.all(self.mysql_catalog_query("auto_increment")).await?;
         Ok(rows.first().and_then(integer).is_some_and(|next| next <= position))
     }
@@ -159,12 +162,12 @@ impl Probe<'_> {
     fn storage_query(&self) -> String {
         let (sql, name) = (self.dialect, self.dialect.literal(&self.table.name));
         match sql {
-            // A new partition leaves the lowest file number as it is, and a truncation changes all.
+            // The oldest file with rows stays when a partition is added, but not in a truncation.
             Dialect::Postgres => format!(
                 "WITH RECURSIVE parts(id) AS (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass({0}) \
                  UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = id) \
                  SELECT concat_ws(' ', oid, relfilenode, system_identifier, \
-                 (SELECT min(pg_relation_filenode(id)::bigint) FROM parts)) \
+                 (SELECT min(pg_relation_filenode(id)::bigint) FROM parts WHERE pg_relation_size(id) > 0)) \
                  FROM pg_class, pg_control_system() WHERE oid = to_regclass({0}) AND relkind IN ('r', 'p')",
                 sql.literal(&sql.table(self.table))
             ),
