@@ -169,7 +169,8 @@ class Worker(ConnectApi, Server):
         if self.process and self.process.poll() is None:
             self.process.terminate()
             try:
-                self.process.wait(STOP_SECONDS)
+                # When its two shutdown hooks race, Apache Kafka's worker first waits for Jetty's timeout of 60 s.
+                self.process.wait(STOP_SECONDS + (60 if self.kind == "apache" else 0))
             finally:
                 self.kill()
 
