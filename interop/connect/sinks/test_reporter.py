@@ -1,6 +1,8 @@
 """The HTTP sink writes one report for each record to Confluent's reporter topics."""
 
+import base64
 import http.server
+import os
 import threading
 
 import pytest
@@ -9,6 +11,7 @@ from topics import Topics
 
 from harness.eventually import eventually
 from harness.servers import output
+from harness.waiting import until
 from harness.worker import STRING, start_broker, start_built_in
 
 
@@ -49,3 +52,15 @@ def test_reports(stack, directory, is_elsewhere):
     assert headers.endswith("input_record_topic=t,response_content=no,status_code=400,payload=bad")
     (value,) = read("errors", "%s")
     assert value == '"no"' if is_elsewhere else "400" in value
+
+
+def test_reports_of_an_encrypted_topic_are_not_stored_in_clear(stack, directory):
+    """The reporter's cluster has neither the source topic nor its key."""
+    (directory / "keys").write_text(f"k:1={base64.b64encode(os.urandom(32)).decode()}\n")
+    connect = start_built_in(stack, directory, {"encryption.key.file": directory / "keys"})
+    other = start_broker(stack, directory / "other")
+    Topics(connect.bootstrap).create("t", 1, "--set", "encryption.key=k")
+    connect.create("hook", {"connector.class": web.HTTP, "topics": "t", "http.api.url": connect.url,
+                            "reporter.bootstrap.servers": other.bootstrap, "reporter.error.topic.name": "errors"})
+    failure = until("the task fails", lambda: connect.failure("hook"), 60)
+    assert "cannot create reporter topic errors" in failure and "key" in failure

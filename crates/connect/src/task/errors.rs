@@ -196,7 +196,7 @@ impl ErrorPolicy {
         }
         let topic = Str::copy_from(topic);
         let size = (1, settings.integer(&DEAD_LETTERS_FACTOR)?);
-        create_side_topic(cluster, settings, ("dead letter queue", &topic), size).await?;
+        create_side_topic(cluster, cluster, settings, ("dead letter queue", &topic), size).await?;
         let has_headers = settings.boolean(&DEAD_LETTERS_HEADERS)?;
         self.dead_letters = Some(DeadLetterQueue { topic, has_headers, producer });
         Ok(())

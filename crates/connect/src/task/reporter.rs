@@ -36,6 +36,7 @@ impl Topic {
         connector: &str,
         settings: &Settings,
         cluster: &Cluster,
+        of_worker: &Cluster,
     ) -> Result<Option<Self>, Error> {
         let name = Self::given_name(of, settings).replace("${connector}", connector);
         if name.is_empty() {
@@ -58,7 +59,7 @@ impl Topic {
             };
         let name = Str::from(name);
         let size = (settings.integer(&of.partitions)?, settings.integer(&of.replication_factor)?);
-        create_side_topic(cluster, settings, ("reporter", &name), size).await?;
+        create_side_topic(cluster, of_worker, settings, ("reporter", &name), size).await?;
         Ok(Some(Topic { name, is_json }))
     }
 }
@@ -91,8 +92,8 @@ impl Reporter {
             return Ok(None);
         }
         let cluster = cluster(settings, of_worker)?;
-        let results = Topic::open(&RESULTS, connector, settings, &cluster).await?;
-        let errors = Topic::open(&ERRORS, connector, settings, &cluster).await?;
+        let results = Topic::open(&RESULTS, connector, settings, &cluster, of_worker).await?;
+        let errors = Topic::open(&ERRORS, connector, settings, &cluster, of_worker).await?;
         Ok(Some(Reporter { results, errors, producer: Producer::new(&cluster, config) }))
     }
 

@@ -179,9 +179,10 @@ impl KnownTopics {
 }
 
 /// Creates a topic that a sink writes to, unless it exists. It is encrypted at rest like the topics that
-/// the sink consumes. A size below 1 is the broker's default.
+/// the sink consumes in `consumed`. A size below 1 is the broker's default.
 pub(super) async fn create_side_topic(
     cluster: &Cluster,
+    consumed: &Cluster,
     settings: &Settings,
     (purpose, name): (&str, &Str),
     (partitions, factor): (i64, i64),
@@ -194,7 +195,7 @@ pub(super) async fn create_side_topic(
     let replication_factor = i16::try_from(factor).ok().filter(|factor| *factor > 0);
     let is_consumed = super::topic_filter(settings)?;
     let create = async {
-        let admin = Admin::new(cluster);
+        let admin = Admin::new(consumed);
         let all = admin.list_topics().await?.into_iter().filter_map(|topic| topic.name);
         let sources: Vec<Str> = all.filter(|topic| is_consumed(topic)).collect();
         let configs = Vec::from_iter(admin.encryption_of(&sources).await?);
