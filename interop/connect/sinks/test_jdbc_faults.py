@@ -135,7 +135,8 @@ def test_reloaded_table(connectors: Connectors, database: Database) -> None:
     connectors.expect(name, "rows", lambda: len(connectors.read(name)), 3)
     while_stopped(f"DELETE FROM {name} WHERE id = 10", f"UPDATE {name} SET state = 'sent'")
     connectors.expect(name, "a warning", lambda: "now has id 1 to 2" in connectors.worker.log.read_text(), True)
-    while_stopped(f"TRUNCATE {'upto10' if database.is_postgres else name}", f"INSERT INTO {name} VALUES (1, 'reloaded')")
+    first_partition = "upto10" if database.is_postgres else name
+    while_stopped(f"TRUNCATE {first_partition}", f"INSERT INTO {name} VALUES (1, 'reloaded')")
     connectors.expect_status(name, "FAILED", "has another first row")
 
 
