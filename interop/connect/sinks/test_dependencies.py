@@ -53,8 +53,9 @@ def delivery(connect, pipeline, numbers):
     def check():
         if failure := connect.failure("copy"):
             return failure
-        if isinstance(pipeline, pipelines.Avro):
-            # A converter checks its cached IDs every ten seconds, and only while records flow.
+        if isinstance(pipeline, pipelines.Avro) and LATER[0] in numbers:
+            # A converter checks its cached IDs every ten seconds, and only while records flow. Before the re-creation,
+            # this record could stay unread, and no reader can tell which registry its ID is from.
             pipeline.write(FORMER[:1])
         found = set(pipeline.read())
         missing, wrong = sorted({*numbers} - found), sorted(found - {*numbers, *FORMER})
