@@ -41,14 +41,14 @@ pub(super) fn member(cluster: &Cluster, config: &ConsumerConfig, group_id: Str) 
     Membership::new(cluster, config)
 }
 
-/// Joins the group with these topics.
+/// Joins the group with these topics, and returns the assigned partitions.
 pub(super) async fn join(
     cluster: Cluster,
-    mut membership: Membership,
+    membership: &mut Membership,
     topics: Vec<Str>,
-) -> Result<Joined, Error> {
+) -> Result<Vec<TopicPartition>, Error> {
     let assignment = membership.join(&RangeProtocol { cluster, topics }).await?;
-    Ok(Joined { membership, partitions: decode_assignment(assignment.bytes)? })
+    decode_assignment(assignment.bytes)
 }
 
 struct RangeProtocol {

@@ -7,6 +7,7 @@ mod fetch;
 mod fetch_session;
 mod fetched;
 mod group;
+mod joining;
 pub(crate) mod offsets;
 mod partition;
 mod position;
@@ -413,12 +414,11 @@ impl Consumer {
     pub fn close(mut self) -> CallFuture<'static, ()> {
         Box::pin(async move {
             self.commit_or_warn().await;
-            if let GroupState::Reconciling(session) = self.group_state {
-                return session.leave().await;
-            }
-            match self.group_state.into_membership() {
-                Some(mut member) if member.instance_id().is_none() => {
-                    member.leave("the consumer is being closed").await
+            match self.group_state {
+                GroupState::Reconciling(session) => session.leave().await,
+                GroupState::Joining(joining) => joining.abandon().await,
+                GroupState::Member { mut membership, .. } if membership.instance_id().is_none() => {
+                    membership.leave("the consumer is being closed").await
                 }
                 _ => Ok(()),
             }

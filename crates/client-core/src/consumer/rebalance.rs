@@ -1,10 +1,10 @@
 //! The state of a consumer in its group, and its changes.
 
-use env::Task;
 use wire::Str;
 
 use super::config::ConsumerProtocol;
 use super::group::{self, Joined};
+use super::joining::Joining;
 use super::offsets::{GroupMetadata, TopicPartition};
 use super::partition::PartitionState;
 use super::reconcile::ConsumerHeartbeats;
@@ -30,15 +30,6 @@ pub(super) enum GroupState {
     Reconciling(GroupSession<ConsumerHeartbeats>),
 }
 
-/// A join that ends when this is dropped.
-pub(super) struct Joining(Task<Result<Joined, Error>>);
-
-impl Drop for Joining {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
 impl GroupState {
     pub(super) fn metadata(&self, group_id: Str) -> GroupMetadata {
         match self {
@@ -53,7 +44,7 @@ impl GroupState {
         }
     }
 
-    pub(super) fn into_membership(self) -> Option<Membership> {
+    fn into_membership(self) -> Option<Membership> {
         match self {
             Self::Member { membership, .. } => Some(*membership),
             _ => None,
@@ -86,7 +77,7 @@ impl GroupState {
     pub(super) async fn changed(&mut self) -> Option<Result<Joined, Error>> {
         match self {
             Self::Outside => std::future::pending().await,
-            Self::Joining(Joining(task)) => Some(task.await.unwrap_or(Err(Error::Closed))),
+            Self::Joining(joining) => Some(joining.result().await),
             Self::Member { membership, .. } => {
                 membership.changed().await;
                 None
@@ -154,9 +145,7 @@ impl Consumer {
         let membership = std::mem::take(&mut self.group_state).into_membership();
         let membership =
             membership.unwrap_or_else(|| group::member(&self.cluster, &self.config, group_id));
-        let join = group::join(self.cluster.clone(), membership, topics);
-        let task = self.cluster.env().spawn("join group", Box::pin(join));
-        self.group_state = GroupState::Joining(Joining(task));
+        self.group_state = GroupState::Joining(Joining::start(&self.cluster, membership, topics));
         Ok(())
     }
 

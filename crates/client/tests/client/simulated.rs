@@ -1,4 +1,4 @@
-//! Streams groups, topic writers and log truncation, on a simulated node.
+//! Groups, topic writers and log truncation, on a simulated node.
 
 use std::time::Duration;
 
@@ -216,4 +216,29 @@ fn batches_that_are_too_large_are_split_and_only_a_large_record_fails() {
             assert_eq!(Vec::from_iter(read.into_iter().map(|it| (it.offset, it.value))), expected);
         }
     });
+}
+
+/// A member that stayed behind would hold up the group for its session timeout of 45 s.
+#[test]
+fn a_consumer_that_abandons_a_join_leaves_the_group() {
+    let second = Duration::from_secs(1);
+    // The coordinator holds the first join for 3 s. After that, its result waits for a poll.
+    for (idle, closes) in [(0, true), (5, true), (0, false), (5, false)] {
+        simulate(async |cluster, _| {
+            let config = ConsumerConfig { group_id: Some("g".into()), ..Default::default() };
+            let new = || Consumer::new(&cluster.separate(), config.clone());
+            let mut consumer = new();
+            consumer.subscribe(&[TOPIC, "other".into()]);
+            consumer.poll(2 * second).await.unwrap();
+            assert_eq!(consumer.assignment(), []);
+            cluster.env().sleep(idle * second).await;
+            if closes {
+                consumer.close().await.unwrap();
+                consumer = new();
+            }
+            consumer.subscribe(&[TOPIC]);
+            consumer.poll(10 * second).await.unwrap();
+            assert_eq!(consumer.assignment().len(), 4, "idle for {idle} s, closes: {closes}");
+        });
+    }
 }
