@@ -134,7 +134,10 @@ impl<P> Running<P> {
                 return Poll::Ready(Ok(chunk));
             }
             match &mut self.reader {
-                Err(ended) => return Poll::Ready(Err(ended.clone())),
+                // `poll_recv` also holds chunks back when the task has used up Tokio's budget.
+                Err(ended) => {
+                    return Poll::Ready(self.chunks.try_recv().map_err(|_| ended.clone()));
+                }
                 Ok(reader) => match reader.as_mut().poll(cx) {
                     Poll::Ready(ended) => self.reader = Err(ended),
                     Poll::Pending => match self.chunks.poll_recv(cx) {
@@ -300,6 +303,24 @@ mod tests {
             assert_eq!(records[0].source_offset["n"], 7);
             assert!(matches!(feed.poll().await, Err(Error::Retry(_))));
             assert!(matches!(feed.poll().await, Err(Error::Failed(_))));
+        });
+    }
+
+    #[test]
+    fn the_last_records_outlast_the_budget_of_the_task() {
+        let start: Start<Number> = Box::new(|_, mut out| {
+            Box::pin(async move {
+                out.push([record()], Number(1), 0, 10).await;
+                out.flush().await;
+                while tokio::task::coop::has_budget_remaining() {
+                    tokio::task::coop::consume_budget().await;
+                }
+                Err(Error::Retry("away".to_owned()))
+            })
+        });
+        env::Env::sim(1).block_on(async move {
+            let mut feed = Feed::new(JsonObject::new(), None, Limits::new(4, 4, 100), start);
+            assert_eq!(feed.poll().await.unwrap().len(), 1);
         });
     }
 
