@@ -46,8 +46,10 @@ class Proxy:
                 client, _ = self.server.accept()
                 broker = socket.create_connection(("127.0.0.1", self.broker_port))
                 log_in(broker, f"{self.tenant}/admin")
+                # A thread closes its source when the peer does, so the options have to be set first.
+                for link in (client, broker):
+                    link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 for source, target in ((client, broker), (broker, client)):
-                    target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     threading.Thread(target=self.copy, args=(source, target, source is broker), daemon=True).start()
 
     def copy(self, source: socket.socket, target: socket.socket, is_response: bool) -> None:
