@@ -37,7 +37,7 @@ def prepare():
     jobs = f"-j{os.cpu_count()}"
     with (FOLDER / "build.log").open("wb") as log:
         for folder, command in [
-            (SOURCES, ["./configure", "--disable-gssapi", "--disable-curl"]),
+            (SOURCES, ["./configure", "--disable-gssapi", "--disable-curl", "--disable-optimization"]),
             (SOURCES / "src", ["make", jobs]),
             (SOURCES / "src-cpp", ["make", jobs]),
             (TESTS, ["make", jobs, "test-runner", "interceptor_test"]),
@@ -49,13 +49,14 @@ def prepare():
 
 
 def kafka_path():
-    """Makes of FOLDER what some tests expect at KAFKA_PATH: Apache Kafka's jars and two of its scripts."""
+    """Makes of FOLDER what some tests expect at KAFKA_PATH: Apache Kafka's jars and three of its scripts."""
     libs = FOLDER / "libs"
     libs.unlink(missing_ok=True)
     libs.symlink_to(nodes.apache_libs())
     (FOLDER / "bin").mkdir(exist_ok=True)
     run_class = f'exec java -Xmx256m -Dlog4j2.configurationFile={nodes.HERE}/apache/log4j2.properties -cp "$CLASSPATH:{libs}/*"'
-    for script, main in [("kafka-run-class.sh", ""), ("kafka-topics.sh", "org.apache.kafka.tools.TopicCommand ")]:
+    for script, main in [("kafka-run-class.sh", ""), ("kafka-topics.sh", "org.apache.kafka.tools.TopicCommand "),
+                         ("kafka-acls.sh", "org.apache.kafka.tools.AclCommand ")]:
         file = FOLDER / "bin" / script
         file.write_text(f'#!/bin/sh\n{run_class} {main}"$@"\n')
         file.chmod(0o755)

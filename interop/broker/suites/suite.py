@@ -9,6 +9,9 @@ import pathlib
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
+#: Both projects test ACLs, and expect full access to a resource that has none.
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+              "allow.everyone.if.no.acl.found": "true"}
 
 
 def left_out(name):
@@ -36,7 +39,7 @@ def run(name, suite, node_class, folder, only, runs_all, jobs):
         return True
 
     def node(settings, what=name):
-        return node_class(folder / what, settings).start()
+        return node_class(folder / what, {**AUTHORIZER, **settings}).start()
 
     started = time.time()
     for test, outcome, seconds, why in suite.run(node, reasons, wanted, jobs):
