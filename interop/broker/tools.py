@@ -14,6 +14,7 @@ import subprocess
 
 from harness import nodes
 from harness.nodes import HERE, ROOT
+from harness.waiting import until
 
 SETTINGS = "setting: "
 TRANSCRIPTS = ROOT / "crates" / "ottla" / "tests" / "tools"
@@ -229,7 +230,7 @@ def play(steps, tools, node_class, folder):
     places = [(node.bootstrap, "{bootstrap}"), (f"127.0.0.1:{node.controller_port}", "{controller}"),
               (str(folder), "{dir}"), (f":{node.port}", ":{port}"), (f" {node.port} ", " {port} "),
               (f" {node.controller_port} ", " {port} ")]
-    printed = []
+    printed, created = [], []
     try:
         node.wait_ready()
         if node_class is nodes.Apache and nodes.KAFKA >= "4.4":
@@ -246,12 +247,21 @@ def play(steps, tools, node_class, folder):
                 if line.startswith("stdin: "):
                     stdin = line[7:].encode().decode("unicode_escape") + "\n"
             words = shlex.split(fill(command, node, folder))
+            while node_class is nodes.Apache and words[0] == "kafka-log-dirs" and created:
+                wait_for_logs(node, created.pop())
             code, out, err = tools.run(words, stdin)
+            created += re.findall(r"^Created topic (.+)\.$", out, re.M)
             lines = [f"> {line}".rstrip() for line in mask(out, places)] + [f"! {line}".rstrip() for line in mask(err, places)]
             printed.append(lines + [f"= {code}"])
     finally:
         node.stop()
     return printed
+
+
+def wait_for_logs(node, topic):
+    """Apache Kafka creates a topic's logs after it has answered CreateTopics."""
+    words = ["kafka-get-offsets", "--bootstrap-server", node.bootstrap, "--topic", topic]
+    until(f"the logs of {topic}", lambda: f"{topic}:0:" in Ours().run(words, "")[1])
 
 
 def fill(text, node, folder):

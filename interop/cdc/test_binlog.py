@@ -478,6 +478,8 @@ def test_parallel_snapshot(run: Run) -> None:
     run.fails("producer.override.max.request.size")
     assert run.events("b")
     run.start({"producer.override.max.request.size": "4000000", "producer.override.compression.type": "lz4"})
+    # The first mark may be in the snapshot, ahead of another connection's rows. This one follows them all.
+    run.sync()
     for name in "abc":
         rows = [it["after"]["id"] for it in run.events(name)]
         assert set(rows) == set(range(1, 44 * 256 + 1)) and len(rows) <= 44 * 256 + 1100
