@@ -14,6 +14,7 @@ const REASON: &str = "the consumer has abandoned its join";
 /// Dropping this makes a dynamic member leave. Otherwise the group would wait for it until its
 /// session expires.
 pub(super) struct Joining {
+    cluster: Cluster,
     result: oneshot::Receiver<Result<Joined, Error>>,
     /// Ends once it has sent the result, or the member has left.
     task: Task<Result<(), Error>>,
@@ -22,19 +23,26 @@ pub(super) struct Joining {
 impl Joining {
     pub(super) fn start(cluster: &Cluster, mut membership: Membership, topics: Vec<Str>) -> Self {
         let (mut sender, result) = oneshot::channel();
-        let (env, cluster) = (cluster.env(), cluster.clone());
-        let join = async move {
+        let join = |cluster: Cluster| async move {
             let partitions = tokio::select! {
                 biased;
                 () = sender.closed() => return leave(&cluster, &membership).await,
                 partitions = group::join(cluster.clone(), &mut membership, topics) => partitions,
             };
-            match sender.send(partitions.map(|partitions| Joined { membership, partitions })) {
+            let partitions = match partitions {
+                Ok(partitions) => partitions,
+                Err(error) => {
+                    drop(sender.send(Err(error)));
+                    return leave(&cluster, &membership).await;
+                }
+            };
+            match sender.send(Ok(Joined { membership, partitions })) {
                 Err(Ok(unwanted)) => leave(&cluster, &unwanted.membership).await,
                 _ => Ok(()),
             }
         };
-        Self { result, task: env.spawn("join group", Box::pin(join)) }
+        let task = cluster.env().spawn("join group", Box::pin(join(cluster.clone())));
+        Self { cluster: cluster.clone(), result, task }
     }
 
     pub(super) async fn result(&mut self) -> Result<Joined, Error> {
@@ -44,23 +52,24 @@ impl Joining {
     /// Ends the join, and waits until the member has left.
     pub(super) async fn abandon(mut self) -> Result<(), Error> {
         match self.cancel() {
-            Some(mut membership) => membership.leave(REASON).await,
+            Some(membership) => leave(&self.cluster, &membership).await,
             None => (&mut self.task).await.unwrap_or(Ok(())),
         }
     }
 
-    /// Tells the task to leave. Returns a dynamic member that has already joined instead.
+    /// Tells the task to leave. If it has already joined, the caller gets the member instead.
     fn cancel(&mut self) -> Option<Membership> {
         self.result.close();
-        let Joined { membership, .. } = self.result.try_recv().ok()?.ok()?;
-        membership.instance_id().is_none().then_some(membership)
+        Some(self.result.try_recv().ok()?.ok()?.membership)
     }
 }
 
 impl Drop for Joining {
     fn drop(&mut self) {
-        if let Some(mut membership) = self.cancel() {
-            membership.leave_in_background(REASON);
+        if let Some(membership) = self.cancel() {
+            let cluster = self.cluster.clone();
+            let leaving = async move { leave(&cluster, &membership).await };
+            drop(self.cluster.env().spawn("leave group", Box::pin(leaving)));
         }
     }
 }
