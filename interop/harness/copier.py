@@ -86,13 +86,15 @@ class Copier:
 
 def wait_until_past(offset, node, copier):
     """Where the group stands, once the copier has brought it past the offset."""
-    until = time.time() + 120
+    until, before = time.time() + 120, 0
     while True:
         copier.keep_running()
         if (stands := committed(node)) > offset:
             return stands
+        if stands > before:
+            until, before = time.time() + 120, stands
         if time.time() > until:
-            raise TimeoutError(f"the group stands at {stands} after 120 s, see {copier.log} and {node.log}")
+            raise TimeoutError(f"the group stands at {stands} for 120 s, see {copier.log} and {node.log}")
         time.sleep(0.1)
 
 

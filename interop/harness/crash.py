@@ -212,7 +212,10 @@ def judge(senders, members, log):
                 wrong.append(f"partition {partition}: {sender.name} sent 0..{sender.next[partition]}, there are "
                              f"{len(sequence)}, in order: {sequence == sorted(sequence)}")
     there = {(p, offset): value for p, records in log.items() for offset, value in records}
-    lost = [value[:40] for value, place in acknowledged.items() if there.get(place) != value]
+    # librdkafka reports no offset for a batch that only its successor's success has acknowledged.
+    places = {value: place for place, value in there.items()}
+    lost = [(value[:40], place, places.get(value)) for value, place in acknowledged.items()
+            if value not in places or place not in (places[value], (places[value][0], None))]
     if lost:
         wrong.append(f"{len(lost)} of {len(acknowledged)} acknowledged are not at their offset: {lost[:5]}")
     for member in members:
