@@ -35,7 +35,7 @@ METHOD = (
     "fault-tolerant state on disk, until its output equals the result of a plain in-memory computation. Kafka Streams "
     "4.3.1 runs the same topologies as Ottla Streams, with Jackson, RocksDB and a commit every second. Flink 2.2.1 "
     "runs SQL in one JVM, with RocksDB, mini-batches, object reuse and a checkpoint every 10 s. The queries are in "
-    "`bench/nexmark` and `crates/streams/examples/nexmark`; ksqlDB's language cannot express q5 and q7.\n\n"
+    "`bench/nexmark` and `crates/streams/streams/examples/nexmark`; ksqlDB's language cannot express q5 and q7.\n\n"
     "The rate is all events divided by the user and system time of the engine's process, from its first fetch to the "
     "complete result. It leaves out the broker, and the start of process and job. Each JVM (512 MB heap, serial "
     "collector) runs all queries in turn, and each first on {warm_up:,} other events, so its code is mostly compiled "

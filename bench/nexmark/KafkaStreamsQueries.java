@@ -18,7 +18,7 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.*;
 
 /**
- * The topologies of crates/streams/examples/nexmark in Kafka Streams. Arguments: BOOTSTRAP STATE_DIR. A line
+ * The topologies of crates/streams/streams/examples/nexmark in Kafka Streams. Arguments: BOOTSTRAP STATE_DIR. A line
  * "QUERY INPUT OUTPUT" on standard input starts a job; the next line stops it, which is answered with "stopped".
  */
 public class KafkaStreamsQueries {

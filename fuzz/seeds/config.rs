@@ -3,8 +3,8 @@
 
 use std::fs;
 
-const VALUES: &str = include_str!("../../crates/config/tests/kafka/values.txt");
-const STARTS: &str = include_str!("../../crates/config/tests/kafka/starts.txt");
+const VALUES: &str = include_str!("../../crates/base/config/tests/kafka/values.txt");
+const STARTS: &str = include_str!("../../crates/base/config/tests/kafka/starts.txt");
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
     let folder = crate::fuzz_directory().join("corpus/config_server");

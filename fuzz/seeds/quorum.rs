@@ -4,7 +4,7 @@
 use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let golden = crate::fuzz_directory().join("../crates/quorum-node/tests/golden");
+    let golden = crate::fuzz_directory().join("../crates/kafka/quorum-node/tests/golden");
     for entry in fs::read_dir(golden)? {
         let path = entry?.path();
         if path.extension().is_none_or(|extension| extension != "hex") {

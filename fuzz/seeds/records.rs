@@ -6,7 +6,7 @@ use std::fs;
 use records::{BatchBuilder, Compression, Record};
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let golden = crate::fuzz_directory().join("../crates/records/tests/golden");
+    let golden = crate::fuzz_directory().join("../crates/base/records/tests/golden");
     for entry in fs::read_dir(golden)? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "hex") {

@@ -7,7 +7,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
     let folder = root.join("corpus/schema_avro");
     fs::create_dir_all(&folder)?;
-    let tables = root.join("../crates/schema/tests/avro");
+    let tables = root.join("../crates/schemas/schema/tests/avro");
     for table in ["canonical.txt", "compatibility.txt"] {
         let text = fs::read_to_string(tables.join(table))?;
         let schemas = text.lines().filter(|line| !line.starts_with(['#', '>']));
@@ -26,7 +26,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
 fn json_schema(root: &Path) -> std::io::Result<()> {
     let folder = root.join("corpus/schema_json");
     fs::create_dir_all(&folder)?;
-    let tables = root.join("../crates/schema/tests/json_schema");
+    let tables = root.join("../crates/schemas/schema/tests/json_schema");
     let changes = fs::read_to_string(tables.join("compatibility.txt"))?;
     for (at, case) in changes.split("\n\n").skip(1).enumerate() {
         let schemas: Vec<_> = case.lines().take(2).collect();
@@ -47,7 +47,7 @@ fn json_schema(root: &Path) -> std::io::Result<()> {
 fn protobuf(root: &Path) -> std::io::Result<()> {
     let folder = root.join("corpus/schema_protobuf");
     fs::create_dir_all(&folder)?;
-    let tables = root.join("../crates/schema/tests/protobuf");
+    let tables = root.join("../crates/schemas/schema/tests/protobuf");
     for name in ["order.proto", "thing.proto", "order.descriptor", "thing.descriptor"] {
         fs::copy(tables.join(name), folder.join(format!("seed-{name}")))?;
     }

@@ -14,7 +14,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     }
     let directory = root.join("corpus/sql_expression");
     fs::create_dir_all(&directory)?;
-    let examples = fs::read_to_string(root.join("../crates/sql-expr/src/tests/functions.txt"))?;
+    let examples = fs::read_to_string(root.join("../crates/sql/expr/src/tests/functions.txt"))?;
     for (index, (text, _)) in examples.lines().filter_map(|it| it.split_once(" ==> ")).enumerate() {
         fs::write(directory.join(format!("seed-{index}")), text)?;
     }

@@ -2,9 +2,9 @@
 //! fill it.
 
 #[expect(dead_code, reason = "the tests use more of it")]
-#[path = "../../crates/wire/tests/messages/fill.rs"]
+#[path = "../../crates/base/wire/tests/messages/fill.rs"]
 mod fill;
-#[path = "../../crates/wire/tests/messages/generated/mod.rs"]
+#[path = "../../crates/base/wire/tests/messages/generated/mod.rs"]
 mod generated;
 
 use std::fs;

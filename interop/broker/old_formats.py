@@ -23,7 +23,7 @@ from harness import nodes
 QUIET = logging.getLogger("librdkafka")
 QUIET.addHandler(logging.NullHandler())
 QUIET.propagate = False
-GOLDEN = nodes.ROOT / "crates" / "records" / "tests" / "golden"
+GOLDEN = nodes.ROOT / "crates" / "base" / "records" / "tests" / "golden"
 #: When the first of the messages was written, in ms; long ago, as such messages were.
 TIME = 1_450_000_000_000
 GZIP, APPEND_TIME = 1, 8

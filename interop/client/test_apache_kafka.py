@@ -1,6 +1,6 @@
-"""The tests of ottla-client (crates/client/tests/client/facade.rs) pass against Apache Kafka.
+"""The tests of ottla-client (crates/client/client/tests/client/facade.rs) pass against Apache Kafka.
 
-OTTLA_CLIENT_TESTS may name a build of crates/client/tests/client.
+OTTLA_CLIENT_TESTS may name a build of crates/client/client/tests/client.
 """
 
 import os

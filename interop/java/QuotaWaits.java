@@ -10,7 +10,7 @@ import org.apache.kafka.common.metrics.Sensor;
 import org.apache.kafka.common.metrics.stats.Rate;
 import org.apache.kafka.server.quota.QuotaUtils;
 
-/** Prints for how long Apache Kafka holds clients up; crates/security/tests/kafka/quota-waits.txt is its output. */
+/** Prints for how long Apache Kafka holds clients up; crates/security/security/tests/kafka/quota-waits.txt is its output. */
 public class QuotaWaits {
     public static void main(String[] args) {
         System.out.println("# ms since the last request, what it took, ms to wait; by QuotaWaits.java with Apache Kafka 4.3.1");

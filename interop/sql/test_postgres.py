@@ -204,7 +204,7 @@ def test_clients(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
         {
             "ksql.postgres.listener": f"127.0.0.1:{port}",
             "ksql.postgres.max.connections": 4,
-            "ksql.extension.dir": nodes.ROOT / "crates" / "sql-wasm" / "examples",
+            "ksql.extension.dir": nodes.ROOT / "crates" / "sql" / "wasm" / "examples",
         },
     )
     start(stack, node, kill=False)

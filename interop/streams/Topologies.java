@@ -7,7 +7,7 @@ import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.state.Stores;
 
-/** Builds a topology from a script. crates/streams-core/tests/streams/topologies.rs does the same. */
+/** Builds a topology from a script. crates/streams/streams-core/tests/streams/topologies.rs does the same. */
 @SuppressWarnings({"unchecked", "rawtypes", "deprecation"})
 class Topologies {
     static class Line {

@@ -3,7 +3,7 @@
 The JVM writes a transcript of each script with its results, and a test of streams-core replays it.
 
 STREAMS_SEEDS=FIRST..END selects the seeds, and STREAMS_RECORD=1 rewrites the cases that `cargo test` replays.
-STREAMS_CORE_TESTS may name a build of crates/streams-core/tests/streams.
+STREAMS_CORE_TESTS may name a build of crates/streams/streams-core/tests/streams.
 """
 
 import os
@@ -17,7 +17,7 @@ import pytest
 from harness import builds, install, nodes
 
 HERE = pathlib.Path(__file__).resolve().parent
-RECORDED = nodes.ROOT / "crates" / "streams-core" / "tests" / "streams" / "transcript.txt"
+RECORDED = nodes.ROOT / "crates" / "streams" / "streams-core" / "tests" / "streams" / "transcript.txt"
 RECORDED_CASES = 24
 RECORDED_BYTES = 7000
 

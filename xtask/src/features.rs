@@ -1,4 +1,4 @@
-//! `check-features`: checks that `crates/workspace-features` names the union of the features that
+//! `check-features`: checks that `crates/testing/workspace-features` names the union of the features that
 //! the workspace enables, so that a build of one package reuses the build of the whole workspace.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         println!("{difference} when {first} is built alone ({} packages in all)", names.len());
     }
     if !lacking.is_empty() {
-        return Err("add these features to crates/workspace-features/Cargo.toml".into());
+        return Err("add these features to crates/testing/workspace-features/Cargo.toml".into());
     }
     println!("features: {} builds share the features of the workspace", builds.len());
     Ok(())

@@ -113,7 +113,7 @@ mod tests {
 
     fn complaints(name: &str, dependencies: &[&str]) -> Vec<String> {
         let dependencies = dependencies.iter().map(ToString::to_string).collect();
-        let krate = Crate { package: name.to_owned(), name: name.to_owned(), dependencies };
+        let krate = Crate { name: name.to_owned(), dependencies, ..Crate::default() };
         Layers::read(LAYERS).unwrap().complaints(&[krate])
     }
 

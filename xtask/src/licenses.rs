@@ -25,7 +25,7 @@ const ALLOWED: &[&str] = &[
     "Zlib",
 ];
 
-const NPM_LOCK: &str = "crates/console/web/package-lock.json";
+const NPM_LOCK: &str = "crates/tools/console/web/package-lock.json";
 
 pub(crate) fn run(_arguments: &[String]) -> Outcome {
     let mut cargo = workspace::cargo();

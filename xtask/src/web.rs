@@ -6,8 +6,8 @@ use std::process::Command;
 
 use crate::{Outcome, workspace};
 
-const SOURCES: &str = "crates/console/web";
-const PAGE: &str = "crates/console/page";
+const SOURCES: &str = "crates/tools/console/web";
+const PAGE: &str = "crates/tools/console/page";
 
 pub(crate) fn write() -> Outcome {
     build(&workspace::root().join(PAGE))

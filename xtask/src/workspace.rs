@@ -9,11 +9,14 @@ use serde_json::Value;
 /// Selecting this package beside another gives that one the features of the whole workspace.
 pub(crate) const FEATURES_PACKAGE: &str = "ottla-workspace-features";
 
+#[derive(Default)]
 pub(crate) struct Crate {
     /// The name of the package.
     pub(crate) package: String,
     /// The same without `ottla-`.
     pub(crate) name: String,
+    /// The path of the package from the root.
+    pub(crate) directory: PathBuf,
     /// The names of its dependencies without those of tests: crates of the workspace and external
     /// ones.
     pub(crate) dependencies: Vec<String>,
@@ -62,15 +65,19 @@ pub(crate) fn host() -> Result<String, Box<dyn Error>> {
 pub(crate) fn crates() -> Result<Vec<Crate>, Box<dyn Error>> {
     let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
     let metadata: Value = serde_json::from_str(&metadata)?;
-    let mut crates: Vec<Crate> = list(&metadata["packages"]).map(read_crate).collect();
+    let root = Path::new(metadata["workspace_root"].as_str().unwrap_or_default());
+    let mut crates: Vec<Crate> = list(&metadata["packages"]).map(|it| read_crate(it, root)).collect();
     crates.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(crates)
 }
 
-fn read_crate(package: &Value) -> Crate {
+fn read_crate(package: &Value, root: &Path) -> Crate {
     // A normal dependency has no kind; those of tests have `dev`.
     let normal = list(&package["dependencies"]).filter(|dependency| dependency["kind"].is_null());
+    let manifest = Path::new(package["manifest_path"].as_str().unwrap_or_default());
+    let directory = manifest.parent().unwrap_or(manifest);
     Crate {
+        directory: directory.strip_prefix(root).unwrap_or(directory).to_owned(),
         package: package["name"].as_str().unwrap_or_default().to_owned(),
         name: short_name(package),
         dependencies: normal.map(short_name).collect(),
@@ -81,7 +88,7 @@ fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-/// Returns the name of a package without `ottla-`, which is also the name of its directory.
+/// Returns the name of a package without `ottla-`.
 fn short_name(package: &Value) -> String {
     let name = package["name"].as_str().unwrap_or_default();
     name.strip_prefix("ottla-").unwrap_or(name).to_owned()

@@ -1,7 +1,7 @@
 //! The AMQP server in the executable obeys its settings. `amqp-server` tests its behaviour.
 
 #[allow(dead_code, reason = "the tests of amqp-server use the rest")]
-#[path = "../../amqp-server/tests/server/peer.rs"]
+#[path = "../../queues/amqp-server/tests/server/peer.rs"]
 mod peer;
 
 use std::net::SocketAddr;

@@ -16,7 +16,7 @@ mod schemas;
 mod secure;
 mod sql_clients;
 mod stored_format;
-#[path = "../../node/tests/support/mod.rs"]
+#[path = "../../kafka/node/tests/support/mod.rs"]
 mod support;
 mod tables;
 mod tools;

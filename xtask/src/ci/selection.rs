@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::str::FromStr;
 
 use super::steps::Step;
@@ -57,8 +58,10 @@ pub(super) struct Change {
 
 impl Change {
     pub(super) fn new(files: &[String], workspace: &[Crate]) -> Self {
-        let crate_of =
-            |file: &String| Some(file.strip_prefix("crates/")?.split_once('/')?.0.into());
+        let crate_of = |file: &String| {
+            let owner = workspace.iter().find(|it| Path::new(file).starts_with(&it.directory));
+            owner.map(|it| it.name.clone())
+        };
         let mut crates: BTreeSet<String> = files.iter().filter_map(crate_of).collect();
         while let Some(dependent) = workspace.iter().find(|it| {
             !crates.contains(&it.name) && it.dependencies.iter().any(|name| crates.contains(name))
@@ -141,9 +144,11 @@ mod tests {
     #[test]
     fn a_change_selects_the_suites_of_its_crates_and_their_dependents() {
         let crates = workspace::crates().unwrap();
-        let amqp = touched("crates/amqp-codec/src/lib.rs", &crates);
+        let amqp = touched("crates/queues/amqp-codec/src/lib.rs", &crates);
         assert!(amqp.contains(&"amqp") && amqp.contains(&"platform") && !amqp.contains(&"cdc"));
-        assert!(touched("crates/log/src/lib.rs", &crates).contains(&"kills"));
+        assert!(touched("crates/kafka/log/src/lib.rs", &crates).contains(&"kills"));
+        assert!(touched("crates/connect/connectors/cdc/src/lib.rs", &crates).contains(&"cdc"));
+        assert_eq!(touched("crates/sql/README.md", &crates), [""; 0]);
         assert_eq!(touched("docs/guide/sql.md", &crates), ["sql"]);
         assert_eq!(touched("docs/guide/tls.md", &crates), [""; 0]);
         let suite = touched("interop/platform/shop/events.py", &crates);

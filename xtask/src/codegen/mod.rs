@@ -1,4 +1,4 @@
-//! Generates the messages, and the mapping of tenants' names in them, from `crates/wire/messages/`.
+//! Generates the messages, and the mapping of tenants' names in them, from `crates/base/wire/messages/`.
 
 mod emit;
 pub(crate) mod model;
@@ -14,11 +14,11 @@ use parser::Definitions;
 
 use crate::workspace;
 
-const DEFINITIONS: &str = "crates/wire/messages";
+const DEFINITIONS: &str = "crates/base/wire/messages";
 const GENERATED: [&str; 3] = [
-    "crates/wire/src/generated",
-    "crates/wire/tests/messages/generated",
-    "crates/requests/src/tenant/generated",
+    "crates/base/wire/src/generated",
+    "crates/base/wire/tests/messages/generated",
+    "crates/kafka/requests/src/tenant/generated",
 ];
 
 /// Stored records and other messages that belong to no API: one definition file and its module.

@@ -90,7 +90,7 @@ impl Kind {
     }
 }
 
-/// What a field means for tenants. `crates/wire/messages/README.md` describes the marks.
+/// What a field means for tenants. `crates/base/wire/messages/README.md` describes the marks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mark {
     Topic,

@@ -1,4 +1,4 @@
-//! Reads definition files. `crates/wire/messages/README.md` describes their notation.
+//! Reads definition files. `crates/base/wire/messages/README.md` describes their notation.
 
 use super::model::{Api, Field, Kind, Mark, Message, Role, Struct, Versions};
 

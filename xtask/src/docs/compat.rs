@@ -12,7 +12,7 @@ const END: &str = "<!-- apis: end -->";
 
 /// The files that list the APIs with a handler.
 const DISPATCHERS: &[&str] =
-    &["crates/broker/src/dispatch.rs", "crates/controller/src/dispatch.rs"];
+    &["crates/kafka/broker/src/dispatch.rs", "crates/kafka/controller/src/dispatch.rs"];
 
 struct Api {
     key: u16,
@@ -34,7 +34,7 @@ pub(super) fn document(root: &Path) -> Result<String, Box<dyn Error>> {
 
 fn table(root: &Path) -> Result<String, Box<dyn Error>> {
     let mut apis = Vec::new();
-    for entry in fs::read_dir(root.join("crates/wire/messages/api"))? {
+    for entry in fs::read_dir(root.join("crates/base/wire/messages/api"))? {
         let path = entry?.path();
         let name = path.display().to_string();
         let text = fs::read_to_string(path)?;

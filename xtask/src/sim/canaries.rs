@@ -1,4 +1,4 @@
-//! Plants the bugs of `crates/sim/canaries` in a copy of the tree, and checks that each is found.
+//! Plants the bugs of `crates/testing/sim/canaries` in a copy of the tree, and checks that each is found.
 //!
 //! In a patch, the word `PLANTED` is a condition that holds while the variable `CANARY` names that
 //! patch, so one build has all bugs. A patch whose name begins with `cluster-`, `mirror-` or another
@@ -85,7 +85,7 @@ struct Planted {
 impl Planted {
     fn read(root: &Path) -> Result<Self, Box<dyn Error>> {
         let mut planted = Self::default();
-        for entry in fs::read_dir(root.join("crates/sim/canaries"))? {
+        for entry in fs::read_dir(root.join("crates/testing/sim/canaries"))? {
             let path = entry?.path();
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let condition = format!(

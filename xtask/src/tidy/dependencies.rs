@@ -45,6 +45,7 @@ mod tests {
         let text = "# x\n\n## Dependencies\n\n| crate | why |\n|---|---|\n| `a`, `b` | `c` |\n";
         let files = [SourceFile { path: PathBuf::from(FILE), text: text.to_owned() }];
         let krate = |name: &str, dependencies: &[&str]| Crate {
+            directory: name.into(),
             package: name.to_owned(),
             name: name.to_owned(),
             dependencies: dependencies.iter().map(ToString::to_string).collect(),

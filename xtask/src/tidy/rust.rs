@@ -147,17 +147,20 @@ fn check_banned(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     }
 }
 
+/// Returns the lines of a crate's source by their index, without comments and tests.
+fn product_code(file: &SourceFile) -> impl Iterator<Item = (usize, &str)> {
+    let is_source = file.path.starts_with("crates") && file.path.iter().any(|part| part == "src");
+    let is_product = is_source && !is_test(&file.path);
+    let count = if is_product { tests_start(&file.text).unwrap_or(usize::MAX) } else { 0 };
+    let lines = file.text.lines().take(count);
+    lines.map(|line| line.split("//").next().unwrap_or_default()).enumerate()
+}
+
 fn check_outside_world(file: &SourceFile, complaints: &mut Vec<Complaint>) {
-    let mut parts = file.path.components().map(|part| part.as_os_str());
-    let in_crates = parts.next().is_some_and(|first| first == "crates");
-    let is_free = parts.next().is_some_and(|name| name == "env" || name == "ottla");
-    let is_source = parts.next().is_some_and(|folder| folder == "src");
-    if !in_crates || is_free || !is_source || is_test(&file.path) {
+    if ["crates/base/env", "crates/ottla"].iter().any(|free| file.path.starts_with(free)) {
         return;
     }
-    let own = tests_start(&file.text).unwrap_or(usize::MAX);
-    for (at, line) in file.text.lines().take(own).enumerate() {
-        let code = line.split("//").next().unwrap_or_default();
+    for (at, code) in product_code(file) {
         for named in OUTSIDE_WORLD.iter().filter(|named| code.contains(**named)) {
             let what = format!("`{named}`: only `env` may do I/O, read the clock or spawn; use it");
             complain(complaints, file, at + 1, what);
@@ -178,24 +181,25 @@ mod tests {
 
     #[test]
     fn a_short_documented_file_is_fine() {
-        assert!(complaints("crates/log/src/roll.rs", "//! Rolls.\n\nfn roll() {\n}\n").is_empty());
+        assert!(complaints("crates/kafka/log/src/roll.rs", "//! Rolls.\n\nfn roll() {\n}\n").is_empty());
     }
 
     #[test]
     fn names_docs_and_bans_are_checked() {
-        assert_eq!(complaints("crates/log/src/utils.rs", "//! x").len(), 1);
-        assert_eq!(complaints("crates/log/src/roll.rs", "fn roll() {}").len(), 1);
-        assert_eq!(complaints("crates/log/src/roll.rs", "//! x\n#[ignore]\n").len(), 1);
+        assert_eq!(complaints("crates/kafka/log/src/utils.rs", "//! x").len(), 1);
+        assert_eq!(complaints("crates/kafka/log/src/roll.rs", "fn roll() {}").len(), 1);
+        assert_eq!(complaints("crates/kafka/log/src/roll.rs", "//! x\n#[ignore]\n").len(), 1);
     }
 
     #[test]
     fn only_env_and_tests_touch_the_outside_world() {
         let text = "//! x\nuse std::fs;\n";
-        assert_eq!(complaints("crates/log/src/roll.rs", text).len(), 1);
-        assert!(complaints("crates/env/src/file.rs", text).is_empty());
-        assert!(complaints("crates/log/tests/roll.rs", text).is_empty());
+        assert_eq!(complaints("crates/kafka/log/src/roll.rs", text).len(), 1);
+        assert_eq!(complaints("crates/connect/connectors/s3/src/task.rs", text).len(), 1);
+        assert!(complaints("crates/base/env/src/file.rs", text).is_empty());
+        assert!(complaints("crates/kafka/log/tests/roll.rs", text).is_empty());
         let tested = "//! x\n#[cfg(test)]\nmod tests {\nuse std::fs;\n}\n";
-        assert!(complaints("crates/log/src/roll.rs", tested).is_empty());
+        assert!(complaints("crates/kafka/log/src/roll.rs", tested).is_empty());
     }
 
     #[test]

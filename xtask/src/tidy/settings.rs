@@ -11,9 +11,9 @@ use super::{Complaint, SourceFile, rust};
 use crate::workspace;
 
 /// The settings are declared here. Reading them here gives them no effect.
-const TABLE: &str = "crates/config";
+const TABLE: &str = "crates/base/config";
 /// Several settings become the listeners of [`config::Listeners`] here.
-const LISTENERS: &str = "crates/config/src/server/listeners.rs";
+const LISTENERS: &str = "crates/base/config/src/server/listeners.rs";
 
 /// Tests that show a setting without naming it.
 const SHOWN_ELSEWHERE: &str = include_str!("settings.txt");

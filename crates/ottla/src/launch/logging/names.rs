@@ -184,9 +184,17 @@ mod tests {
         }
     }
 
-    /// The crates whose library is not named after their directory.
+    /// The crates whose library is not named after their package.
     const LIBRARIES: [(&str, &str); 3] =
         [("client-core", "client"), ("client", "ottla_client"), ("streams", "ottla_streams")];
+
+    /// Returns the path of a package from the root of the workspace.
+    fn directory_of(package: &str) -> &'static str {
+        let (name, mut lines) =
+            (format!("ottla-{package}"), include_str!("../../../../../Cargo.toml").lines());
+        let row = lines.find(|line| line.split([' ', '"']).any(|word| word == name));
+        row.and_then(|row| row.rsplit('"').nth(1)).unwrap_or("crates/ottla")
+    }
 
     #[test]
     fn every_current_name_is_a_module() {
@@ -194,8 +202,8 @@ mod tests {
         for name in CRATES.iter().chain(aliased) {
             let (package, module) = name.split_once("::").unwrap_or((name, "lib"));
             let other = LIBRARIES.iter().find(|(_, library)| *library == package);
-            let directory = other.map_or(package, |(directory, _)| directory).replace('_', "-");
-            let source = Path::new("..").join(directory).join("src");
+            let package = other.map_or(package, |(package, _)| package).replace('_', "-");
+            let source = Path::new("../..").join(directory_of(&package)).join("src");
             let path = source.join(module.replace("::", "/"));
             assert!(path.is_dir() || path.with_extension("rs").is_file(), "{name} has moved");
         }
@@ -209,9 +217,9 @@ mod tests {
         let crates = shipped.lines().skip(1).filter(|line| line.starts_with("    "));
         // The operator is a binary of its own.
         let crates = crates.filter(|line| line.trim() != "operator");
-        for directory in crates.map(|line| line.split_whitespace().next().unwrap()) {
-            let other = LIBRARIES.iter().find(|(known, _)| *known == directory);
-            let name = other.map_or(directory, |(_, library)| library).replace('-', "_");
+        for package in crates.map(|line| line.split_whitespace().next().unwrap()) {
+            let other = LIBRARIES.iter().find(|(known, _)| *known == package);
+            let name = other.map_or(package, |(_, library)| library).replace('-', "_");
             assert!(CRATES.contains(&name.as_str()), "{name} is not among the loggers");
         }
     }

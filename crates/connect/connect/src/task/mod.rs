@@ -1,0 +1,356 @@
+//! Tasks of connectors, each on a thread of its own.
+
+mod commands;
+mod counts;
+mod errors;
+mod handover;
+mod pipeline;
+mod reporter;
+mod schema_ids;
+mod sent;
+mod sink;
+mod source;
+mod topics;
+mod transaction;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use client::{Cluster, Consumer, Producer};
+use connector::{Error, Plugin, SettingError, Settings};
+use env::{Backoff, Env, Task, TaskError};
+use java_compat::Regex;
+use tokio::sync::watch;
+use wire::Str;
+
+pub(crate) use commands::Command;
+pub(crate) use counts::Counts;
+pub(crate) use pipeline::Pipeline;
+pub(crate) use topics::NewTopics;
+pub(crate) use transaction::{Transactions, transactional_id};
+
+use crate::Properties;
+use crate::client_settings::{ClientSettings, Purpose};
+use crate::connector_settings::{TOPICS, TOPICS_REGEX};
+use crate::herder::Ownership;
+use crate::review::review;
+use crate::settings::Mode;
+use crate::store::{State, Status, TaskId};
+use crate::tenancy::check_owner;
+use crate::worker::Worker;
+use commands::Commands;
+use errors::ErrorPolicy;
+use handover::Handover;
+use sent::Sent;
+use sink::SinkRun;
+use source::SourceRun;
+use topics::KnownTopics;
+
+/// The pause before the other side is tried again after it was away.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_PAUSE_MAX);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// How long work waits until others know its state.
+const STATUS_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// What a task is made of.
+pub(crate) struct Assignment {
+    pub(crate) id: TaskId,
+    pub(crate) settings: Arc<Properties>,
+    pub(crate) command: Command,
+    /// The generation of the group that assigned it.
+    pub(crate) generation: i32,
+    pub(crate) ownership: Ownership,
+}
+
+/// What the parts of a running task share.
+struct Context {
+    env: Env,
+    worker: Worker,
+    id: TaskId,
+    generation: i32,
+    counts: Arc<Counts>,
+    /// Whether its status says why it waits.
+    is_retrying: AtomicBool,
+}
+
+/// A task that was started here. It stops when this is dropped.
+pub(crate) struct RunningTask {
+    pub(crate) settings: Arc<Properties>,
+    pub(crate) counts: Arc<Counts>,
+    command: watch::Sender<Command>,
+    done: Task<()>,
+}
+
+impl RunningTask {
+    /// Starts a task on a thread of its own.
+    pub(crate) fn start(worker: &Worker, assignment: Assignment) -> std::io::Result<Self> {
+        let Assignment { id, settings, command, generation, ownership } = assignment;
+        let env = worker.env().separate_equal(&format!("connect {id}"))?;
+        let counts = Arc::new(Counts::default());
+        let (sender, commands) = Commands::new(command);
+        let context = Context {
+            env: env.clone(),
+            worker: worker.clone(),
+            id: id.clone(),
+            generation,
+            counts: Arc::clone(&counts),
+            is_retrying: AtomicBool::new(false),
+        };
+        let given = Arc::clone(&settings);
+        let running = async move {
+            tokio::select! {
+                biased;
+                error = context.owner_lost(&given) => Err(error.into()),
+                result = run(&context, (commands, ownership), &given) => result,
+            }
+        };
+        let mut running = AbortOnDrop(env.spawn("connector task", running));
+        let worker = worker.clone();
+        // It watches from outside, so that a task that panics is told of, too. It also holds the
+        // task's thread.
+        let done = worker.env().clone().spawn("connector", async move {
+            let (state, trace) = match (&mut running.0).await {
+                Ok(Ok(())) => (State::Unassigned, None),
+                Ok(Err(error)) => (State::Failed, Some(error.to_string())),
+                Err(TaskError::Panicked { message, .. }) => {
+                    let text = format!("the connector panicked: {message}");
+                    (State::Failed, Some(text))
+                }
+                Err(TaskError::Aborted(_)) => (State::Unassigned, None),
+            };
+            if let Some(trace) = &trace {
+                tracing::error!("task {id} failed: {trace}");
+            }
+            tell(&worker, &id, generation, (state, trace)).await;
+            drop(env);
+        });
+        Ok(RunningTask { settings, counts, command: sender, done })
+    }
+
+    /// Tells the task what to do.
+    pub(crate) fn command(&self, command: Command) {
+        self.command.send_if_modified(|now| std::mem::replace(now, command) != command);
+    }
+
+    /// Stops the task, and waits until it has ended, or for at most `limit`.
+    pub(crate) async fn stop(self, limit: Duration) {
+        self.command(Command::Stop);
+        let RunningTask { mut done, .. } = self;
+        if tokio::time::timeout(limit, &mut done).await.is_err() {
+            tracing::warn!("a task did not stop within {} ms and was cancelled", limit.as_millis());
+            done.abort();
+        }
+    }
+}
+
+/// A task that ends, where it waits next, with whoever looks after it.
+struct AbortOnDrop<T>(Task<T>);
+
+impl<T> Drop for AbortOnDrop<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+async fn tell(
+    worker: &Worker,
+    id: &TaskId,
+    generation: i32,
+    (state, trace): (State, Option<String>),
+) {
+    let status = Status {
+        state,
+        trace,
+        worker_id: worker.id().to_owned(),
+        generation,
+        version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+    };
+    if let Err(error) = worker.statuses().put_task(id, &status).await {
+        tracing::warn!("cannot store the status of task {id}: {error}");
+    }
+}
+
+impl Context {
+    /// Returns when the task is a tenant's, and its owner no longer exists.
+    async fn owner_lost(&self, given: &Properties) -> SettingError {
+        let Some(cluster) = self.worker.as_owner(&self.env, given) else {
+            return std::future::pending().await;
+        };
+        loop {
+            if let Err(error) = check_owner(&cluster).await {
+                return error;
+            }
+            self.env.sleep(OWNER_CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn tell(&self, state: State, trace: Option<String>) {
+        tell(&self.worker, &self.id, self.generation, (state, trace)).await;
+    }
+
+    /// Notes that the task reads a topic.
+    async fn uses(&self, topic: &str) {
+        if !self.worker.settings().tracks_topics {
+            return;
+        }
+        let now = self.env.clock().wall_ms();
+        // Without this note only a list in the REST interface is shorter.
+        if let Err(error) = self.worker.statuses().use_topic(&self.id, topic, now).await {
+            tracing::warn!("task {}: cannot record active topic {topic}: {error}", self.id);
+        }
+    }
+
+    /// Tells that the task works.
+    async fn works(&self) {
+        self.is_retrying.store(false, Ordering::Relaxed);
+        self.tell(State::Running, None).await;
+    }
+
+    /// Tells that the task works again, if it was said that it waits.
+    async fn goes_on(&self) {
+        if self.is_retrying.load(Ordering::Relaxed) {
+            self.works().await;
+        }
+    }
+
+    /// Waits before the next try, longer each time, or until there is a command. The status of the
+    /// task says why.
+    async fn wait(&self, reason: &str, commands: &mut Commands, backoff: &mut Backoff) {
+        let delay = backoff.next(self.env.random());
+        tracing::warn!("task {}: {reason}; retrying in {:.1} s", self.id, delay.as_secs_f32());
+        if !self.is_retrying.swap(true, Ordering::Relaxed) {
+            let told = self.tell(State::Running, Some(format!("{reason}. The task is retrying")));
+            // The cluster that keeps the status may be what is away.
+            let _ = tokio::time::timeout(STATUS_WRITE_TIMEOUT, told).await;
+        }
+        tokio::select! {
+            biased;
+            _ = commands.changed() => {}
+            () = self.env.sleep(delay) => {}
+        }
+    }
+}
+
+async fn run(
+    context: &Context,
+    (commands, ownership): (Commands, Ownership),
+    given: &Properties,
+) -> Result<(), Error> {
+    let worker = &context.worker;
+    let class = given.get("connector.class").map(String::as_str).unwrap_or_default();
+    let catalogue = worker.catalogue().clone();
+    let plugin = catalogue.connector(class).ok_or_else(|| {
+        Error::Failed(format!("connector class {class} is not available on this worker"))
+    })?;
+    let settings = worker.resolve(given, plugin)?;
+    reject_unsupported(worker, plugin, &settings)?;
+    let pipeline = Pipeline::new(&catalogue, (worker.settings(), &settings), &context.env)?;
+    let class = plugin.connector().description().class;
+    let counts = Arc::clone(&context.counts.errors);
+    let errors = ErrorPolicy::new((&context.id, class), &settings, counts)?;
+    let client =
+        |purpose| ClientSettings { worker: worker.settings(), connector: Some(&settings), purpose };
+    let produce = client(Purpose::Produce);
+    let cluster =
+        Cluster::new(&context.env, produce.cluster(&format!("connector-producer-{}", context.id))?);
+    let mut producer = produce.producer()?;
+    match plugin {
+        Plugin::Source(source) => {
+            let transactions = Transactions::new(worker.settings(), &settings)?;
+            if let (Some(_), Mode::Distributed(group)) = (&transactions, &worker.settings().mode) {
+                producer.transactional_id = Some(transactional_id(&group.id, &context.id));
+            }
+            producer.isolates_invalid_records = transactions.is_none() && errors.tolerates;
+            let topics = known_topics(context, &cluster, &settings)?;
+            let run = SourceRun {
+                context,
+                commands,
+                pipeline,
+                errors,
+                topics,
+                offsets: worker.offsets().clone(),
+                ownership,
+                transactions,
+                producer: Producer::new(&cluster, producer.clone()),
+                producer_config: producer,
+                sent: Sent::default(),
+                handover: Handover::default(),
+            };
+            run.run(source.as_ref(), settings).await
+        }
+        Plugin::Sink(sink) => {
+            let errors = errors.for_sink(sink.settings(), &settings, &cluster, producer).await?;
+            let consume = client(Purpose::Consume);
+            let config = consume.cluster(&format!("connector-consumer-{}", context.id))?;
+            let group = consume.consumer(&format!("connect-{}", context.id.connector))?;
+            let cluster = Cluster::new(&context.env, config);
+            let mut consumer = Consumer::new(&cluster, group);
+            subscribe(&mut consumer, &settings)?;
+            let run = SinkRun::new(
+                context,
+                commands,
+                (pipeline, Arc::new(errors)),
+                consumer,
+                cluster.separate(),
+            );
+            run.run(sink.as_ref(), settings).await
+        }
+    }
+}
+
+fn known_topics(
+    context: &Context,
+    cluster: &Cluster,
+    settings: &Settings,
+) -> Result<KnownTopics, Error> {
+    let worker = &context.worker;
+    Ok(KnownTopics {
+        id: context.id.clone(),
+        cluster: cluster.clone(),
+        new: if worker.settings().creates_topics {
+            NewTopics::new(settings)?
+        } else {
+            NewTopics::none()
+        },
+        statuses: worker.settings().tracks_topics.then(|| worker.statuses().clone()),
+        known: HashMap::new(),
+    })
+}
+
+/// A stored config may be older than the rules of validation, or come from another worker.
+fn reject_unsupported(worker: &Worker, plugin: &Plugin, settings: &Settings) -> Result<(), Error> {
+    let found = review(worker.catalogue(), plugin, (&worker.settings().all, settings));
+    found.rejected.into_iter().next().map_or(Ok(()), |error| Err(error.into()))
+}
+
+/// Compiles `topics.regex`.
+pub(crate) fn topics_regex(settings: &Settings) -> Result<Regex, SettingError> {
+    let regex = Regex::new(settings.required(&TOPICS_REGEX)?.trim());
+    regex.map_err(|error| SettingError::new(TOPICS_REGEX.name, error.to_string()))
+}
+
+/// Returns whether a sink consumes a topic.
+fn topic_filter(settings: &Settings) -> Result<impl Fn(&str) -> bool + use<>, Error> {
+    let topics: Vec<String> = settings.list(&TOPICS)?.into_iter().map(str::to_owned).collect();
+    let regex = topics.is_empty().then(|| topics_regex(settings)).transpose()?;
+    Ok(move |topic: &str| match &regex {
+        None => topics.iter().any(|it| it == topic),
+        Some(regex) => regex.matches(topic).unwrap_or_else(|error| {
+            tracing::error!("topic {topic} is not consumed: topics.regex: {error}");
+            false
+        }),
+    })
+}
+
+fn subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(), Error> {
+    let topics: Vec<Str> = settings.list(&TOPICS)?.into_iter().map(Str::copy_from).collect();
+    if !topics.is_empty() {
+        consumer.subscribe(&topics);
+        return Ok(());
+    }
+    consumer.subscribe_matching(topic_filter(settings)?);
+    Ok(())
+}

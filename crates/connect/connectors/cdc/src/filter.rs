@@ -1,0 +1,160 @@
+//! Lists of regular expressions that select tables and columns.
+
+use connector::{Setting, SettingError, Settings};
+use java_compat::Regex;
+
+/// Java regular expressions that match whole names, ignoring case.
+#[derive(Clone, Debug)]
+pub(crate) struct Names {
+    /// The setting that errors name.
+    setting: String,
+    patterns: Vec<Regex>,
+}
+
+impl Names {
+    /// Reads a list; `None` if it is empty.
+    pub(crate) fn read(
+        settings: &Settings,
+        setting: &Setting,
+    ) -> Result<Option<Self>, SettingError> {
+        let names = Self::parse(setting.name, settings.text(setting)?.unwrap_or_default())?;
+        Ok((!names.patterns.is_empty()).then_some(names))
+    }
+
+    /// Compiles a comma-separated list, in which `\,` is a comma inside an expression.
+    pub(crate) fn parse(setting: &str, list: &str) -> Result<Self, SettingError> {
+        Self::new(setting, &split(list))
+    }
+
+    pub(crate) fn new(setting: &str, list: &[impl AsRef<str>]) -> Result<Self, SettingError> {
+        let patterns = list.iter().map(|pattern| Regex::case_insensitive(pattern.as_ref()));
+        let patterns = patterns.collect::<Result<_, _>>();
+        let patterns = patterns.map_err(|error| SettingError::new(setting, error.to_string()))?;
+        Ok(Names { setting: setting.to_owned(), patterns })
+    }
+
+    /// Returns whether an expression matches. It fails only at the backtracking limit.
+    pub(crate) fn matches(&self, name: &str) -> Result<bool, SettingError> {
+        Ok(self.position(name)?.is_some())
+    }
+
+    /// The index of the first expression that matches.
+    fn position(&self, name: &str) -> Result<Option<usize>, SettingError> {
+        for (index, pattern) in self.patterns.iter().enumerate() {
+            if pattern.matches(name).map_err(|error| self.error(error.to_string()))? {
+                return Ok(Some(index));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the list spells out this name, rather than matching it with a wildcard.
+    pub(crate) fn has_literal(&self, name: &str) -> bool {
+        let is_name =
+            |pattern: &Regex| pattern.as_str().replace('\\', "").eq_ignore_ascii_case(name);
+        self.patterns.iter().any(is_name)
+    }
+
+    /// Returns a warning for each expression that matches none of the names, which are of `kind`.
+    pub(crate) fn unused(&self, names: &[String], kind: &str) -> Vec<String> {
+        let is_unused =
+            |pattern: &&Regex| names.iter().all(|name| pattern.matches(name) == Ok(false));
+        // The name of a hash setting contains its salt, which must stay out of the log.
+        let setting = match self.setting.split_once(".with.salt.") {
+            Some((hash, _)) => format!("{hash}.with.salt.*"),
+            None => self.setting.clone(),
+        };
+        let warning =
+            |pattern: &Regex| format!("{setting}: {} matches no {kind}", pattern.as_str());
+        self.patterns.iter().filter(is_unused).map(warning).collect()
+    }
+
+    /// An error at the setting that has this list.
+    pub(crate) fn error(&self, reason: String) -> SettingError {
+        SettingError::new(&self.setting, reason)
+    }
+}
+
+fn split(list: &str) -> Vec<String> {
+    let (mut parts, mut part) = (Vec::new(), String::new());
+    let mut characters = list.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            ',' => parts.push(std::mem::take(&mut part)),
+            '\\' => match characters.next() {
+                Some(',') => part.push(','),
+                escaped => part.extend(std::iter::once('\\').chain(escaped)),
+            },
+            other => part.push(other),
+        }
+    }
+    parts.push(part);
+    parts.iter().map(|part| part.trim().to_owned()).filter(|part| !part.is_empty()).collect()
+}
+
+/// An include list or an exclude list.
+#[derive(Clone, Debug)]
+pub(crate) struct IncludeExclude {
+    pub(crate) include: Option<Names>,
+    pub(crate) exclude: Option<Names>,
+}
+
+impl IncludeExclude {
+    pub(crate) fn read(
+        settings: &Settings,
+        include: &Setting,
+        exclude: &Setting,
+    ) -> Result<Self, SettingError> {
+        let choice = IncludeExclude {
+            include: Names::read(settings, include)?,
+            exclude: Names::read(settings, exclude)?,
+        };
+        if choice.include.is_some() && choice.exclude.is_some() {
+            let reason = format!("cannot be used together with {}", include.name);
+            return Err(SettingError::new(exclude.name, reason));
+        }
+        Ok(choice)
+    }
+
+    pub(crate) fn takes(&self, name: &str) -> Result<bool, SettingError> {
+        match (&self.include, &self.exclude) {
+            (Some(include), _) => include.matches(name),
+            (None, Some(exclude)) => Ok(!exclude.matches(name)?),
+            (None, None) => Ok(true),
+        }
+    }
+
+    /// The sort key of a name that [`takes`](Self::takes) accepted: its place in the include list.
+    pub(crate) fn order(&self, name: &str) -> Option<usize> {
+        self.include.as_ref()?.position(name).ok()?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expressions_are_for_whole_names_in_any_case() {
+        let names = Names::parse("list", r"public.orders, shop\..*").unwrap();
+        let positions = ["shop.a", "public.Orders", "public.orders2"].map(|n| names.position(n));
+        assert_eq!(positions, [Ok(Some(1)), Ok(Some(0)), Ok(None)]);
+        assert!(names.has_literal("public.orders") && !names.has_literal("shop.a"));
+        let unused = names.unused(&["shop.a".to_owned()], "table");
+        assert_eq!(unused, ["list: public.orders matches no table"]);
+    }
+
+    #[test]
+    fn the_syntax_is_that_of_java() {
+        let names = Names::parse("list", r"public\.(?!tmp_)\p{Alpha}+_\d{1\,2},\Qa$b\E").unwrap();
+        let found = ["public.log_12", "public.tmp_1", "public.log_123", "a$b"];
+        assert_eq!(found.map(|name| names.matches(name).unwrap()), [true, false, false, true]);
+        assert_eq!(Names::parse("list", "a(").unwrap_err().name, "list");
+    }
+
+    #[test]
+    fn the_backtracking_limit_is_an_error_and_not_a_mismatch() {
+        let names = Names::parse("list", r"(a*)*\1b").unwrap();
+        assert_eq!(names.matches(&"a".repeat(60)).unwrap_err().name, "list");
+    }
+}

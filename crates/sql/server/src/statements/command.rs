@@ -1,0 +1,306 @@
+//! Statements that change the catalog: authorization, effects, and the command itself.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Admin, NewTopic};
+use schema_client::NewSchema;
+use security::Operation;
+use serde_json::{Value as Json, json};
+use sql::{Catalog, CommandPlan, PersistentQuery, Plan, Registration};
+use sql_syntax::{Position, QueryAction, Statement, StatementText};
+use web::Method;
+use wire::{ErrorCode, Str};
+
+use super::entity;
+use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
+use crate::error::{ApiError, Code, Result};
+use crate::queries::written_topics;
+use crate::server::Server;
+use crate::session::{Parsed, Session};
+use crate::user::User;
+use crate::{facts, processing_log};
+
+/// How often a statement is planned again because another server's was first.
+const ATTEMPTS_MAX: u64 = 20;
+
+/// Runs a statement, and returns its `currentStatus` entity once this server has acted on it.
+pub(super) async fn run(session: Session, parsed: Parsed) -> Result<Json> {
+    let server = &session.server;
+    if let Statement::AlterSystem { .. } = parsed.statement {
+        session.user.require_administrator("ALTER SYSTEM").await?;
+    }
+    let accepted = {
+        server.limits.admit_command(server.config.command_timeout).await?;
+        let _one_at_a_time = server.command_lock.lock().await;
+        if server.commands.snapshot().version == 0 {
+            declare_processing_log(&session, &parsed).await?;
+        }
+        match commit(&session, &parsed).await? {
+            Ok(accepted) => accepted,
+            Err(message) => return Ok(entity("warning_entity", json!({"message": message}))),
+        }
+    };
+    if let Statement::Control { action: QueryAction::Terminate, query: None } = parsed.statement {
+        server.queries.transient.close_all_of(&session.user);
+    }
+    let Accepted { id, offset, message, query_id, .. } = accepted;
+    Ok(entity(
+        "currentStatus",
+        json!({
+            "commandId": id,
+            "commandStatus": {"status": "SUCCESS", "message": message, "queryId": query_id},
+            "commandSequenceNumber": offset,
+        }),
+    ))
+}
+
+/// Declares the processing log's stream, as the server, unless the first statement is refused.
+async fn declare_processing_log(session: &Session, first: &Parsed) -> Result<()> {
+    let server = &session.server;
+    let Some(text) = processing_log::stream_statement(&server.config.log) else { return Ok(()) };
+    let snapshot = server.commands.snapshot();
+    let name = server.config.log.stream.as_deref().unwrap_or_default().to_uppercase();
+    if server.config.queries_file().is_some() {
+        return Ok(());
+    }
+    if !first.text.to_uppercase().contains(&name) {
+        match session.plan_statement(&snapshot, first).await? {
+            Plan::Command(plan) => check_topics(&session.user, &plan).await?,
+            _ => return Ok(()),
+        }
+    }
+    let own = Session::new(server, Arc::clone(&server.own));
+    let declared = async {
+        server.log.ensure_topic().await?;
+        let source = StatementText { text: &text, position: Position::START };
+        commit(&own, &own.parse(&snapshot.catalog, source)?).await
+    };
+    if let Err(error) = declared.await {
+        tracing::warn!("cannot declare the processing log's stream: {error}");
+    }
+    Ok(())
+}
+
+/// Plans, prepares and appends until no other server is first. The inner error is the message of a
+/// statement that has nothing to do.
+async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, String>> {
+    let Session { server, user, .. } = session;
+    for attempt in 0..ATTEMPTS_MAX {
+        server.commands.check()?;
+        let snapshot = server.commands.snapshot();
+        let mut plan = match session.plan_statement(&snapshot, parsed).await? {
+            Plan::Command(plan) => plan,
+            Plan::Unchanged(message) => return Ok(Err(message)),
+            _ => return Err(ApiError::server("The statement is not a command")),
+        };
+        let mut after = snapshot.catalog.clone();
+        after.apply(&plan.command, &server.host)?;
+        // A property can name a dead letter topic too, not only the statement.
+        for topic in started_by(&snapshot.catalog, &after).into_iter().flat_map(written_topics) {
+            server.check_writable("write to", topic)?;
+            plan.writes.push(topic.clone());
+        }
+        plan.delete_topics.iter().try_for_each(|topic| server.check_writable("delete", topic))?;
+        check_limit(session, &snapshot.catalog, &after)?;
+        check_ownership(user, &snapshot, &after).await?;
+        check_topics(user, &plan).await?;
+        let new: Vec<_> =
+            after.queries().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
+        for query in started_by(&snapshot.catalog, &after) {
+            server.check_author(user, query).await?;
+        }
+        if let Err(error) = server.check_no_old_state(&new).await {
+            // The topics may be those of another server's statement, which was first.
+            if server.commands.latest().await?.version == snapshot.version {
+                return Err(error);
+            }
+            continue;
+        }
+        create_topics(server, user, &plan).await?;
+        for registration in &plan.register {
+            plan.command.set_schema_id(&registration.subject, register(user, registration).await?);
+        }
+        for query in new {
+            let attempt = "Could not set the query's start offsets";
+            server.fix_start(query).await.map_err(|error| error.context(attempt))?;
+        }
+        let action = Action::Statement(Box::new(plan.command));
+        let mut entry = Entry::new(snapshot.version, server.env.random().u64(), &plan.id, action);
+        entry.user = user.name().map(str::to_owned);
+        entry.properties.clone_from(session.properties());
+        if let Some(accepted) = server.commands.append(&entry).await? {
+            server.reconcile();
+            server
+                .queries
+                .settled(accepted.query_id.as_deref(), server.config.command_timeout)
+                .await;
+            let attempt = "The source was dropped, but its topic or schemas were not deleted";
+            let deleted = delete(user, &plan.delete_topics, &plan.delete_subjects).await;
+            return deleted.map(|()| Ok(accepted)).map_err(|error| error.context(attempt));
+        }
+        server.env.sleep(Duration::from_millis(server.env.random().below(1 + 10 * attempt))).await;
+    }
+    Err(ApiError::new(Code::TooManyRequests, "Other servers keep changing the catalog; try again"))
+}
+
+/// The queries that a change of the catalog creates or replaces.
+fn started_by<'a>(before: &Catalog, after: &'a Catalog) -> Vec<&'a PersistentQuery> {
+    let started = after
+        .queries()
+        .filter(|new| before.query(&new.id).is_none_or(|old| !Arc::ptr_eq(old, new)));
+    started.map(|query| &**query).collect()
+}
+
+fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<()> {
+    let (limit, count) = (session.server.config.persistent_queries_max, before.queries().count());
+    if after.queries().count() <= limit.max(count) {
+        return Ok(());
+    }
+    Err(ApiError::statement(format!(
+        "Not executing statement(s) as it would cause the number of active, persistent queries to \
+         exceed the configured limit. Use the TERMINATE command to terminate existing queries, or \
+         increase the 'ksql.query.persistent.active.limit' setting via the \
+         'ksql-server.properties' file. Current persistent query count: {count}. Configured limit: \
+         {limit}."
+    )))
+}
+
+/// A source or a query may be changed by its author, and by whoever may write to its topic.
+async fn check_ownership(user: &User, before: &Snapshot, after: &Catalog) -> Result<()> {
+    let is_author =
+        |origin: Option<&Arc<Origin>>| origin.is_some_and(|it| it.user.as_deref() == user.name());
+    let mut topics = Vec::new();
+    for source in before.catalog.sources() {
+        let is_kept = after.source(&source.name).is_some_and(|new| Arc::ptr_eq(new, source));
+        if !is_kept && !is_author(before.sources.get(&*source.name)) {
+            topics.push(&source.topic);
+        }
+    }
+    for query in before.catalog.queries() {
+        let is_kept = after.query(&query.id).is_some_and(|new| Arc::ptr_eq(new, query))
+            && after.is_paused(&query.id) == before.catalog.is_paused(&query.id);
+        if !is_kept && !is_author(before.queries.get(&*query.id)) {
+            topics
+                .extend(query.sink.as_ref().or_else(|| query.sources.first()).map(|it| &it.topic));
+        }
+    }
+    for topic in topics {
+        if let Err(denied) = user.require(Operation::Write, topic).await {
+            // Its topic may be gone, and an administrator could grant the permission anyway.
+            user.require_administrator("").await.map_err(|_| denied)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks the permissions on the topics that exist. A persistent query runs as the server.
+async fn check_topics(user: &User, plan: &CommandPlan) -> Result<()> {
+    for (operation, topic) in permissions(plan) {
+        if !plan.create_topics.iter().any(|new| new.name == *topic) {
+            user.require(operation, topic).await?;
+        }
+    }
+    Ok(())
+}
+
+fn permissions(plan: &CommandPlan) -> Vec<(Operation, &String)> {
+    let reads = plan.reads.iter().map(|topic| (Operation::Read, topic));
+    let writes = plan.writes.iter().map(|topic| (Operation::Write, topic));
+    reads.chain(writes).collect()
+}
+
+/// A query's sink and dead letter topic are encrypted at rest like its sources.
+async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Result<()> {
+    let exists = |name: &&String| plan.create_topics.iter().all(|new| new.name != **name);
+    let sources: Vec<_> = plan.reads.iter().filter(exists).map(|it| Str::copy_from(it)).collect();
+    for topic in &plan.create_topics {
+        let encryption = Admin::new(&server.own.cluster).encryption_of(&sources).await?;
+        let configs =
+            topic.configs.iter().map(|(name, value)| (Str::copy_from(name), Str::copy_from(value)));
+        let new = NewTopic {
+            name: Str::copy_from(&topic.name),
+            partitions: Some(topic.partitions),
+            replication_factor: topic.replicas,
+            configs: configs.chain(encryption).collect(),
+            ..NewTopic::default()
+        };
+        let name = new.name.clone();
+        match Admin::new(&user.cluster).create_topics(vec![new]).await?.pop() {
+            Some((_, Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }))) => {}
+            Some((_, Err(error))) => {
+                return Err(
+                    ApiError::from(error).context(&format!("Failed to create topic '{name}'"))
+                );
+            }
+            _ => {}
+        }
+        // The next statement must find it.
+        user.cluster.partitions(&name, false).await?;
+    }
+    for (operation, topic) in permissions(plan) {
+        user.require(operation, topic).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn register(user: &User, new: &Registration) -> Result<i32> {
+    let Registration { subject, schema_type, text } = new;
+    let schema = NewSchema { subject, schema_type, schema: text, normalize: None };
+    user.registry()?.register(schema).await.map_err(|error| {
+        ApiError::from(error).context(&format!("Could not register schema for subject '{subject}'"))
+    })
+}
+
+async fn delete(user: &User, topics: &[String], subjects: &[String]) -> Result<()> {
+    if !topics.is_empty() {
+        let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
+        for (_, result) in Admin::new(&user.cluster).delete_topics(&names).await? {
+            match result {
+                Err(client::Error::Refused {
+                    code: ErrorCode::UnknownTopicOrPartition, ..
+                }) => {}
+                result => result?,
+            }
+        }
+    }
+    for subject in subjects {
+        let path = format!("/subjects/{}", web::url::encode(subject));
+        facts::optional(user.registry()?.send(Method::DELETE, &path, String::new()).await)?;
+    }
+    Ok(())
+}
+
+/// Ends all queries and empties the catalog. Then deletes the sinks' topics that match a pattern.
+pub(crate) async fn terminate_cluster(session: Session, patterns: Vec<String>) -> Result<()> {
+    let Session { server, user, .. } = &session;
+    user.require_administrator("Terminating the cluster").await?;
+    let patterns = patterns.iter().map(|pattern| java_compat::Regex::new(pattern));
+    let patterns: Vec<_> = patterns.collect::<Result<_, _>>().map_err(ApiError::request)?;
+    let _one_at_a_time = server.command_lock.lock().await;
+    for _ in 0..ATTEMPTS_MAX {
+        let snapshot = server.commands.latest().await?;
+        let nonce = server.env.random().u64();
+        let mut entry = Entry::new(
+            snapshot.version,
+            nonce,
+            "cluster/TerminateCluster/terminate",
+            Action::TerminateCluster,
+        );
+        entry.user = user.name().map(str::to_owned);
+        if server.commands.append(&entry).await?.is_none() {
+            continue;
+        }
+        server.reconcile();
+        server.queries.settled(None, server.config.command_timeout).await;
+        let sinks = snapshot.catalog.queries().filter_map(|query| query.sink.as_ref());
+        let mut topics: Vec<String> = sinks.map(|sink| sink.topic.clone()).collect();
+        topics.retain(|topic| patterns.iter().any(|it| it.matches(topic).unwrap_or(false)));
+        topics.sort();
+        topics.dedup();
+        let subjects = topics.iter().flat_map(|it| [format!("{it}-key"), format!("{it}-value")]);
+        let subjects: Vec<String> = subjects.filter(|_| user.registry.is_some()).collect();
+        return delete(user, &topics, &subjects).await;
+    }
+    Err(ApiError::new(Code::TooManyRequests, "Other servers keep changing the catalog; try again"))
+}
