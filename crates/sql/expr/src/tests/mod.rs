@@ -90,18 +90,17 @@ fn check(transcript: &str) {
 
 #[test]
 fn operators_casts_and_constructors() {
-    check(include_str!("tests/operators.txt"));
+    check(include_str!("operators.txt"));
 }
 
 #[test]
 fn functions() {
-    check(include_str!("tests/functions.txt"));
+    check(include_str!("functions.txt"));
 }
 
 #[test]
 fn every_function_has_signatures_and_an_example() {
-    let examples =
-        [include_str!("tests/functions.txt"), include_str!("tests/aggregates.rs")].concat();
+    let examples = [include_str!("functions.txt"), include_str!("aggregates.rs")].concat();
     for function in COMPILER.functions().iter() {
         let name = function.name();
         assert!(!function.variants().is_empty(), "{name}");
