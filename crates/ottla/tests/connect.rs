@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use client::{Consumer, ConsumerConfig, Isolation, OffsetReset};
+use client_core::{Consumer, ConsumerConfig, Isolation, OffsetReset};
 use connect::{
     Api, Attached, Catalogue, Herder, RestAddress, Worker, WorkerSettings, file_connectors,
 };
@@ -339,9 +339,9 @@ fn dead_letters_are_encrypted_like_their_topic() {
         let settings = [BROKER, &[("encryption.key.file", "/keys")]].concat();
         let _broker = support::start_with(&env, &settings).await;
         let worker = worker(&node, "one", &[("offset.storage.file.filename", "/offsets")]).await;
-        let admin = client::Admin::new(&support::client(&worker.env));
+        let admin = client_core::Admin::new(&support::client(&worker.env));
         let configs = vec![("encryption.key".into(), "k".into())];
-        let lines = client::NewTopic { name: "lines".into(), configs, ..Default::default() };
+        let lines = client_core::NewTopic { name: "lines".into(), configs, ..Default::default() };
         admin.create_topics(vec![lines]).await.expect("a topic");
         let letters = r#","file":"/out","errors.deadletterqueue.topic.name":"dead","errors.deadletterqueue.topic.replication.factor":"1""#;
         let sink = json_sink("snk", "FileStreamSink", letters);

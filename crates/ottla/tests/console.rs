@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{AcknowledgeType, Producer, ProducerConfig, ProducerRecord};
+use client_core::{AcknowledgeType, Producer, ProducerConfig, ProducerRecord};
 use console::{Console, Settings};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
@@ -22,7 +22,7 @@ const NOBODY: (&str, u16) = ("127.0.0.1", 1);
 /// Runs `work` with a console in front of a node with these settings.
 fn with_console<T>(
     settings: &[(&str, &str)],
-    work: impl AsyncFnOnce(&Console, &client::Cluster) -> T,
+    work: impl AsyncFnOnce(&Console, &client_core::Cluster) -> T,
 ) -> T {
     let sim = Sim::new(1);
     let (broker, user) = (sim.node("broker"), sim.node("user"));
@@ -40,11 +40,11 @@ fn with_console<T>(
 }
 
 /// A console of a cluster without anything beside it.
-fn shown(cluster: &client::Cluster) -> Settings {
+fn shown(cluster: &client_core::Cluster) -> Settings {
     let nobody = || (NOBODY.0.to_owned(), NOBODY.1);
     Settings {
         bootstrap_servers: cluster.config().bootstrap_servers.clone(),
-        security: client::Security::default(),
+        security: client_core::Security::default(),
         schema_registry: nobody().into(),
         connect: nobody(),
         sql: nobody(),
@@ -138,7 +138,7 @@ fn assistants_use_what_the_page_uses() {
 }
 
 /// A member joins the streams group `app` with two subtopologies.
-async fn join_streams_group(cluster: &client::Cluster) {
+async fn join_streams_group(cluster: &client_core::Cluster) {
     use wire::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
     let topic = |name: &'static str| vec![TopicInfo { name: name.into(), ..Default::default() }];
     let reads = Subtopology {
@@ -164,13 +164,13 @@ async fn join_streams_group(cluster: &client::Cluster) {
         ..Default::default()
     };
     let send = || async {
-        client::check(cluster.coordinator("app").await?.call(&join).await?.error_code, None)
+        client_core::check(cluster.coordinator("app").await?.call(&join).await?.error_code, None)
     };
     cluster.retrying(send).await.expect("a member");
 }
 
 /// That member describes its processors.
-async fn describe_processors(cluster: &client::Cluster) {
+async fn describe_processors(cluster: &client_core::Cluster) {
     use wire::messages::streams_group_topology_description_update_request::*;
     use wire::topology_description::{PROCESSOR, SINK, SOURCE};
     let node = |node_type, name: &'static str, uses: &'static str, next: &[&'static str]| {
@@ -227,8 +227,8 @@ fn streams_groups_have_a_topology() {
 fn the_flow_names_who_writes() {
     with_console(&[], async |console, cluster| {
         support::create_topic(cluster, "1").await;
-        let config = client::ClientConfig::new("broker:9092", "the shop").expect("an address");
-        let shop = client::Cluster::new(cluster.env(), config);
+        let config = client_core::ClientConfig::new("broker:9092", "the shop").expect("an address");
+        let shop = client_core::Cluster::new(cluster.env(), config);
         let writers = async || {
             cluster.env().sleep(Duration::from_secs(1)).await;
             let flow = json(console, "GET /api/flow", "").await;
@@ -293,8 +293,8 @@ fn a_late_group_is_told_once_and_solved_once() {
         support::create_topic(&cluster, "1").await;
         let console = Console::new(&env, shown(&cluster));
         json(&console, "POST /api/topics/t/records", r#"{"value": {"text": "an order"}}"#).await;
-        let admin = client::Admin::new(&cluster);
-        let offset = client::GroupOffset { offset: 0, leader_epoch: -1, metadata: "".into() };
+        let admin = client_core::Admin::new(&cluster);
+        let offset = client_core::GroupOffset { offset: 0, leader_epoch: -1, metadata: "".into() };
         let offsets = [((support::TOPIC, 0), offset)].into_iter().collect();
         admin.alter_group_offsets(&"billing".into(), &offsets).await.expect("a group");
         let alerts = r#"{"lag_seconds": 120, "receivers": [
@@ -360,8 +360,9 @@ async fn start_cluster(hosts: &[Env]) -> Vec<Node> {
 /// The console beside a broker.
 fn beside(env: &Env, id: usize) -> Console {
     env.files().create_dir_all("/kept").expect("a folder");
-    let config = client::ClientConfig::new(&format!("n{id}:9092"), "test").expect("an address");
-    let shown = shown(&client::Cluster::new(env, config));
+    let config =
+        client_core::ClientConfig::new(&format!("n{id}:9092"), "test").expect("an address");
+    let shown = shown(&client_core::Cluster::new(env, config));
     let node_id = Some(i32::try_from(id).expect("a small number"));
     let console = Console::new(env, Settings { node_id, ..shown });
     drop(env.spawn("watch", console.clone().keep_watch()));
@@ -414,8 +415,8 @@ fn replicas_are_moved_at_a_limited_rate() {
     sim.block_on(async {
         let _nodes = start_cluster(&hosts.each_ref().map(SimNode::start)).await;
         let env = user.start();
-        let config = client::ClientConfig::new("n1:9092,n2:9092,n3:9092", "test");
-        let cluster = client::Cluster::new(&env, config.expect("addresses"));
+        let config = client_core::ClientConfig::new("n1:9092,n2:9092,n3:9092", "test");
+        let cluster = client_core::Cluster::new(&env, config.expect("addresses"));
         let console = Console::new(&env, shown(&cluster));
         // Waits until each partition has two replicas in sync, and none on a broker.
         let settled = async |empty: i32| {
@@ -503,8 +504,10 @@ fn a_share_group_has_one_lag_without_its_finished_records() {
     ];
     with_console(&settings, async |console, cluster| {
         support::create_topic(cluster, "1").await;
-        let config = client::ConsumerConfig { group_id: Some("jobs".into()), ..Default::default() };
-        let mut consumer = client::ShareConsumer::new(cluster, config, false).expect("a group id");
+        let config =
+            client_core::ConsumerConfig { group_id: Some("jobs".into()), ..Default::default() };
+        let mut consumer =
+            client_core::ShareConsumer::new(cluster, config, false).expect("a group id");
         consumer.subscribe(&[support::TOPIC]);
         // The group starts at the end of the topic once it has its assignment.
         consumer.poll(Duration::from_secs(20)).await.expect("no records");
@@ -536,9 +539,9 @@ fn a_share_group_has_one_lag_without_its_finished_records() {
 fn a_group_named_like_a_parent_directory_can_be_opened() {
     with_console(&[], async |console, cluster| {
         support::create_topic(cluster, "1").await;
-        let offset = client::GroupOffset { offset: 0, leader_epoch: -1, metadata: "".into() };
+        let offset = client_core::GroupOffset { offset: 0, leader_epoch: -1, metadata: "".into() };
         let offsets = [((support::TOPIC, 0), offset)].into_iter().collect();
-        let admin = client::Admin::new(cluster);
+        let admin = client_core::Admin::new(cluster);
         admin.alter_group_offsets(&"..".into(), &offsets).await.expect("a group");
         assert_eq!(json(console, "GET /api/groups/%252E%252E", "").await["group"]["id"], "..");
     });

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::Parser;
 use cli::{ClusterCommand, run_in};
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConfigChange, Producer, ProducerConfig, ProducerRecord,
     TOPIC_RESOURCE,
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::Admin;
+use client_core::Admin;
 use config::{RegistryConfig, StaticConfig};
 use env::{Env, Sim, SimNode};
 use registry::{Registry, Settings};

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Cluster, Consumer, ConsumerConfig, OffsetReset};
+use client_core::{Cluster, Consumer, ConsumerConfig, OffsetReset};
 use config::{RegistryConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim};
 use registry::{Registry, Settings};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{ConfigChange, ErrorCode, Str};
+use client_core::{ConfigChange, ErrorCode, Str};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -12,16 +12,16 @@ use crate::offsets::{self, Offsets, TopicPartition};
 ///
 /// Every call fails if the cluster refuses it ([`Error::code`]) or cannot be reached.
 #[derive(Debug, Clone)]
-pub struct Admin(client::Admin);
+pub struct Admin(client_core::Admin);
 
 /// A topic to create. What is not set has the broker's default.
 #[derive(Debug, Clone)]
-pub struct NewTopic(client::NewTopic);
+pub struct NewTopic(client_core::NewTopic);
 
 impl NewTopic {
     /// Names the topic.
     pub fn new(name: &str) -> Self {
-        Self(client::NewTopic { name: Str::copy_from(name), ..Default::default() })
+        Self(client_core::NewTopic { name: Str::copy_from(name), ..Default::default() })
     }
 
     /// Sets the number of partitions.
@@ -87,7 +87,7 @@ pub enum ConfigResource<'a> {
 impl ConfigResource<'_> {
     fn key(self) -> (i8, Str) {
         match self {
-            Self::Topic(name) => (client::TOPIC_RESOURCE, Str::copy_from(name)),
+            Self::Topic(name) => (client_core::TOPIC_RESOURCE, Str::copy_from(name)),
             Self::Broker(id) => (4, id.to_string().into()),
             Self::Group(id) => (32, Str::copy_from(id)),
         }
@@ -114,7 +114,7 @@ impl Admin {
     /// # Errors
     /// A property is unknown or invalid, or the caller is not inside a Tokio runtime.
     pub fn new(config: &Config) -> Result<Self, Error> {
-        Ok(Self(client::Admin::new(&config.cluster("admin", |_, _| Ok(false))?)))
+        Ok(Self(client_core::Admin::new(&config.cluster("admin", |_, _| Ok(false))?)))
     }
 
     /// Returns the brokers that are online.
@@ -151,7 +151,7 @@ impl Admin {
     pub async fn describe_topic(&self, name: &str) -> Result<Vec<PartitionInfo>, Error> {
         let found = self.0.describe_topics(&[Str::copy_from(name)], 2_000).await;
         let topic = found.map_err(Error::of)?.pop().ok_or_else(|| {
-            Error::of(client::Error::refused(ErrorCode::UnknownTopicOrPartition.code(), None))
+            Error::of(client_core::Error::refused(ErrorCode::UnknownTopicOrPartition.code(), None))
         })?;
         let partitions = topic.partitions.into_iter().map(|it| PartitionInfo {
             partition: it.partition_index,
@@ -253,9 +253,12 @@ impl Admin {
 
 /// Returns the result for the only item of a request.
 fn only<K, T>(
-    results: Result<impl IntoIterator<Item = (K, Result<T, client::Error>)>, client::Error>,
+    results: Result<
+        impl IntoIterator<Item = (K, Result<T, client_core::Error>)>,
+        client_core::Error,
+    >,
 ) -> Result<T, Error> {
-    let missing = || client::Error::refused(ErrorCode::UnknownServerError.code(), None);
+    let missing = || client_core::Error::refused(ErrorCode::UnknownServerError.code(), None);
     let first = results.and_then(|all| all.into_iter().next().ok_or_else(missing));
     first.and_then(|(_, result)| result).map_err(Error::of)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use client::{
+use client_core::{
     Acks, ClientConfig, Cluster, ConsumerConfig, ConsumerProtocol, ProducerConfig, PropertyError,
 };
 use env::Env;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{OffsetReset, Str};
+use client_core::{OffsetReset, Str};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -17,7 +17,7 @@ const POLL_TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 /// It works while it is polled; between polls it only sends heartbeats and finishes a fetch. The
 /// assignment changes only inside [`poll`](Self::poll), so commit what was processed before the
 /// next one. Dropping it neither commits nor leaves the group: call [`close`](Self::close).
-pub struct Consumer(client::Consumer);
+pub struct Consumer(client_core::Consumer);
 
 /// A change of the partitions that a member reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +37,7 @@ impl Consumer {
     /// A property is unknown or invalid, or the caller is not inside a Tokio runtime.
     pub fn new(config: &Config) -> Result<Self, Error> {
         let (cluster, config) = config.consumer()?;
-        Ok(Self(client::Consumer::long_lived(&cluster, config)))
+        Ok(Self(client_core::Consumer::long_lived(&cluster, config)))
     }
 
     /// Reads these topics as a member of `group.id`, instead of what it read before.
@@ -79,9 +79,9 @@ impl Consumer {
     /// Returns the changes of the assignment since the last call, at most the last 1,000.
     pub fn take_rebalances(&mut self) -> Vec<Rebalance> {
         let convert = |(_, change)| match change {
-            client::Rebalance::Assigned(partitions) => Rebalance::Assigned(named(partitions)),
-            client::Rebalance::Revoked(partitions) => Rebalance::Revoked(named(partitions)),
-            client::Rebalance::Lost(partitions) => Rebalance::Lost(named(partitions)),
+            client_core::Rebalance::Assigned(partitions) => Rebalance::Assigned(named(partitions)),
+            client_core::Rebalance::Revoked(partitions) => Rebalance::Revoked(named(partitions)),
+            client_core::Rebalance::Lost(partitions) => Rebalance::Lost(named(partitions)),
         };
         self.0.take_rebalances().into_iter().map(convert).collect()
     }
@@ -187,12 +187,12 @@ impl Consumer {
         self.0.close().await.map_err(Error::of)
     }
 
-    fn assigned(&self, partition: &TopicPartition) -> Result<client::TopicPartition, Error> {
+    fn assigned(&self, partition: &TopicPartition) -> Result<client_core::TopicPartition, Error> {
         let at = Some(partition.key()).filter(|at| self.0.is_assigned(at));
         at.ok_or_else(|| Error::invalid(format!("partition {partition} is not assigned")))
     }
 }
 
-fn named(partitions: Vec<client::TopicPartition>) -> Vec<TopicPartition> {
+fn named(partitions: Vec<client_core::TopicPartition>) -> Vec<TopicPartition> {
     partitions.into_iter().map(TopicPartition::of).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use client::{ErrorCode, PropertyError};
+use client_core::{ErrorCode, PropertyError};
 
 /// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -47,8 +47,8 @@ impl Error {
         Self::invalid(error)
     }
 
-    pub(crate) fn of(error: client::Error) -> Self {
-        use client::Error as E;
+    pub(crate) fn of(error: client_core::Error) -> Self {
+        use client_core::Error as E;
         let kind = match &error {
             _ if error.is_denial() => ErrorKind::Authentication,
             _ if error.is_fenced() => ErrorKind::Fenced,

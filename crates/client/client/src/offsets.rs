@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use client::Str;
+use client_core::Str;
 
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,11 +20,11 @@ impl TopicPartition {
         Self { topic: topic.into(), partition }
     }
 
-    pub(crate) fn of((topic, partition): client::TopicPartition) -> Self {
+    pub(crate) fn of((topic, partition): client_core::TopicPartition) -> Self {
         Self::new(topic.as_str(), partition)
     }
 
-    pub(crate) fn key(&self) -> client::TopicPartition {
+    pub(crate) fn key(&self) -> client_core::TopicPartition {
         (Str::copy_from(&self.topic), self.partition)
     }
 }
@@ -57,10 +57,10 @@ pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 /// Identifies a member of a group in a transaction, so that a replaced member cannot commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupMetadata(pub(crate) client::GroupMetadata);
+pub struct GroupMetadata(pub(crate) client_core::GroupMetadata);
 
-pub(crate) fn to_core(offsets: &Offsets) -> client::CommittedOffsets {
-    let convert = |it: &CommittedOffset| client::CommittedOffset {
+pub(crate) fn to_core(offsets: &Offsets) -> client_core::CommittedOffsets {
+    let convert = |it: &CommittedOffset| client_core::CommittedOffset {
         offset: it.offset,
         leader_epoch: it.leader_epoch.unwrap_or(-1),
         metadata: Str::copy_from(&it.metadata),
@@ -68,8 +68,8 @@ pub(crate) fn to_core(offsets: &Offsets) -> client::CommittedOffsets {
     offsets.iter().map(|(at, offset)| (at.key(), convert(offset))).collect()
 }
 
-pub(crate) fn from_core(offsets: client::CommittedOffsets) -> Offsets {
-    let convert = |it: client::CommittedOffset| CommittedOffset {
+pub(crate) fn from_core(offsets: client_core::CommittedOffsets) -> Offsets {
+    let convert = |it: client_core::CommittedOffset| CommittedOffset {
         offset: it.offset,
         leader_epoch: Some(it.leader_epoch).filter(|epoch| *epoch >= 0),
         metadata: it.metadata.to_string(),

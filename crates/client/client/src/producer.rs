@@ -12,7 +12,7 @@ use crate::record::ProducerRecord;
 /// [`send`](Self::send) calls for its partition. Tasks may share it.
 ///
 /// Dropping it gives up the records that still wait: call [`close`](Self::close).
-pub struct Producer(client::Producer);
+pub struct Producer(client_core::Producer);
 
 /// Where a record was stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct RecordMetadata {
 
 /// Await it for the result of a record. Dropping it does not cancel the record.
 #[derive(Debug)]
-pub struct Delivery(client::Delivery);
+pub struct Delivery(client_core::Delivery);
 
 impl IntoFuture for Delivery {
     type Output = Result<RecordMetadata, Error>;
@@ -47,7 +47,7 @@ impl Producer {
     /// A property is unknown or invalid, or the caller is not inside a Tokio runtime.
     pub fn new(config: &Config) -> Result<Self, Error> {
         let (cluster, config) = config.producer()?;
-        Ok(Self(client::Producer::new(&cluster, config)))
+        Ok(Self(client_core::Producer::new(&cluster, config)))
     }
 
     /// Adds a record to its batch. Waits only for metadata and memory, for at most `max.block.ms`.

@@ -1,16 +1,16 @@
 //! The records that a producer takes and a consumer returns.
 
 use bytes::Bytes;
-use client::{Header, Str};
+use client_core::{Header, Str};
 
 /// A record to send. Key and value are null unless they are set.
 #[derive(Debug, Clone)]
-pub struct ProducerRecord(pub(crate) client::ProducerRecord);
+pub struct ProducerRecord(pub(crate) client_core::ProducerRecord);
 
 impl ProducerRecord {
     /// Starts a record for a topic.
     pub fn new(topic: &str) -> Self {
-        Self(client::ProducerRecord { topic: Str::copy_from(topic), ..Default::default() })
+        Self(client_core::ProducerRecord { topic: Str::copy_from(topic), ..Default::default() })
     }
 
     /// Sets the key, which chooses the partition as in the Java client (murmur2).
@@ -52,7 +52,7 @@ impl ProducerRecord {
 /// A record that was read. Its bytes may share the memory of the whole fetch response, so copy what
 /// is kept for long.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConsumerRecord(pub(crate) client::ConsumedRecord);
+pub struct ConsumerRecord(pub(crate) client_core::ConsumedRecord);
 
 impl ConsumerRecord {
     /// Returns the name of the topic.

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use client::{ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig, Security};
+use client_core::{ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig, Security};
 use connector::{SettingError, Settings};
 use records::{Codec, Compression};
 use wire::Str;
@@ -80,7 +80,7 @@ impl<'a> ClientSettings<'a> {
         let wrong = |error: &dyn std::fmt::Display| {
             SettingError::new("bootstrap.servers", error.to_string())
         };
-        let untold = |error: client::SecurityError| {
+        let untold = |error: client_core::SecurityError| {
             SettingError::new("security.protocol", error.to_string())
         };
         if let (Some(tenancy), Some(connector)) = (&self.worker.tenancy, self.connector) {

@@ -27,8 +27,8 @@ impl ApiError {
     }
 }
 
-impl From<client::Error> for ApiError {
-    fn from(error: client::Error) -> Self {
+impl From<client_core::Error> for ApiError {
+    fn from(error: client_core::Error) -> Self {
         Self::internal(format!("Kafka request failed: {error}"))
     }
 }

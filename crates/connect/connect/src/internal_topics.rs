@@ -1,6 +1,6 @@
 //! Creates the topics of a worker group ahead of its workers, for `connect-internal-topics`.
 
-use client::{Cluster, StateTopic};
+use client_core::{Cluster, StateTopic};
 use env::Env;
 use wire::Str;
 

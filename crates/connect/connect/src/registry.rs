@@ -23,7 +23,8 @@ impl Registry {
         if let Some(tenancy) = &worker.tenancy {
             let owner = tenancy.owner(connector).map_err(|error| error.to_string())?;
             let at = worker.schema_registry.clone().ok_or("the node runs no Schema Registry")?;
-            let login = at.credentials.as_ref().and_then(|own| client::impersonating(own, &owner));
+            let login =
+                at.credentials.as_ref().and_then(|own| client_core::impersonating(own, &owner));
             let login = login.ok_or("the node has no password for its Schema Registry")?;
             return Ok(Registry(Client::new(
                 env,

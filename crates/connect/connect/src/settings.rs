@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::ClientConfig;
+use client_core::ClientConfig;
 use connector::{Importance, Setting, SettingError, Settings};
 use schema_client::SchemaRegistry;
 

@@ -3,7 +3,7 @@
 //! The worker's own topics and group are outside the tenant, so the owner in a stored config can be
 //! trusted, and no user of the tenant reads a config except through the REST API.
 
-use client::Cluster;
+use client_core::Cluster;
 use connector::{Compat, Plugin, Setting, SettingError, Settings};
 
 use crate::Properties;

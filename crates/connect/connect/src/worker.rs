@@ -4,7 +4,7 @@ use std::future::ready;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{Cluster, ProducerConfig};
+use client_core::{Cluster, ProducerConfig};
 use connector::{Plugin, SettingError, Settings};
 use env::Env;
 use wire::Str;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use client::{
+use client_core::{
     ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, Security, StateTopic,
 };
 use config::ServerConfig;

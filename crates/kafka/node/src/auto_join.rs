@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConfigChange, Error, Partitions, Security, TOPIC_RESOURCE,
 };
 use controller::Metadata;

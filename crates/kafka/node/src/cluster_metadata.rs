@@ -232,7 +232,7 @@ fn detect_failures(
     config: &ServerConfig,
     quorum: &quorum_node::Handle,
     thread: &Executor,
-    security: client::Security,
+    security: client_core::Security,
 ) -> (Liveness, [Task<()>; 2]) {
     let (liveness, node_id) = (Liveness::new(env, config), config.node.node_id);
     let listener = config.listeners.controller_names.first().cloned().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, FeatureChange, Quorum, Security};
+use client_core::{Admin, ClientConfig, Cluster, FeatureChange, Quorum, Security};
 use config::endpoint::is_loopback;
 use config::{Origin, ServerConfig, StaticConfig};
 use env::Env;
@@ -81,7 +81,7 @@ async fn join_cluster(
     let (cluster, quorum) =
         describe(env, &admin, progress).await.map_err(|e| unsupported(e.to_string()))?;
     let cluster_id = cluster.cluster_id.to_string();
-    let failed = |error: client::Error| unsupported(error.to_string());
+    let failed = |error: client_core::Error| unsupported(error.to_string());
     let controllers = controllers_of(&quorum);
     if !is_local && controllers.iter().all(|(host, _)| is_loopback(host)) {
         return Err(unsupported(
@@ -149,7 +149,7 @@ async fn describe(
     env: &Env,
     admin: &Admin,
     progress: &Progress,
-) -> Result<(DescribeClusterResponse, Quorum), client::Error> {
+) -> Result<(DescribeClusterResponse, Quorum), client_core::Error> {
     loop {
         let error = match admin.describe_cluster(true).await {
             Ok(cluster) => match with_voters_in_log(admin).await {
@@ -185,7 +185,7 @@ pub fn login(settings: &StaticConfig) -> Result<Security, StartError> {
 
 /// Describes the quorum. Where a lone voter stands in the settings only, its cluster first gets
 /// voters that can change.
-async fn with_voters_in_log(admin: &Admin) -> Result<Quorum, client::Error> {
+async fn with_voters_in_log(admin: &Admin) -> Result<Quorum, client_core::Error> {
     let quorum = admin.describe_quorum().await?;
     match quorum.state.current_voters.as_slice() {
         [only] if only.replica_directory_id == Uuid::ZERO => {}
@@ -218,7 +218,7 @@ async fn claim_id(
     cluster_id: &str,
     (controllers, security): (&[String], Security),
     mut taken: Vec<i32>,
-) -> Result<i32, client::Error> {
+) -> Result<i32, client_core::Error> {
     let mut of_client = ClientConfig::new(&controllers.join(","), "ottla-join")?;
     of_client.controllers = true;
     of_client.security = security;
@@ -239,7 +239,7 @@ async fn claim_id(
                 taken.extend(brokers.iter().map(|broker| broker.broker_id));
             }
             Some(ErrorCode::DuplicateBrokerRegistration) => {}
-            _ => client::check(response.error_code, None)?,
+            _ => client_core::check(response.error_code, None)?,
         }
         taken.push(id);
     }

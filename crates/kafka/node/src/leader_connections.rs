@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use client::Security;
+use client_core::Security;
 use config::ServerConfig;
 use env::{Env, Executor};
 use metadata::Image;

@@ -9,7 +9,7 @@ use broker::{
     Broker, BrokerHandler, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers,
     ShutdownOrder, TelemetryReceiver, View,
 };
-use client::Security;
+use client_core::Security;
 use config::ServerConfig;
 use config::endpoint::Endpoint;
 use controller::Metadata;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use client::{Sasl, Security};
+use client_core::{Sasl, Security};
 use config::endpoint::{self, Endpoint};
 use config::{ServerConfig, Value};
 use env::Env;

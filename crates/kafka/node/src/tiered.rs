@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use broker::{Broker, RemoteMetadataTopic};
-use client::Security;
+use client_core::Security;
 use config::ServerConfig;
 use env::Env;
 use metadata::{Image, ResourceType};

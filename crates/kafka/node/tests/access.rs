@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use client::{Cluster, Connection};
+use client_core::{Cluster, Connection};
 use env::{Env, Sim};
 use requests::Operation::{self, *};
 use requests::Resource::{self, Cluster as TheCluster, Group, Topic, TransactionalId};

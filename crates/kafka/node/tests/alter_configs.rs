@@ -1,6 +1,6 @@
 //! What a broker refuses of changes of settings, as Apache Kafka 4.3.1 refuses it.
 
-use client::Connection;
+use client_core::Connection;
 use env::{Env, Sim};
 use wire::messages::{
     AlterConfigsRequest, IncrementalAlterConfigsRequest, alter_configs_request,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};

@@ -38,7 +38,7 @@ fn a_version_that_nobody_knows_is_answered_on_every_listener() {
 }
 
 /// Returns the error code for a request that names the broker it is meant for.
-pub(crate) async fn ask_for(cluster: &client::Cluster, id: Option<&Str>, node_id: i32) -> i16 {
+pub(crate) async fn ask_for(cluster: &client_core::Cluster, id: Option<&Str>, node_id: i32) -> i16 {
     let request = ApiVersionsRequest {
         client_software_name: "test".into(),
         client_software_version: "1".into(),
@@ -56,7 +56,7 @@ fn a_client_that_meant_another_broker_is_told_to_bootstrap_again() {
     on_a_node(1, async |broker, user| {
         let _node = start(&broker.start()).await;
         let cluster = client(&user.start());
-        let described = client::Admin::new(&cluster).describe_cluster(false).await;
+        let described = client_core::Admin::new(&cluster).describe_cluster(false).await;
         let (own, other) = (described.expect("an ID").cluster_id, Str::from("other"));
         for (cluster_id, node_id, expected) in [
             (None, -1, ErrorCode::None),

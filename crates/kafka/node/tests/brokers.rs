@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, NewTopic};
+use client_core::{Admin, ClientConfig, Cluster, NewTopic};
 use config::{ServerConfig, Sources, StaticConfig};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};

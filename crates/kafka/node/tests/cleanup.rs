@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use node::Node;
 use records::{BatchBuilder, batches};

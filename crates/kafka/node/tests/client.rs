@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, GroupChange,
     GroupConfig, GroupProtocol, JoinedMembers, Membership, NewTopic, OffsetReset, Producer,
     ProducerConfig, ProducerRecord,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Connection;
+use client_core::Connection;
 use env::{Env, Sim};
 use wire::Str;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, Consumer, ConsumerConfig, GroupOffset, Isolation, NewTopic,
     OffsetReset, Producer, ProducerConfig, ProducerRecord, ShareConsumer,
 };
@@ -91,7 +91,7 @@ pub(crate) fn client_of(env: &Env, servers: &str) -> Cluster {
 pub(crate) async fn values(consumer: &mut Consumer) -> Vec<String> {
     let records = consumer.poll(POLL_TIMEOUT).await.expect("records");
     assert!(!records.is_empty(), "nothing comes any more");
-    let value = |record: client::ConsumedRecord| record.value.expect("a value");
+    let value = |record: client_core::ConsumedRecord| record.value.expect("a value");
     records.into_iter().map(value).map(|it| String::from_utf8_lossy(&it).into_owned()).collect()
 }
 
@@ -187,7 +187,7 @@ fn leaders_ask_the_coordinator_on_another_broker_for_old_clients() {
             };
             let producer = cluster.retrying(|| async {
                 let answer = coordinator.call_version(&init, 4, LIMIT).await?;
-                client::check(answer.error_code, None).map(|()| answer)
+                client_core::check(answer.error_code, None).map(|()| answer)
             });
             let producer = producer.await.expect("an id");
             let topic = AddPartitionsToTxnTopic {
@@ -404,7 +404,8 @@ fn share_groups_go_on_when_their_coordinators_die() {
                     let records = consumer.poll(POLL_TIMEOUT).await.expect("records");
                     // Those of the broker that died may fail; their records come again.
                     consumer.take_acknowledged();
-                    let value = |record: client::ConsumedRecord| record.value.expect("a value");
+                    let value =
+                        |record: client_core::ConsumedRecord| record.value.expect("a value");
                     let texts = records.into_iter().map(value);
                     seen.extend(texts.map(|it| String::from_utf8_lossy(&it).into_owned()));
                 }

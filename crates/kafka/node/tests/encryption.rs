@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, Cluster, ConfigChange, NewTopic, TOPIC_RESOURCE};
+use client_core::{Admin, Cluster, ConfigChange, NewTopic, TOPIC_RESOURCE};
 use env::SimNode;
 use node::Node;
 use wire::{ErrorCode, Str};

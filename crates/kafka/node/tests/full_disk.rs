@@ -1,7 +1,7 @@
 //! A disk that fills up while a node runs: clients are refused in time, everything else goes on,
 //! and with room the node is as before.
 
-use client::Cluster;
+use client_core::Cluster;
 
 use crate::support::*;
 

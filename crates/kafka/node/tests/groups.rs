@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Connection};
+use client_core::{ClientConfig, Cluster, Connection};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{
+use client_core::{
     AclRule, Admin, ClientConfig, Cluster, ConfigChange, Error, NewTopic, ResourcePattern,
     Security, StateTopic, UserLogins, Users,
 };
@@ -382,8 +382,12 @@ fn an_ldap_entry_does_not_become_the_scram_user_of_its_name() {
         assert!(!is_refused(&by_password(&env, "ann", "secret")).await);
         let (hash, salt) = (security::ScramHash::Sha256, b"salt".to_vec());
         let (mechanism, salted_password) = (hash.code(), hash.salted("other", &salt, 4_096));
-        let user =
-            client::ScramChange::Upsert { mechanism, iterations: 4_096, salt, salted_password };
+        let user = client_core::ScramChange::Upsert {
+            mechanism,
+            iterations: 4_096,
+            salt,
+            salted_password,
+        };
         let admin = Admin::new(&administrator(&env, "n1:9094"));
         admin.alter_scram(&Str::from("ann"), vec![user]).await.expect("a user");
         env.sleep(Duration::from_secs(1)).await;

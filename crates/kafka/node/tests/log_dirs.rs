@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::{DiskFault, DiskOperation, Env, SimNode};
 use node::Node;
 use records::BatchBuilder;

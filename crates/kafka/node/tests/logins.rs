@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, Error, ScramChange, Security};
+use client_core::{Admin, ClientConfig, Cluster, Error, ScramChange, Security};
 use env::{Env, Sim};
 use node::Node;
 use security::ScramHash;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster};
+use client_core::{Admin, ClientConfig, Cluster};
 use config::{ServerConfig, Sources, StaticConfig};
 use env::{Env, Sim, SimNode, Task};
 use node::{Loggers, Node, NodeOptions, StartError};
@@ -123,7 +123,8 @@ impl World {
     async fn write(&self) {
         let cluster = self.client(3);
         let assignment = vec![vec![3, 1, 2]];
-        let topic = client::NewTopic { name: TOPIC, assignment, ..client::NewTopic::default() };
+        let topic =
+            client_core::NewTopic { name: TOPIC, assignment, ..client_core::NewTopic::default() };
         for (_, created) in
             Admin::new(&cluster).create_topics(vec![topic]).await.expect("a response")
         {
@@ -235,7 +236,8 @@ fn a_directory_that_was_replaced_and_put_back_does_not_vote() {
         world.hosts[2].kill();
         sleep(Duration::from_secs(10)).await;
         let name = Str::from_static("later");
-        let topic = client::NewTopic { name, replication_factor: Some(2), ..Default::default() };
+        let topic =
+            client_core::NewTopic { name, replication_factor: Some(2), ..Default::default() };
         let created = Admin::new(&world.client(1)).create_topics(vec![topic]).await;
         assert!(created.expect("a response")[0].1.is_ok());
         world.kill_all();

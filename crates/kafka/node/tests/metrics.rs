@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::{
     LIMIT, PRODUCE, TOPIC, client, create_topic, http, produce, read_all, start_with,
 };
-use client::{Admin, Cluster, QuotaOp};
+use client_core::{Admin, Cluster, QuotaOp};
 use env::{Env, OpenOptions, Sim};
 use metrics::table;
 use records::BatchBuilder;

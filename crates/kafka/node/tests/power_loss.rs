@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, NewTopic};
+use client_core::{Admin, NewTopic};
 use env::{DiskFault, DiskOperation};
 
 use crate::support::*;

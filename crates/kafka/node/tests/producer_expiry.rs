@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord};
+use client_core::{
+    Admin, ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord,
+};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim};
 use node::{Loggers, Node, NodeOptions};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
 use wire::Str;
@@ -124,7 +124,7 @@ fn a_node_that_loses_the_lead_passes_a_request_on_to_its_successor() {
         })
         .await;
         let user = user_host.start();
-        let config = client::ClientConfig::new("c1:9092", "test").expect("an address");
+        let config = client_core::ClientConfig::new("c1:9092", "test").expect("an address");
         let cluster = Cluster::new(&user, config);
         let (leader, _) = quorum(&cluster).await;
         // By its address, so that the client does not abandon the request when the node is fenced.
@@ -162,7 +162,7 @@ fn a_node_gets_more_controllers_and_finds_its_records_when_another_leads() {
         ];
         let first = start_in(&hosts[0].start(), "cluster", &own).await;
         let user = user_host.start();
-        let config = client::ClientConfig::new("c1:9092", "test").expect("an address");
+        let config = client_core::ClientConfig::new("c1:9092", "test").expect("an address");
         let cluster = Cluster::new(&user, config);
         create_topic(&cluster, "1").await;
         produce(&cluster, "kept").await;
@@ -195,7 +195,7 @@ fn a_voter_known_as_localhost_gets_its_real_address() {
     let (host, user_host) = (sim.node("c1"), sim.node("user"));
     sim.block_on(async {
         let user = user_host.start();
-        let config = client::ClientConfig::new("c1:9092", "test").expect("an address");
+        let config = client_core::ClientConfig::new("c1:9092", "test").expect("an address");
         let cluster = Cluster::new(&user, config);
         for name in ["localhost", "c1"] {
             let listeners = format!("PLAINTEXT://c1:9092,CONTROLLER://{name}:9093");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{FETCH, LIMIT, PRODUCE, TOPIC, client, create_topic, start_with};
-use client::{Admin, Cluster, Connection, QuotaOp};
+use client_core::{Admin, Cluster, Connection, QuotaOp};
 use env::{Env, Sim};
 use records::BatchBuilder;
 use wire::messages::{

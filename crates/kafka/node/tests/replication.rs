@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord};
+use client_core::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord};
 use env::{Env, Sim, SimNode, Task};
 use node::{Loggers, Node, NodeOptions};
 use wire::messages::{
@@ -289,13 +289,14 @@ fn with_another_node(follows: bool, test: impl AsyncFnOnce(&dyn Fn(), &SimNode, 
             Cluster::new(&env, ClientConfig::new(servers, "test").expect("addresses"))
         };
         // The leader is also the active controller, so that its succession takes some time.
-        let admin = client::Admin::new(&to(SERVERS));
+        let admin = client_core::Admin::new(&to(SERVERS));
         let first = admin.describe_quorum().await.expect("a quorum").state.leader_id;
         let mut replicas = vec![first, first % 3 + 1, (first + 1) % 3 + 1];
         replicas.retain(|id| follows || *id != first % 3 + 1);
         let (count, assignment) = (replicas.len(), vec![replicas]);
         let configs = vec![(Str::from("min.insync.replicas"), Str::from("2"))];
-        let topic = client::NewTopic { name: TOPIC, assignment, configs, ..Default::default() };
+        let topic =
+            client_core::NewTopic { name: TOPIC, assignment, configs, ..Default::default() };
         for (_, created) in admin.create_topics(vec![topic]).await.expect("a response") {
             created.expect("a topic");
         }

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use client::{Cluster, Connection};
+use client_core::{Cluster, Connection};
 use env::Env;
 use wire::messages::{
     FindCoordinatorRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,

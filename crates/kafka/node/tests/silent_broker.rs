@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, Cluster, CommittedOffset, CommittedOffsets, ConfigChange, Consumer, ConsumerConfig,
     GroupMetadata, NewTopic, Partitions, Producer, ProducerConfig, ShareEvent, ShareStream,
     commit_offsets,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use client::{Admin, Cluster, NewTopic};
+use client_core::{Admin, Cluster, NewTopic};
 use env::{Env, Sim, SimNode};
 
 use crate::coordinators::{client_of, start_node};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Security};
+use client_core::{ClientConfig, Cluster, Security};
 use env::{Env, Sim};
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};

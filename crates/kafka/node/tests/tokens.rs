@@ -7,7 +7,7 @@ use std::time::Duration;
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use client::{Admin, ClientConfig, Cluster, Error, Security};
+use client_core::{Admin, ClientConfig, Cluster, Error, Security};
 use env::{Env, ListenOptions, Sim};
 use serde_json::json;
 use web::{Answering, Handler, Method, Request, Response, ready};

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use records::{BatchBuilder, EndTxnMarker, batches};
 use wire::messages::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use wire::Records;
 use wire::messages::FetchRequest;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use client::Error;
+use client_core::Error;
 use env::{Env, Instant};
 use wire::{ErrorCode, Response};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Error;
+use client_core::Error;
 use env::{Instant, watch};
 use quorum_node::Destination;
 use wire::messages::EnvelopeResponse;

@@ -11,7 +11,7 @@ mod envelope_groups;
 mod pool;
 mod quorum;
 
-pub use client::{Connection, Error};
+pub use client_core::{Connection, Error};
 pub use controller::{ToActiveController, Unanswered};
 pub use envelope::{Enclosed, Sender, open, seal, unseal};
 pub use pool::{Address, Peers, Purpose};

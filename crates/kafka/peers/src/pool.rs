@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::{Connection, Dialing, Error, Security};
+use client_core::{Connection, Dialing, Error, Security};
 use env::{Env, Executor};
 use wire::{Request, Response, Str};
 

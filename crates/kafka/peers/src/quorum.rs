@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::Error;
+use client_core::Error;
 use quorum_node::{BoxFuture, Destination, OutgoingRequest, RpcSender, SendFailure};
 use wire::{ApiKey, ErrorCode, Response};
 

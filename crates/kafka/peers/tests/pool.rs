@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::Security;
+use client_core::Security;
 use env::{Env, Sim};
 use net::{Call, Handler, Limits, ListenerSpec, SecurityProtocol, Server};
 use peers::{Address, Peers, Purpose};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use amqp_server::{Config, Definitions, Server};
-use client::ClientConfig;
-use client::Cluster;
+use client_core::ClientConfig;
+use client_core::Cluster;
 use config::ServerConfig;
 use env::{Env, ListenOptions};
 use node::http_address::resolve_any;

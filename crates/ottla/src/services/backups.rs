@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use backup::{Passphrase, Schedule, ScheduleOptions, Status};
 use broker::{BackupFigure, BackupFigures};
-use client::Cluster;
+use client_core::Cluster;
 use config::ServerConfig;
 use encryption::KeyStore;
 use env::{Env, Task};

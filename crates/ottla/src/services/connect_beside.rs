@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster};
+use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use connect::{Api, Attached, Caller, Catalogue, Herder, Mode, Worker, WorkerSettings};
 use connector_exec::Programs;

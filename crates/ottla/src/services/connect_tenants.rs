@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::ClientConfig;
+use client_core::ClientConfig;
 use config::tenant::{CONNECTOR_HOSTS, CONNECTOR_TASKS, service_name, setting_name};
 use connect::{Catalogue, Tenancy, WorkerSettings};
 use env::{AllowedHosts, Env};

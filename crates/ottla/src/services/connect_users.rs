@@ -6,7 +6,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use client::{ClientConfig, Cluster, Error, UserLogin, UserLogins, Users, check};
+use client_core::{ClientConfig, Cluster, Error, UserLogin, UserLogins, Users, check};
 use connect::{Caller, TENANT_HEADER};
 use env::Env;
 use security::Operation;

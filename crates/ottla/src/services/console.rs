@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use client::{ClientConfig, Cluster, Security, UserLogin, Users};
+use client_core::{ClientConfig, Cluster, Security, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{Password, ServerConfig, StaticConfig};
 use console::{ChatEndpoint, Console, Settings, SharedWithTenants, SignOn, SignOnSettings};

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use broker::Loggers;
-use client::BoxFuture;
+use client_core::BoxFuture;
 use config::ServerConfig;
 use env::Env;
 use node::{BrokerView, Node, StartError};

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use client::{Admin, Cluster, Error, check, node_of_member};
+use client_core::{Admin, Cluster, Error, check, node_of_member};
 use config::ServerConfig;
 use env::{Env, Task};
 use node::{BrokerView, Node};
@@ -154,8 +154,10 @@ async fn evict_from(
         };
         tracing::info!("evicting {member} from group {id}: broker {node} is fenced");
         match is_streams {
-            true => client::remove_streams_member(cluster, id, member).await?,
-            false => client::remove_member(cluster, id, member, "its broker is fenced").await?,
+            true => client_core::remove_streams_member(cluster, id, member).await?,
+            false => {
+                client_core::remove_member(cluster, id, member, "its broker is fenced").await?
+            }
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use client::{ClientConfig, Security, UserLogins};
+use client_core::{ClientConfig, Security, UserLogins};
 use config::endpoint::{Endpoint, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;

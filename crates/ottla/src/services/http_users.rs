@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::{LoginError, Users};
+use client_core::{LoginError, Users};
 use web::{Answering, Body, BodyStream, Handler, Request, Response};
 
 /// Asks for a password or a token, and lets the user's own handler answer.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use config::ServerConfig;
 use env::{Env, Task};
 use mirror::{Host, STATE_TOPIC, Service};

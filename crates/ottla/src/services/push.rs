@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use client::{BoxFuture, Cluster};
+use client_core::{BoxFuture, Cluster};
 use config::ServerConfig;
 use env::{Env, Task};
 use metadata::Image;

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use clap::Args;
-use client::{Cluster, UserLogin, Users};
+use client_core::{Cluster, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{RestConfig, ServerConfig, StaticConfig};
 use env::Env;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clap::Args;
-use client::{Cluster, Users};
+use client_core::{Cluster, Users};
 use config::{RegistryConfig, StaticConfig};
 use env::Env;
 use node::StartError;

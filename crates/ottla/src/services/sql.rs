@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use client::ClientConfig;
+use client_core::ClientConfig;
 use config::{ServerConfig, StaticConfig};
 use env::{Env, OsOptions};
 use node::StartError;
@@ -186,7 +186,7 @@ fn temporary_dir() -> PathBuf {
     std::env::temp_dir().join("kafka-streams")
 }
 
-fn clients(access: Access) -> (ClientConfig, Option<(ClientConfig, client::UserLogins)>) {
+fn clients(access: Access) -> (ClientConfig, Option<(ClientConfig, client_core::UserLogins)>) {
     match access {
         Access::Open(client) => (client, None),
         Access::Users { own, users, logins } => (own, Some((users, logins))),

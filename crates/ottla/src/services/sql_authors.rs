@@ -4,7 +4,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern};
+use client_core::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern};
 use env::Env;
 use metadata::Acl;
 use security::{AclRules, Asked, Groups, Principal, Resource, Role};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use client::impersonating;
+use client_core::impersonating;
 use env::{Env, Task};
 use metadata::Image;
 use node::BrokerView;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_core::{Code, names};
-use client::{Admin, Cluster, Str};
+use client_core::{Admin, Cluster, Str};
 use env::Instant;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata_request::MetadataRequestTopic;

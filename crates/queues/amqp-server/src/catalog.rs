@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use amqp_core::topology::{Change, Topology};
 use amqp_core::{Code, names};
-use client::{
+use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic, Str,
 };

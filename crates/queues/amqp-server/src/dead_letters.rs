@@ -11,7 +11,7 @@ use amqp_core::arguments::Settings;
 use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
 use amqp_core::{Message, Schedule, names};
-use client::{AcknowledgeType, ConsumedRecord, ShareEvent, ShareHandle, ShareStream, Str};
+use client_core::{AcknowledgeType, ConsumedRecord, ShareEvent, ShareHandle, ShareStream, Str};
 use tokio::sync::mpsc;
 use wire::queue::{self, header};
 
@@ -40,7 +40,7 @@ pub(crate) fn transit_topic(vhost: &str) -> Str {
 }
 
 /// Creates a transit topic and its group.
-pub(crate) async fn open(node: &Node, name: &Str) -> std::result::Result<(), client::Error> {
+pub(crate) async fn open(node: &Node, name: &Str) -> std::result::Result<(), client_core::Error> {
     let (admin, mut topic) = (&node.system.admin, node.config.queue_topic(name));
     topic.configs.push((queue::DEAD_LETTER_ENABLE.into(), "true".into()));
     let settings = Settings { retry_delay_ms: Some((1_000, 30_000)), ..Settings::default() };

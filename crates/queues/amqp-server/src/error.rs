@@ -1,7 +1,7 @@
 //! The exceptions that several parts of the server raise.
 
 use amqp_core::{Code, Exception};
-use client::{Error, ErrorCode};
+use client_core::{Error, ErrorCode};
 
 pub(crate) type Result<T> = std::result::Result<T, Exception>;
 

@@ -4,7 +4,7 @@ use amqp_codec::Table;
 use amqp_core::policy::Subject;
 use amqp_core::topology::{Binding, Change, Declaration, Destination, Exchange};
 use amqp_core::{Code, Exception, names};
-use client::Str;
+use client_core::Str;
 
 use crate::account::Operation;
 use crate::error::{Result, not_found};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use amqp_core::definitions::Definitions;
 use amqp_core::topology::Change;
-use client::Str;
+use client_core::Str;
 
 use crate::error::Result;
 use crate::exchanges::{Link, Target};

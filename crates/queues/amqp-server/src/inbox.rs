@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_core::{Message, Schedule};
-use client::{ConsumedRecord, Header, Replay, StateTopic, Str};
+use client_core::{ConsumedRecord, Header, Replay, StateTopic, Str};
 use tokio::sync::oneshot;
 use wire::Uuid;
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_core::topology::{Change, Home, Incarnation, Presence, Queue};
-use client::{ErrorCode, Str};
+use client_core::{ErrorCode, Str};
 use wire::Uuid;
 
 use crate::error::{OrException, Result, is_code};

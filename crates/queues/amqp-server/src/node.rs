@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use amqp_core::queue::Budget;
 use amqp_core::topology::{Home, Incarnation, Queue, Route};
 use amqp_core::{Message, Schedule};
-use client::Cluster;
+use client_core::Cluster;
 use env::{Env, Instant};
 use tokio::sync::mpsc;
 use wire::Uuid;

@@ -6,7 +6,7 @@ use amqp_codec::Table;
 use amqp_core::policy::Subject;
 use amqp_core::topology::{Change, Declaration, Home, Queue};
 use amqp_core::{Code, names};
-use client::{ErrorCode, Str};
+use client_core::{ErrorCode, Str};
 use wire::Uuid;
 
 use crate::account::{Account, Operation};
@@ -139,7 +139,7 @@ impl Client {
         &self,
         queue: &Queue,
         topic: &Str,
-    ) -> std::result::Result<Uuid, client::Error> {
+    ) -> std::result::Result<Uuid, client_core::Error> {
         let Node { system, config, chores, .. } = &*self.node;
         if queue.settings.dead_letter_exchange.is_some() && names::tenant_of(&self.vhost).is_some()
         {

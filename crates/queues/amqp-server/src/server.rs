@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use amqp_core::Exception;
 use amqp_core::definitions::Definitions;
-use client::{ClientConfig, Cluster, UserLogins, Users};
+use client_core::{ClientConfig, Cluster, UserLogins, Users};
 use env::{Backoff, Listener, Task};
 use tokio::sync::{Semaphore, mpsc, watch};
 
@@ -138,7 +138,7 @@ impl Server {
         janitor.run().await;
     }
 
-    async fn load(&self, janitor: &mut Janitor) -> Result<client::Replay> {
+    async fn load(&self, janitor: &mut Janitor) -> Result<client_core::Replay> {
         let node = &self.0.node;
         let compacted = [("cleanup.policy", "compact"), ("segment.bytes", "33554432")];
         let topic = node.config.topic(&catalog::TOPIC, &compacted);

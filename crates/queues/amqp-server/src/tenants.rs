@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use amqp_core::topology::Queue;
 use amqp_core::{Code, names};
-use client::Str;
+use client_core::Str;
 use env::Task;
 
 use crate::account::Account;

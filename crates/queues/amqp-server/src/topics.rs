@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_core::arguments::Settings;
-use client::{Admin, ConfigChange, Error, ErrorCode, NewTopic, Str, check};
+use client_core::{Admin, ConfigChange, Error, ErrorCode, NewTopic, Str, check};
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::metadata_response::MetadataResponseTopic;

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use serde_json::{Map, Value, json};
 use web::client::ClientRequest;
 use web::header::{CONTENT_TYPE, HeaderName, HeaderValue};
@@ -153,7 +153,7 @@ fn base64(bytes: &[u8]) -> String {
 mod tests {
     use std::time::Duration;
 
-    use client::Header;
+    use client_core::Header;
     use config::PushUrl;
     use wire::{Str, Uuid};
 

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     AcknowledgeType, BoxFuture, Cluster, ConsumerConfig, ShareEvent, ShareHandle, ShareStream,
 };
 use env::{Env, Instant};
@@ -74,7 +74,7 @@ impl Runner {
         self.cluster.env()
     }
 
-    async fn consume(&self, stop: &mut oneshot::Receiver<()>) -> Result<(), client::Error> {
+    async fn consume(&self, stop: &mut oneshot::Receiver<()>) -> Result<(), client_core::Error> {
         let Subscription { group, topic, in_flight_max, .. } = &self.subscription;
         let config = ConsumerConfig {
             group_id: Some(group.clone()),

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::{BoxFuture, Cluster};
+use client_core::{BoxFuture, Cluster};
 use config::ServerConfig;
 use env::{Env, Task};
 use metadata::{Image, ResourceType};

@@ -42,7 +42,8 @@ pub(crate) enum Stopped {
 /// or goes moves only its own subscriptions.
 pub(crate) fn owner(image: &Image, group: &str) -> Option<i32> {
     let active = image.cluster.brokers.values().filter(|broker| broker.is_active());
-    let weight = |id: i32| client::partition_of_key(format!("{id}/{group}").as_bytes(), 1 << 31);
+    let weight =
+        |id: i32| client_core::partition_of_key(format!("{id}/{group}").as_bytes(), 1 << 31);
     active.map(|broker| broker.id).max_by_key(|id| weight(*id))
 }
 

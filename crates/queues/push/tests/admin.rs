@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
+use client_core::{AcknowledgeType, ConsumerConfig, ShareEvent, ShareStream, Str};
 use queue_admin::{Changes, Deletion, PartitionDepth, Peeked, Purge, Queue, Redrive, Source};
 
 use crate::support::{SECOND, World, changes, run};
@@ -235,7 +235,7 @@ fn a_dead_letter_topic_is_encrypted_like_the_topic_of_its_queue() {
         world.brokers[0].disk().files().write_atomically("/keys", keys).expect("a key file");
         let encryption = (Str::from("encryption.key"), Str::from("k"));
         let configs = vec![encryption.clone()];
-        let topic = client::NewTopic { name: "secret".into(), configs, ..Default::default() };
+        let topic = client_core::NewTopic { name: "secret".into(), configs, ..Default::default() };
         world.admin.create_topics(vec![topic]).await.expect("a topic");
         world.env.sleep(SECOND).await;
         world.create("jobs", existing("secret", true), Changes::new()).await.expect("a queue");

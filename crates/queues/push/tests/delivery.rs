@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ConfigChange, Str};
+use client_core::{ConfigChange, Str};
 use env::ListenOptions;
 use queue_admin::Source;
 

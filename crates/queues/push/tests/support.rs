@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use client::{
+use client_core::{
     AclRule, Admin, BoxFuture, ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord,
     ResourcePattern, Str,
 };

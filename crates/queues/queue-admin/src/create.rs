@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, ErrorCode, NewTopic, Partitions, queue};
+use client_core::{Admin, BoxFuture, ErrorCode, NewTopic, Partitions, queue};
 use wire::Str;
 
 use crate::settings::{self, Changes, is_amqp};
@@ -149,9 +149,9 @@ async fn build(admin: &Admin, new: &NewQueue, created: &mut Vec<Str>) -> Result<
 }
 
 /// Clients never talk to a share coordinator, so the broker's text would mislead.
-fn explained(error: client::Error) -> Error {
+fn explained(error: client_core::Error) -> Error {
     match error {
-        client::Error::Refused { code: ErrorCode::NotCoordinator, .. } => Error::Rejected(
+        client_core::Error::Refused { code: ErrorCode::NotCoordinator, .. } => Error::Rejected(
             "no share coordinator is available; check that the cluster has as many brokers as \
              share.coordinator.state.topic.replication.factor"
                 .to_owned(),
@@ -183,14 +183,14 @@ async fn create_topic(
             .collect(),
     };
     match admin.create_topic_within_limits(topic, flexible).await {
-        Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
+        Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
             let advice = match name == new.name {
                 true => format!("to make a queue of it, add --topic {name}"),
                 false => "delete it, or choose another name for the queue".to_owned(),
             };
             Err(Error::Rejected(format!("topic {name} already exists; {advice}")))
         }
-        Err(client::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
+        Err(client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
             Err(Error::Rejected(format!("not authorized to create topic {name}")))
         }
         Err(error) => Err(error.into()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, ErrorCode};
+use client_core::{Admin, BoxFuture, ErrorCode};
 use wire::Str;
 
 use crate::describe::all_settings;
@@ -69,7 +69,7 @@ impl Deletion {
             loop {
                 match admin.delete_group(&group).await {
                     // The member that pushes leaves when its requests have ended.
-                    Err(client::Error::Refused { code: ErrorCode::NonEmptyGroup, .. })
+                    Err(client_core::Error::Refused { code: ErrorCode::NonEmptyGroup, .. })
                         if cluster.env().now() < deadline => {}
                     deleted => return Ok(ignoring(ErrorCode::GroupIdNotFound, deleted)?),
                 }
@@ -93,9 +93,12 @@ pub(crate) async fn other_user(
     }))
 }
 
-fn ignoring(ignored: ErrorCode, result: Result<(), client::Error>) -> Result<(), client::Error> {
+fn ignoring(
+    ignored: ErrorCode,
+    result: Result<(), client_core::Error>,
+) -> Result<(), client_core::Error> {
     match result {
-        Err(client::Error::Refused { code, .. }) if code == ignored => Ok(()),
+        Err(client_core::Error::Refused { code, .. }) if code == ignored => Ok(()),
         result => result,
     }
 }

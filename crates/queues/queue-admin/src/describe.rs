@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::{Admin, BoxFuture, ErrorCode, queue};
+use client_core::{Admin, BoxFuture, ErrorCode, queue};
 use futures_util::future::join_all;
 use serde::Serialize;
 use wire::Str;
@@ -74,7 +74,7 @@ impl Queue {
         })
     }
 
-    fn note<T>(&mut self, what: &str, result: Result<T, client::Error>) -> Option<T> {
+    fn note<T>(&mut self, what: &str, result: Result<T, client_core::Error>) -> Option<T> {
         let failed =
             |error| self.errors.push(format!("cannot read the {what} of {}: {error}", self.name));
         result.map_err(failed).ok()
@@ -121,7 +121,7 @@ pub fn describe<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Que
 /// The settings of the share groups, and of the queues whose group does not exist yet.
 pub(crate) async fn all_settings(
     admin: &Admin,
-) -> Result<Vec<(Str, Result<Settings, client::Error>)>, Error> {
+) -> Result<Vec<(Str, Result<Settings, client_core::Error>)>, Error> {
     let mut groups = admin.list_groups(&[], &[]).await?;
     groups.retain(|group| group.group_type.eq_ignore_ascii_case("share"));
     let groups: BTreeSet<Str> = groups.into_iter().map(|group| group.group_id).collect();
@@ -142,14 +142,14 @@ fn is_queue(settings: &Settings) -> bool {
 async fn measure(
     admin: &Admin,
     group: Str,
-    settings: Result<Settings, client::Error>,
+    settings: Result<Settings, client_core::Error>,
 ) -> Option<Queue> {
     let mut queue = Queue { name: group.to_string(), is_amqp: is_amqp(&group), ..Queue::default() };
     let settings = queue.note("settings", settings).unwrap_or_default();
     let mut topics: BTreeSet<Str> =
         settings.topics().chain(settings.get("push.topic")).map(Str::copy_from).collect();
     match admin.describe_share_group(&group).await {
-        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+        Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
             queue.consumers = is_queue(&settings).then_some(0);
             queue.consumers?;
         }

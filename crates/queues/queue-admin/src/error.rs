@@ -8,5 +8,5 @@ pub enum Error {
     #[error("{0}")]
     Rejected(String),
     #[error(transparent)]
-    Cluster(#[from] client::Error),
+    Cluster(#[from] client_core::Error),
 }

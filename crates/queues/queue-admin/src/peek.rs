@@ -1,7 +1,7 @@
 //! Reads the oldest unfinished records of a queue, or its dead letters, without acquiring them.
 
-use client::queue::{self, header};
-use client::{Admin, BoxFuture, ConsumedRecord, Isolation, TopicPartition, check};
+use client_core::queue::{self, header};
+use client_core::{Admin, BoxFuture, ConsumedRecord, Isolation, TopicPartition, check};
 use wire::Str;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -140,7 +140,7 @@ async fn states(
     admin: &Admin,
     queue: &Queue,
     (topic, partition): &TopicPartition,
-) -> Result<Option<Vec<StateRange>>, client::Error> {
+) -> Result<Option<Vec<StateRange>>, client_core::Error> {
     let partitions = admin.cluster().partitions(topic, false).await?;
     let leader = partitions.iter().find(|it| it.partition_index == *partition);
     let connection = admin.cluster().broker(leader.map_or(-1, |it| it.leader_id)).await?;

@@ -1,6 +1,6 @@
 //! Discards the unfinished records of a queue, or its dead letters.
 
-use client::{Admin, BoxFuture, ErrorCode, Partitions};
+use client_core::{Admin, BoxFuture, ErrorCode, Partitions};
 
 use crate::delete::other_user;
 use crate::{Error, Queue, reader};
@@ -72,7 +72,7 @@ impl Purge {
                 return reader::delete_below(admin, self.ends.clone()).await;
             }
             match admin.alter_share_group_offsets(&self.queue.group(), &self.ends).await {
-                Err(client::Error::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
+                Err(client_core::Error::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
                     Err(is_active(&self.queue))
                 }
                 altered => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use client::Cluster;
+use client_core::Cluster;
 use config::{PUSH_SECRET_PREFIX, PushUrl};
 use futures_util::future::join_all;
 use serde::Serialize;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ConsumedRecord, Consumer, ConsumerConfig, ErrorCode, Isolation, OffsetReset, Partitions,
     TopicPartition, check,
 };
@@ -19,7 +19,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 pub(crate) async fn spans(
     admin: &Admin,
     topics: &[Str],
-) -> Result<Partitions<Range<i64>>, client::Error> {
+) -> Result<Partitions<Range<i64>>, client_core::Error> {
     let spans = || async {
         let mut partitions = Vec::new();
         for topic in admin.cluster().metadata(Some(topics)).await?.topics {
@@ -110,9 +110,11 @@ impl<'a> Reader<'a> {
             if cluster.env().now() >= deadline {
                 let (topic, partition) = &self.partition;
                 let text = format!("partition {partition} of {topic} could not be read in time");
-                return Err(
-                    client::Error::refused(ErrorCode::RequestTimedOut.code(), Some(&text)).into()
-                );
+                return Err(client_core::Error::refused(
+                    ErrorCode::RequestTimedOut.code(),
+                    Some(&text),
+                )
+                .into());
             }
             let mut records = self.consumer.poll(POLL_TIMEOUT).await?;
             records.retain(|record| record.offset < self.end);

@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::queue::{DEAD_LETTER_COPY, header};
-use client::{
+use client_core::queue::{DEAD_LETTER_COPY, header};
+use client_core::{
     Admin, BoxFuture, ConsumedRecord, Isolation, Partitions, Producer, ProducerConfig,
     ProducerRecord,
 };

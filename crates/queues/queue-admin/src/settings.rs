@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, ConfigChange, queue};
+use client_core::{Admin, ConfigChange, queue};
 use serde::Serialize;
 use wire::Str;
 
@@ -57,7 +57,7 @@ pub(crate) fn is_amqp(name: &str) -> bool {
 pub(crate) async fn read(
     admin: &Admin,
     groups: &[Str],
-) -> Result<BTreeMap<Str, Result<Settings, client::Error>>, Error> {
+) -> Result<BTreeMap<Str, Result<Settings, client_core::Error>>, Error> {
     let mut all = BTreeMap::new();
     for groups in groups.chunks(GROUPS_PER_REQUEST) {
         for (group, entries) in admin.describe_configs(GROUP_RESOURCE, groups).await? {

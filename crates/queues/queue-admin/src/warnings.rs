@@ -1,6 +1,6 @@
 //! Finds what makes a queue lose or hold up records although each setting is valid.
 
-use client::{Admin, ConfigEntry, TOPIC_RESOURCE, queue};
+use client_core::{Admin, ConfigEntry, TOPIC_RESOURCE, queue};
 use config::{Value, table};
 use wire::Str;
 
@@ -50,8 +50,9 @@ pub(crate) async fn of_topics(admin: &Admin, queue: &Queue) -> Vec<String> {
                 found.push(format!("dead letters wait until topic {name} has {setting}=true"));
             }
             (
-                Err(client::Error::Refused {
-                    code: wire::ErrorCode::UnknownTopicOrPartition, ..
+                Err(client_core::Error::Refused {
+                    code: wire::ErrorCode::UnknownTopicOrPartition,
+                    ..
                 }),
                 _,
             ) => {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, Cluster, NewTopic, Partitions, check};
+use client_core::{Admin, BoxFuture, Cluster, NewTopic, Partitions, check};
 use futures_util::future::join_all;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};

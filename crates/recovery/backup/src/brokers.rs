@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, Cluster, Partitions, check};
+use client_core::{Admin, BoxFuture, Cluster, Partitions, check};
 use env::{Backoff, Env};
 use wire::extension::{Extension, ExtensionRequest};
 use wire::messages::AlterReplicaLogDirsRequest;
@@ -112,7 +112,7 @@ pub(crate) async fn call<R: ExtensionRequest>(
     broker: i32,
     request: &R,
 ) -> Result<R::Response, Error> {
-    let unknown_tagged_fields = request.to_tags().map_err(client::Error::from)?;
+    let unknown_tagged_fields = request.to_tags().map_err(client_core::Error::from)?;
     let carrier = AlterReplicaLogDirsRequest { unknown_tagged_fields, ..Default::default() };
     let response = cluster.broker(broker).await?.call(&carrier).await?;
     extension(broker, &response.unknown_tagged_fields)
@@ -126,7 +126,7 @@ pub(crate) fn extension<R: Extension>(broker: i32, tags: &TaggedFields) -> Resul
              version of Ottla"
         ))
     })?;
-    Ok(response.map_err(client::Error::from)?)
+    Ok(response.map_err(client_core::Error::from)?)
 }
 
 /// Decides whether to try again after an error, and waits if so.

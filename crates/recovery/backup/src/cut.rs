@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::{Cluster, Partitions, check};
+use client_core::{Cluster, Partitions, check};
 use env::Instant;
 use futures_util::future::join_all;
 use wire::extensions::{HoldRequest, HoldResponse};

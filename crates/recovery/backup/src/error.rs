@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Cluster(#[from] client::Error),
+    Cluster(#[from] client_core::Error),
     #[error(transparent)]
     Store(#[from] object_storage::Error),
     /// The cluster changed or stalled in a way that spoils this attempt. Another one can succeed.
@@ -29,17 +29,19 @@ impl Error {
     }
 
     /// Names the topic, partition or group that the cluster's error is about.
-    pub(crate) fn about(subject: impl std::fmt::Display, error: client::Error) -> Self {
+    pub(crate) fn about(subject: impl std::fmt::Display, error: client_core::Error) -> Self {
         match error {
-            client::Error::Refused { code, message } => Error::Cluster(client::Error::Refused {
-                code,
-                message: format!("{subject}: {message}"),
-            }),
+            client_core::Error::Refused { code, message } => {
+                Error::Cluster(client_core::Error::Refused {
+                    code,
+                    message: format!("{subject}: {message}"),
+                })
+            }
             other => Error::Cluster(other),
         }
     }
 
     pub(crate) fn has_code(&self, wanted: wire::ErrorCode) -> bool {
-        matches!(self, Error::Cluster(client::Error::Refused { code, .. }) if *code == wanted)
+        matches!(self, Error::Cluster(client_core::Error::Refused { code, .. }) if *code == wanted)
     }
 }

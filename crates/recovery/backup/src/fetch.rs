@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use client::{BoxFuture, Cluster, Partitions, check};
+use client_core::{BoxFuture, Cluster, Partitions, check};
 use futures_util::future::join_all;
 use tier::read_failure;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -140,7 +140,7 @@ impl<K: Copy + Ord> Reader<K> {
                 )));
             }
             let Some(leader) = layout.leader(topic, *topic_id, *index) else {
-                let error = client::Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
+                let error = client_core::Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
                 result = Err(Error::about(format!("{topic}-{index}"), error));
                 continue;
             };

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Cluster, NewTopic, TOPIC_RESOURCE, check};
+use client_core::{Admin, Cluster, NewTopic, TOPIC_RESOURCE, check};
 use wire::Str;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};

@@ -1,6 +1,6 @@
 //! Reads and restores the committed offsets of groups.
 
-use client::{Admin, Cluster, Partitions, check};
+use client_core::{Admin, Cluster, Partitions, check};
 use futures_util::future::join_all;
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::{ListGroupsRequest, OffsetFetchRequest};
@@ -66,7 +66,7 @@ pub(crate) async fn read_share_groups(cluster: &Cluster) -> Result<Vec<Group>, E
     for group in admin.list_groups(&[], &[SHARE]).await? {
         let id = group.group_id;
         let found = match admin.share_group_offsets(&id).await {
-            Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => continue,
+            Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => continue,
             found => found.map_err(|error| Error::about(format!("group {id}"), error))?,
         };
         let offsets = found.into_iter().filter_map(|((topic, partition), found)| {
@@ -87,7 +87,7 @@ pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Erro
             group.offsets.iter().map(|it| (key(it), it.offset)).collect();
         admin.alter_share_group_offsets(&id, &offsets).await
     } else {
-        let offset = |it: &GroupOffset| client::GroupOffset {
+        let offset = |it: &GroupOffset| client_core::GroupOffset {
             offset: it.offset,
             leader_epoch: -1,
             metadata: Str::copy_from(&it.metadata),
@@ -96,7 +96,7 @@ pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Erro
         admin.alter_group_offsets(&id, &offsets).await
     };
     result.map_err(|error| match error {
-        client::Error::Refused {
+        client_core::Error::Refused {
             code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup,
             ..
         } => Error::Rejected(format!(

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::Cluster;
+use client_core::Cluster;
 use wire::extensions::ImportRequest;
 use wire::{ErrorCode, Str, Uuid};
 

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, QuotaOp, ResourcePattern, TOPIC_RESOURCE,
     check,
 };
@@ -112,7 +112,7 @@ pub(crate) async fn read(cluster: &Cluster, contents: &mut Contents) -> Result<(
         }
     }
     let acls = match admin.describe_acls(None).await {
-        Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => Vec::new(),
+        Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => Vec::new(),
         acls => acls?,
     };
     contents.acls.extend(acls.into_iter().map(|(pattern, rule)| Acl {
@@ -144,13 +144,13 @@ pub(crate) async fn read_credentials(cluster: &Cluster, broker: i32) -> Result<B
     let response = brokers::call(cluster, broker, &ExportCredentialsRequest::default()).await?;
     check(response.error_code, response.error_message.as_deref())?;
     let mut writer = Writer::contiguous();
-    response.encode(&mut writer, 0).map_err(client::Error::from)?;
+    response.encode(&mut writer, 0).map_err(client_core::Error::from)?;
     Ok(writer.into_bytes())
 }
 
 pub(crate) fn decode_credentials(bytes: Bytes) -> Result<ExportCredentialsResponse, Error> {
     Ok(ExportCredentialsResponse::decode(&mut Reader::new(bytes), 0)
-        .map_err(client::Error::from)?)
+        .map_err(client_core::Error::from)?)
 }
 
 /// The names of the users that have SCRAM credentials.
@@ -176,7 +176,7 @@ pub(crate) async fn restore_credentials(
             iterations: credential.iterations,
             salt: credential.salt.clone(),
             salted_password: unknown.into(),
-            unknown_tagged_fields: keys.to_tags().map_err(client::Error::from)?,
+            unknown_tagged_fields: keys.to_tags().map_err(client_core::Error::from)?,
         }];
         let request = AlterUserScramCredentialsRequest { upsertions, ..Default::default() };
         for result in cluster.call_control(&request).await?.results {
@@ -231,7 +231,7 @@ pub(crate) async fn restore_configs(
             (Str::copy_from(key), ConfigChange::Set(Str::copy_from(value)))
         };
         match admin.alter_configs(*resource_type, &name, missing.map(set).collect()).await {
-            Err(client::Error::Refused {
+            Err(client_core::Error::Refused {
                 code: ErrorCode::InvalidConfig | ErrorCode::InvalidRequest,
                 message,
             }) if !values.keys().any(|key| config::tenant::row(key).is_some()) => {
@@ -268,7 +268,7 @@ pub(crate) async fn restore(cluster: &Cluster, contents: &Contents) -> Result<Ve
     }
     for (pattern, rules) in by_pattern(&contents.acls) {
         match restore_acls(&admin, &pattern, rules).await {
-            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+            Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
                 warnings
                     .push("the ACLs were not restored: this cluster has no authorizer".to_owned());
                 break;
@@ -285,13 +285,13 @@ async fn restore_acls(
     admin: &Admin,
     pattern: &ResourcePattern,
     rules: Vec<AclRule>,
-) -> Result<Vec<String>, client::Error> {
+) -> Result<Vec<String>, client_core::Error> {
     let (checked, plain): (Vec<_>, Vec<_>) =
         rules.into_iter().partition(|rule| rule.host.is_empty() || rule.host.contains('/'));
     let mut warnings = Vec::new();
     for rule in checked {
         match admin.create_acls(pattern, std::slice::from_ref(&rule)).await {
-            Err(error @ client::Error::Refused { code: ErrorCode::InvalidRequest, .. }) => {
+            Err(error @ client_core::Error::Refused { code: ErrorCode::InvalidRequest, .. }) => {
                 let (principal, name) = (&rule.principal, &pattern.name);
                 warnings.push(format!("an ACL of {principal} on {name} was not restored: {error}"));
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::BoxFuture;
+use client_core::BoxFuture;
 use env::Env;
 use object_storage::{Object, Store};
 

@@ -8,7 +8,7 @@
 //! | `locks/…` | Who is writing or pruning |
 
 use bytes::Bytes;
-use client::BoxFuture;
+use client_core::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use object_storage::{ErrorKind, Object, Store};
 

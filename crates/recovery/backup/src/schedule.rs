@@ -7,7 +7,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::{BoxFuture, Cluster};
+use client_core::{BoxFuture, Cluster};
 use object_storage::Store;
 
 use crate::brokers::Layout;

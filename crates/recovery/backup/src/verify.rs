@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::BoxFuture;
+use client_core::BoxFuture;
 use object_storage::Store;
 
 use crate::manifest::Chunk;

@@ -1,7 +1,7 @@
 //! A branch and its parent share files, and never disturb each other.
 
 use backup::{Branched, Progress};
-use client::NewTopic;
+use client_core::NewTopic;
 use wire::Str;
 
 use crate::support::*;

@@ -1,7 +1,7 @@
 //! Backups and branches of topics that are encrypted at rest.
 
 use backup::{CreateOptions, Progress, RestoreOptions};
-use client::TOPIC_RESOURCE;
+use client_core::TOPIC_RESOURCE;
 use encryption::KeyStore;
 
 use crate::support::*;
@@ -67,7 +67,7 @@ fn a_branch_is_encrypted_if_its_parent_is_or_its_name_demands_it() {
         site.create("secret", 1, &[("encryption.key", "k")]).await;
         site.create("plain", 1, &[]).await;
         let tenant = [("tenant.acme.state", "active"), ("tenant.acme.encryption.key", "k")]
-            .map(|(name, value)| (name.into(), client::ConfigChange::Set(value.into())));
+            .map(|(name, value)| (name.into(), client_core::ConfigChange::Set(value.into())));
         site.admin().alter_configs(4, &"".into(), tenant.into()).await.expect("a setting");
         for (parent, name) in [("secret", "copy"), ("plain", "acme.copy")] {
             fill(&site.producer(None), parent, 20, 20, 100).await;

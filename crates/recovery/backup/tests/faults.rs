@@ -175,7 +175,7 @@ fn a_backup_notices_that_the_log_was_truncated_since_the_last() {
         let mut site = world.site("site", 3, &[("min.insync.replicas", "1")]).await;
         let configs =
             vec![(wire::Str::from("unclean.leader.election.enable"), wire::Str::from("true"))];
-        let topic = client::NewTopic {
+        let topic = client_core::NewTopic {
             name: wire::Str::from("orders"),
             assignment: vec![vec![1, 2]],
             configs,

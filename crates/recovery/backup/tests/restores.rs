@@ -5,7 +5,7 @@ use std::time::Duration;
 use backup::{
     CreateOptions, Passphrase, Progress, RestoreOptions, Retention, Schedule, ScheduleOptions,
 };
-use client::{
+use client_core::{
     AclRule, Cluster, ConfigChange, ConsumerConfig, GroupOffset, QuotaOp, ResourcePattern,
     ScramChange, Security, ShareStream, TOPIC_RESOURCE,
 };
@@ -95,7 +95,7 @@ async fn with_logins(world: &World) -> Site {
 }
 
 fn as_ann(world: &World) -> Cluster {
-    let mut config = client::ClientConfig::new("new1:9094", "ann").expect("an address");
+    let mut config = client_core::ClientConfig::new("new1:9094", "ann").expect("an address");
     let login = "org.apache.kafka.common.security.scram.ScramLoginModule required username=ann password=\"of ann\";";
     let security = Security::of_client(|name| match name {
         "security.protocol" => Some("SASL_PLAINTEXT"),

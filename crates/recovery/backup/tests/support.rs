@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use backup::{CreateOptions, Error, Plan, Progress, RestoreOptions, Summary};
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConfigChange, Consumer, ConsumerConfig, Isolation, NewTopic,
     Producer, ProducerConfig, ProducerRecord, TOPIC_RESOURCE,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use backup::RestoreOptions;
-use client::{CommittedOffset, GroupMetadata, Producer};
+use client_core::{CommittedOffset, GroupMetadata, Producer};
 use env::{Env, Task};
 use wire::Str;
 
@@ -179,7 +179,7 @@ fn without_transaction_version_2_a_time_that_may_tear_a_transfer_is_rejected() {
     run(8, async |world| {
         let site = world.site("site", 1, &[]).await;
         let version_1 =
-            client::FeatureChange { feature: "transaction.version".into(), level: 1, kind: 2 };
+            client_core::FeatureChange { feature: "transaction.version".into(), level: 1, kind: 2 };
         site.admin().update_features(&[version_1], false).await.expect("a downgrade");
         site.create("ledger", PARTITIONS, &[]).await;
         let tellers = begin(world, &site).await;

@@ -9,7 +9,7 @@ use wire::ErrorCode;
 pub enum Error {
     /// A request failed. `step` completes "cannot".
     #[error("cannot {step}: {source}")]
-    Cluster { step: String, source: client::Error },
+    Cluster { step: String, source: client_core::Error },
     /// The request cannot be carried out as it is.
     #[error("{0}")]
     Rejected(String),
@@ -21,7 +21,7 @@ pub enum Error {
 impl Error {
     pub(crate) fn code(&self) -> Option<ErrorCode> {
         match self {
-            Error::Cluster { source: client::Error::Refused { code, .. }, .. } => Some(*code),
+            Error::Cluster { source: client_core::Error::Refused { code, .. }, .. } => Some(*code),
             _ => None,
         }
     }
@@ -32,7 +32,7 @@ pub(crate) trait During<T> {
     fn during(self, step: impl Display) -> Result<T, Error>;
 }
 
-impl<T> During<T> for Result<T, client::Error> {
+impl<T> During<T> for Result<T, client_core::Error> {
     fn during(self, step: impl Display) -> Result<T, Error> {
         self.map_err(|source| Error::Cluster { step: step.to_string(), source })
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Cluster, ConfigChange, ConfigEntry, TOPIC_RESOURCE};
+use client_core::{Admin, Cluster, ConfigChange, ConfigEntry, TOPIC_RESOURCE};
 use config::table;
 use wire::Str;
 
@@ -52,7 +52,7 @@ impl Settings {
     pub(crate) async fn of(
         cluster: &Cluster,
         topics: &[Str],
-    ) -> Result<BTreeMap<Str, Result<Self, client::Error>>, Error> {
+    ) -> Result<BTreeMap<Str, Result<Self, client_core::Error>>, Error> {
         let (admin, mut all) = (Admin::new(cluster), BTreeMap::new());
         for some in topics.chunks(TOPICS_PER_REQUEST) {
             let described = admin.describe_configs(TOPIC_RESOURCE, some).await;

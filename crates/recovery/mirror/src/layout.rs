@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Cluster, Partitions};
+use client_core::{Admin, Cluster, Partitions};
 use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::{Str, Uuid};
 
@@ -90,7 +90,7 @@ pub(crate) fn check_identity(found: &str, expected: &str) -> Result<(), Error> {
 }
 
 /// An offset of each partition of some topics. A topic has the error of any of its partitions.
-pub(crate) type TopicOffsets = BTreeMap<Str, Result<Vec<i64>, client::Error>>;
+pub(crate) type TopicOffsets = BTreeMap<Str, Result<Vec<i64>, client_core::Error>>;
 
 pub(crate) async fn offsets(
     cluster: &Cluster,
@@ -106,7 +106,8 @@ pub(crate) async fn offsets(
     }
     let found = Admin::new(cluster).list_offsets(asked, read_committed).await;
     let mut found = found.during("list offsets")?;
-    let missing = || Err(client::Error::refused(wire::ErrorCode::LeaderNotAvailable.code(), None));
+    let missing =
+        || Err(client_core::Error::refused(wire::ErrorCode::LeaderNotAvailable.code(), None));
     let of_topic = |(topic, count): &(Str, i32)| {
         let offsets = (0..*count).map(|index| found.remove(&(topic.clone(), index)));
         (topic.clone(), offsets.map(|it| Ok(it.unwrap_or_else(missing)?.offset)).collect())

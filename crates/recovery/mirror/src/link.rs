@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster};
+use client_core::{ClientConfig, Cluster};
 use env::Env;
 use java_compat::Regex;
 use serde::{Deserialize, Serialize};

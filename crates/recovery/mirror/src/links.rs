@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{BoxFuture, ClientConfig, Cluster};
+use client_core::{BoxFuture, ClientConfig, Cluster};
 use wire::ErrorCode;
 use wire::extensions::ImportRequest;
 
@@ -138,8 +138,9 @@ impl Links {
         for &broker in layout.brokers.keys() {
             let probe = ImportRequest { link: "probe".into(), ..ImportRequest::default() };
             match self.cluster.import(broker, &probe).await {
-                Err(client::Error::Refused {
-                    code: ErrorCode::UnknownTopicOrPartition, ..
+                Err(client_core::Error::Refused {
+                    code: ErrorCode::UnknownTopicOrPartition,
+                    ..
                 }) => {
                     return Err(Error::Rejected(format!(
                         "broker {broker} is too old for mirror links"

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, BoxFuture, Cluster, ConsumedRecord, Isolation};
+use client_core::{Admin, BoxFuture, Cluster, ConsumedRecord, Isolation};
 use wire::Str;
 
 use crate::error::During as _;

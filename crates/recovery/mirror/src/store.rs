@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, NewTopic, Offsets, Producer,
     ProducerConfig, ProducerRecord, StateTopic, Str,
 };
@@ -21,7 +21,7 @@ const REPLICATION_FACTOR: usize = 3;
 struct Shared {
     state: Mutex<State>,
     /// Why the last poll failed.
-    error: Mutex<Option<client::Error>>,
+    error: Mutex<Option<client_core::Error>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, Cluster, ConfigChange};
+use client_core::{Admin, BoxFuture, Cluster, ConfigChange};
 use env::{Env, Task};
 use metrics::Text;
 use metrics::table::mirror as table;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Cluster;
+use client_core::Cluster;
 use wire::Str;
 
 use crate::Error;

@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
-use client::{
+use client_core::{
     BoxFuture, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset,
     TopicPartition,
 };

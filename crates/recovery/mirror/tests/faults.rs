@@ -1,6 +1,6 @@
 //! Sources that change under a link: nothing diverges silently.
 
-use client::Isolation;
+use client_core::Isolation;
 use mirror::{Command, Verdict};
 use wire::Str;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Cluster, Isolation, Producer, ProducerConfig};
+use client_core::{Cluster, Isolation, Producer, ProducerConfig};
 use mirror::{Command, Phase};
 
 use crate::support::*;

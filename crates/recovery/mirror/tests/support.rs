@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConfigChange, Consumer, ConsumerConfig, GroupOffset, Isolation,
     NewTopic, Producer, ProducerConfig, ProducerRecord, TOPIC_RESOURCE,
 };

@@ -1,6 +1,6 @@
 //! What a link copies, and how it ends.
 
-use client::{AclRule, ConfigChange, Isolation, QuotaOp, ResourcePattern};
+use client_core::{AclRule, ConfigChange, Isolation, QuotaOp, ResourcePattern};
 use mirror::{Command, LinkOptions, Links, Phase, Reversal, Verdict};
 use wire::Str;
 
@@ -110,7 +110,7 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
             (vec![&"whole".to_owned()], 2)
         );
         let mut saved = Vec::new();
-        let mut save = |record: Option<&client::ConsumedRecord>| {
+        let mut save = |record: Option<&client_core::ConsumedRecord>| {
             saved.extend(record.and_then(|it| it.value.clone()));
             Ok(())
         };
@@ -270,7 +270,7 @@ fn a_reversal_saves_a_transaction_that_only_the_old_source_has_committed() {
             .await;
         let plan = Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
         let mut saved = Vec::new();
-        let mut save = |record: Option<&client::ConsumedRecord>| {
+        let mut save = |record: Option<&client_core::ConsumedRecord>| {
             saved.extend(record.and_then(|it| it.value.clone()));
             Ok(())
         };

@@ -74,7 +74,7 @@ pub(crate) enum Error {
     Exporter(u32, String),
     /// The topic cannot be read or written.
     #[error("{what}: {source}")]
-    Store { what: &'static str, source: Arc<client::Error> },
+    Store { what: &'static str, source: Arc<client_core::Error> },
     #[error("{0}")]
     TimedOut(String),
     #[error("Error while forwarding the request to the leader: {0}")]

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard};
 use web::{Answering, Handler, Request};
 use wire::Str;

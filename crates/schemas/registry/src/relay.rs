@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, NewTopic, OffsetReset,
     Producer, ProducerConfig, ProducerRecord,
 };

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use wire::Str;
 use wire::messages::MetadataRequest;
@@ -130,7 +130,7 @@ impl Rights {
     }
 }
 
-fn unanswered(source: client::Error) -> Error {
+fn unanswered(source: client_core::Error) -> Error {
     Error::Store {
         what: "cannot get the user's permissions from the brokers",
         source: Arc::new(source),

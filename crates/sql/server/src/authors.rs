@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::BoxFuture;
+use client_core::BoxFuture;
 use security::Operation;
 use sql::PersistentQuery;
 

@@ -90,11 +90,11 @@ impl ApiError {
     }
 }
 
-impl From<client::Error> for ApiError {
-    fn from(error: client::Error) -> Self {
+impl From<client_core::Error> for ApiError {
+    fn from(error: client_core::Error) -> Self {
         use ErrorCode as E;
         let code = match &error {
-            client::Error::Refused { code, .. } => match code {
+            client_core::Error::Refused { code, .. } => match code {
                 E::TopicAuthorizationFailed
                 | E::GroupAuthorizationFailed
                 | E::ClusterAuthorizationFailed => Code::KafkaAccess,
@@ -109,7 +109,7 @@ impl From<client::Error> for ApiError {
                 | E::PolicyViolation => Code::BadStatement,
                 _ => Code::Server,
             },
-            client::Error::RecordTooLarge { .. } => Code::BadStatement,
+            client_core::Error::RecordTooLarge { .. } => Code::BadStatement,
             _ => Code::Server,
         };
         Self::new(code, error)

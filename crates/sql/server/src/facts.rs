@@ -1,6 +1,6 @@
 //! Fetches what planning needs to know about topics and schemas, with the user's permissions.
 
-use client::{Admin, Cluster, TOPIC_RESOURCE, check};
+use client_core::{Admin, Cluster, TOPIC_RESOURCE, check};
 use schema_client::{RequestError, Schema, SchemaId};
 use sql::{Facts, Need, TopicFacts};
 use sql_format::RegistrySchema;
@@ -90,7 +90,7 @@ async fn topic(user: &User, name: &str) -> Result<Option<TopicFacts>> {
         None
         | Some((
             _,
-            Err(client::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }),
+            Err(client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }),
         )) => Vec::new(),
         Some((_, configs)) => configs?,
     };

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::{Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, StateTopic};
+use client_core::{Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, StateTopic};
 use metrics::Counter;
 use serde_json::{Value as Json, json};
 use sql::{ProcessingLog, RecordError, RecordErrorKind};

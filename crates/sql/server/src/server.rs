@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Users};
+use client_core::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Users};
 use env::{Env, OsOptions};
 use ottla_streams::LocalState;
 use tokio::sync::{Mutex, OnceCell};

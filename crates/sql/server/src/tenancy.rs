@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
-use client::{BoxFuture, ClientConfig, Cluster};
+use client_core::{BoxFuture, ClientConfig, Cluster};
 use env::Env;
 use security::Operation;
 use sql::PersistentQuery;

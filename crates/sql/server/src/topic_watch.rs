@@ -1,6 +1,6 @@
 //! Notices when topics are deleted, even if they have been created again since.
 
-use client::Cluster;
+use client_core::Cluster;
 use wire::{ErrorCode, Str, Uuid};
 
 /// What became of a topic since it was first seen.

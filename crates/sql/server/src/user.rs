@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use client::{Cluster, Producer, ProducerConfig, UserLogin, check};
+use client_core::{Cluster, Producer, ProducerConfig, UserLogin, check};
 use env::Instant;
 use security::Operation;
 use web::Authorization;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use streams_core::{Data, Topology};
 
@@ -206,7 +206,7 @@ impl KafkaStreams {
     /// This instance runs, the group has members, or the cluster rejects a request.
     pub async fn delete_internal_topics(&self) -> Result<(), StreamsError> {
         self.require_idle("delete the internal topics")?;
-        let deleted: client::CallFuture<'_, ()> = Box::pin(async {
+        let deleted: client_core::CallFuture<'_, ()> = Box::pin(async {
             group::delete(&self.0).await?;
             topics::delete(&self.0).await
         });

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use client::ErrorCode;
+use client_core::ErrorCode;
 
 use crate::State;
 
@@ -49,7 +49,7 @@ pub enum StreamsError {
     Panicked(String),
 }
 
-pub(crate) fn kafka(error: &client::Error) -> StreamsError {
+pub(crate) fn kafka(error: &client_core::Error) -> StreamsError {
     StreamsError::Kafka(error.to_string())
 }
 
@@ -68,9 +68,9 @@ impl Fault {
     }
 }
 
-impl From<client::Error> for Fault {
-    fn from(error: client::Error) -> Self {
-        use client::Error::{Expired, NoOffset, NoRoom, Refused, Transaction, Truncated};
+impl From<client_core::Error> for Fault {
+    fn from(error: client_core::Error) -> Self {
+        use client_core::Error::{Expired, NoOffset, NoRoom, Refused, Transaction, Truncated};
         let is_transient = match &error {
             Expired { .. } | NoRoom { .. } | Transaction(_) => true,
             // The next start of the task checks its offsets against the log.

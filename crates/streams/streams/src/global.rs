@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Consumer, Isolation, OffsetReset, PartitionRecords, Str, TopicPartition};
+use client_core::{Consumer, Isolation, OffsetReset, PartitionRecords, Str, TopicPartition};
 use env::Instant;
 use streams_core::{BoxError, Collector, OutputRecord, Subtopology, Task, TaskId};
 

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use streams_core::{Subtopology, TaskId, TopologyMetadata};
 

@@ -121,7 +121,7 @@ impl PartitionLag {
         Some((self.end_offset? - self.position?).max(0))
     }
 
-    pub(crate) fn new((topic, partition): &client::TopicPartition) -> Self {
+    pub(crate) fn new((topic, partition): &client_core::TopicPartition) -> Self {
         Self { topic: topic.to_string(), partition: *partition, position: None, end_offset: None }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf, BufMut};
-use client::{Admin, Cluster, Str, TopicPartition};
+use client_core::{Admin, Cluster, Str, TopicPartition};
 use env::Backoff;
 
 const EARLIEST: i64 = -2;
@@ -23,7 +23,7 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 pub(crate) async fn earliest(
     cluster: &Cluster,
     partitions: &[TopicPartition],
-) -> Result<Offsets, client::Error> {
+) -> Result<Offsets, client_core::Error> {
     list(cluster, partitions, EARLIEST, false).await
 }
 
@@ -32,7 +32,7 @@ pub(crate) async fn latest(
     cluster: &Cluster,
     partitions: &[TopicPartition],
     is_stable: bool,
-) -> Result<Offsets, client::Error> {
+) -> Result<Offsets, client_core::Error> {
     list(cluster, partitions, LATEST, is_stable).await
 }
 
@@ -41,7 +41,7 @@ async fn list(
     partitions: &[TopicPartition],
     timestamp: i64,
     is_stable: bool,
-) -> Result<Offsets, client::Error> {
+) -> Result<Offsets, client_core::Error> {
     let (env, admin) = (cluster.env(), Admin::new(cluster));
     let deadline = env.now() + cluster.config().request_timeout;
     // New partitions get their leaders within milliseconds.
@@ -56,8 +56,9 @@ async fn list(
         let mut results = admin.list_offsets(asked.clone(), is_stable).await?;
         let mut failure = None;
         for at in asked.into_keys() {
-            let unanswered =
-                || client::Error::refused(client::ErrorCode::LeaderNotAvailable.code(), None);
+            let unanswered = || {
+                client_core::Error::refused(client_core::ErrorCode::LeaderNotAvailable.code(), None)
+            };
             match results.remove(&at).unwrap_or_else(|| Err(unanswered())) {
                 Ok(result) => _ = found.insert(at, result.offset),
                 Err(error) if error.may_pass() => failure = Some(error),

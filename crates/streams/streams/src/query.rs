@@ -145,7 +145,7 @@ impl<'a> StoreQuery<'a> {
     }
 
     pub(crate) fn partition_of(&self, key: &[u8]) -> i32 {
-        client::partition_of_key(key, self.partition_count().max(1) as usize)
+        client_core::partition_of_key(key, self.partition_count().max(1) as usize)
     }
 
     fn check(&self, partition: i32) -> Result<(), QueryError> {

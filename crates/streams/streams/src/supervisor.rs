@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Str;
+use client_core::Str;
 use env::{Backoff, Task, TaskError};
 
 use crate::config::GroupProtocol;

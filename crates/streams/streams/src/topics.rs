@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, ErrorCode, NewTopic, Str};
+use client_core::{Admin, ErrorCode, NewTopic, Str};
 use env::Backoff;
 use streams_core::{InternalTopic, Subtopology, TaskId};
 
@@ -80,7 +80,7 @@ async fn describe(instance: &Instance) -> Result<Layout, Fault> {
     let mut layout = Layout::default();
     for topic in response.topics {
         let name: Arc<str> = topic.name.as_deref().unwrap_or_default().into();
-        match client::check(topic.error_code, None) {
+        match client_core::check(topic.error_code, None) {
             Ok(()) => {
                 layout.partitions.insert(name.clone(), topic.partitions.len() as i32);
                 layout.ids.insert(name, topic.topic_id.0);
@@ -211,7 +211,8 @@ async fn create(instance: &Instance, mut topics: Vec<NewTopic>) -> Result<(), Fa
     }
     for (name, result) in admin.create_topics(topics).await? {
         match result {
-            Ok(_) | Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
+            Ok(_)
+            | Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
             Err(error) if error.may_pass() => return Err(error.into()),
             Err(error) => {
                 let message = format!("cannot create the internal topic {name}: {error}");
@@ -222,14 +223,14 @@ async fn create(instance: &Instance, mut topics: Vec<NewTopic>) -> Result<(), Fa
     Ok(())
 }
 
-pub(crate) async fn delete(instance: &Instance) -> Result<(), client::Error> {
+pub(crate) async fn delete(instance: &Instance) -> Result<(), client_core::Error> {
     let names: Vec<_> = internal(instance).map(|(_, topic)| Str::copy_from(&topic.name)).collect();
     if names.is_empty() {
         return Ok(());
     }
     let results = Admin::new(&instance.cluster).delete_topics(&names).await?;
     results.into_iter().try_for_each(|(_, result)| match result {
-        Err(client::Error::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => Ok(()),
+        Err(client_core::Error::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => Ok(()),
         other => other,
     })
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use client::Str;
+use client_core::Str;
 use ottla_streams::serdes::{I64Serde, StringSerde};
 use ottla_streams::{
     Consumed, Joined, KafkaStreams, State, StreamsBuilder, StreamsError, Topology,

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::NewTopic;
+use client_core::NewTopic;
 use ottla_streams::serdes::StringSerde;
 use ottla_streams::{
     Grouped, KafkaStreams, Produced, State, StreamsBuilder, StreamsConfig, TimeWindows, Topology,

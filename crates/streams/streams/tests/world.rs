@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, Consumer, ConsumerConfig, Isolation, NewTopic, OffsetReset,
     Producer, ProducerConfig, ProducerRecord, Str,
 };
@@ -227,7 +227,8 @@ impl World {
                 let ends = self.end_offsets(topic, -1).await;
                 let partitions: Vec<_> = ends.keys().cloned().collect();
                 let group = Str::from("app");
-                let committed = client::committed_offsets(&self.cluster, &group, &partitions).await;
+                let committed =
+                    client_core::committed_offsets(&self.cluster, &group, &partitions).await;
                 let Ok(committed) = committed else { return false };
                 ends.iter().all(|(at, end)| committed.get(at).map_or(0, |own| own.offset) == *end)
             })

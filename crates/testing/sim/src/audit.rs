@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Consumer, ConsumerConfig, Isolation, OffsetReset};
+use client_core::{Consumer, ConsumerConfig, Isolation, OffsetReset};
 use wire::{ErrorCode, Str};
 
 use crate::history::{Event, History, Partition, Seen};
@@ -52,7 +52,7 @@ impl StoredPartition {
 /// Reads all partitions of the plan's topics, and the committed offsets of groups.
 pub(crate) async fn read_everything(
     plan: &Plan,
-    cluster: &client::Cluster,
+    cluster: &client_core::Cluster,
     history: &History,
 ) -> Vec<StoredPartition> {
     let mut kept = Vec::new();
@@ -90,9 +90,9 @@ pub(crate) async fn read_everything(
     kept
 }
 
-async fn asked<T, F>(question: impl Fn() -> F) -> Result<T, client::Error>
+async fn asked<T, F>(question: impl Fn() -> F) -> Result<T, client_core::Error>
 where
-    F: Future<Output = Result<T, client::Error>>,
+    F: Future<Output = Result<T, client_core::Error>>,
 {
     let mut tries = 0;
     loop {
@@ -106,12 +106,12 @@ where
 }
 
 async fn read(
-    cluster: &client::Cluster,
+    cluster: &client_core::Cluster,
     history: &History,
     partition: Partition,
     transactions: bool,
 ) -> Result<StoredPartition, String> {
-    let text = |error: client::Error| error.to_string();
+    let text = |error: client_core::Error| error.to_string();
     let read_at = history.now();
     let log_start = asked(|| list_offset(cluster, &partition, EARLIEST)).await.map_err(text)?;
     let end = asked(|| list_offset(cluster, &partition, LATEST)).await.map_err(text)?;
@@ -148,7 +148,7 @@ async fn read(
 
 /// Reads all records of a partition, and returns them with the ranges that cannot be read.
 async fn read_all(
-    cluster: &client::Cluster,
+    cluster: &client_core::Cluster,
     history: &History,
     (partition, log_start, end): (&Partition, i64, i64),
     isolation: Isolation,
@@ -193,10 +193,10 @@ async fn read_all(
 }
 
 /// Tells whether a read failed because the stored data is corrupt.
-pub(crate) fn is_corrupt(error: &client::Error) -> bool {
+pub(crate) fn is_corrupt(error: &client_core::Error) -> bool {
     match error {
-        client::Error::Corrupt { .. } => true,
-        client::Error::Refused { code, .. } => *code == ErrorCode::CorruptMessage,
+        client_core::Error::Corrupt { .. } => true,
+        client_core::Error::Refused { code, .. } => *code == ErrorCode::CorruptMessage,
         _ => false,
     }
 }

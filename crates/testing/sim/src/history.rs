@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use client::Acks;
+use client_core::Acks;
 use env::{Clock, Instant};
 
 use crate::queues::{Place, QueueEvent};
@@ -306,7 +306,7 @@ impl History {
     }
 
     /// Compares a received record with the one that was sent.
-    pub(crate) fn seen(&self, record: &client::ConsumedRecord) -> Seen {
+    pub(crate) fn seen(&self, record: &client_core::ConsumedRecord) -> Seen {
         let partition = (record.topic.to_string(), record.partition);
         let of_record = value::number(record).and_then(|id| {
             let state = self.state();

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use client::Acks;
+use client_core::Acks;
 use env::Random;
 use records::Compression;
 

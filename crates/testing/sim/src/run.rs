@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, Error, NewTopic};
+use client_core::{Admin, Error, NewTopic};
 use env::{Random, Sim, SimNode, Task, watch};
 use wire::{ErrorCode, Str};
 
@@ -253,11 +253,11 @@ pub(crate) fn start_clients(
 }
 
 /// Creates the topics of a plan; returns false if that takes too long.
-pub(crate) async fn create_topics(plan: &Plan, cluster: &client::Cluster) -> bool {
+pub(crate) async fn create_topics(plan: &Plan, cluster: &client_core::Cluster) -> bool {
     tokio::time::timeout(SETUP_MAX, create_all_topics(plan, cluster)).await.is_ok()
 }
 
-async fn create_all_topics(plan: &Plan, cluster: &client::Cluster) {
+async fn create_all_topics(plan: &Plan, cluster: &client_core::Cluster) {
     let admin = Admin::new(cluster);
     for topic in &plan.topics {
         let configs = topic.settings.iter();

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, NewTopic};
+use client_core::{Admin, ClientConfig, Cluster, NewTopic};
 use config::{Origin, StaticConfig};
 use env::{Sim, SimNode};
 use tokio::time::Instant;

@@ -2,7 +2,7 @@
 //! reader can check that a record is complete.
 
 use bytes::Bytes;
-use client::{ConsumedRecord, ProducerRecord};
+use client_core::{ConsumedRecord, ProducerRecord};
 use records::{Header, Record};
 use wire::Str;
 

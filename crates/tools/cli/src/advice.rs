@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 
-use client::{Error as ClientError, Speaks};
+use client_core::{Error as ClientError, Speaks};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use wire::{ApiKey, ErrorCode};

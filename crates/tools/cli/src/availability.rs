@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, Error as ClientError, Partitions};
+use client_core::{Admin, Error as ClientError, Partitions};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 

@@ -1,6 +1,6 @@
 //! The properties with which the commands of `ottla` connect.
 
-use client::ClientConfig;
+use client_core::ClientConfig;
 use env::Env;
 use kafka_tools::connect::client_config;
 use kafka_tools::error::Error;

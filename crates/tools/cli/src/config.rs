@@ -1,7 +1,7 @@
 //! `ottla config`.
 
 use clap::{Subcommand, ValueEnum};
-use client::{ConfigChange, ConfigEntry, Error as ClientError};
+use client_core::{ConfigChange, ConfigEntry, Error as ClientError};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 

@@ -1,7 +1,7 @@
 //! `ottla group`.
 
 use clap::Subcommand;
-use client::{Admin, Error as ClientError};
+use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 

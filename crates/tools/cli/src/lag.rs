@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, Consumer, ConsumerConfig, GroupOffset, Isolation};
+use client_core::{Admin, Consumer, ConsumerConfig, GroupOffset, Isolation};
 use kafka_tools::error::Error;
 use wire::Str;
 

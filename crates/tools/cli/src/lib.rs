@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use client::Admin;
+use client_core::Admin;
 use env::{Env, OsOptions};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
@@ -310,7 +310,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
     let format = to.format;
     let cluster = match &command {
         ClusterCommand::Backup { command, .. } if !command.needs_cluster() => {
-            Ok(client::Cluster::new(env, config))
+            Ok(client_core::Cluster::new(env, config))
         }
         _ => reach::connect(env, config, &properties).await,
     };

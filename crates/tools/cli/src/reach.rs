@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Dialing, Error as ClientError, Security, probe};
+use client_core::{ClientConfig, Cluster, Dialing, Error as ClientError, Security, probe};
 use env::Env;
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;

@@ -1,7 +1,7 @@
 //! `ottla role`: predefined and custom roles, which are stored as ACLs.
 
 use clap::{Args, Subcommand};
-use client::{AclRule, Error as ClientError, ResourcePattern};
+use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember, Scope};
 use wire::ErrorCode;

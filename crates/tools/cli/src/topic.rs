@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use client::{Admin, NewTopic, Partitions};
+use client_core::{Admin, NewTopic, Partitions};
 use kafka_tools::error::Error;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;

@@ -1,6 +1,6 @@
 //! What the handlers of the console's API receive.
 
-use client::{Admin, Cluster};
+use client_core::{Admin, Cluster};
 use serde::Serialize;
 use web::Response;
 use web::api::CallError;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Producer, ProducerConfig};
+use client_core::{ClientConfig, Cluster, Producer, ProducerConfig};
 use env::Env;
 use schema_client::SchemaRegistry;
 use web::api::{Found, describe, find};
@@ -30,7 +30,7 @@ pub struct Settings {
     /// Brokers of the cluster, as host and port.
     pub bootstrap_servers: Vec<(String, u16)>,
     /// How the console logs in. Whoever uses the page has these permissions.
-    pub security: client::Security,
+    pub security: client_core::Security,
     /// Where schemas are.
     pub schema_registry: SchemaRegistry,
     /// Where Kafka Connect is, as host and port.

@@ -30,30 +30,29 @@ impl Error {
     }
 }
 
-impl From<Arc<client::Error>> for Error {
-    fn from(error: Arc<client::Error>) -> Self {
+impl From<Arc<client_core::Error>> for Error {
+    fn from(error: Arc<client_core::Error>) -> Self {
         Self::from(&*error)
     }
 }
 
-impl From<client::Error> for Error {
-    fn from(error: client::Error) -> Self {
+impl From<client_core::Error> for Error {
+    fn from(error: client_core::Error) -> Self {
         Self::from(&error)
     }
 }
 
-impl From<&client::Error> for Error {
-    fn from(error: &client::Error) -> Self {
+impl From<&client_core::Error> for Error {
+    fn from(error: &client_core::Error) -> Self {
         match error {
-            client::Error::Refused { code, message } => {
+            client_core::Error::Refused { code, message } => {
                 // Brokers may leave the text out.
                 let message = if message.is_empty() { code.text() } else { message };
                 Self::new(status(*code), message)
             }
-            client::Error::NotInMetadata { .. } | client::Error::NoSuchPartition { .. } => {
-                Self::not_found(error.to_string())
-            }
-            client::Error::RecordTooLarge { .. } => Self::new(413, error.to_string()),
+            client_core::Error::NotInMetadata { .. }
+            | client_core::Error::NoSuchPartition { .. } => Self::not_found(error.to_string()),
+            client_core::Error::RecordTooLarge { .. } => Self::new(413, error.to_string()),
             error => Self::new(502, error.to_string()),
         }
     }

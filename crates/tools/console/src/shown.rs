@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::{Decoded, Format, Part, Style};
 use serde::Serialize;
 use serde::de::IgnoredAny;

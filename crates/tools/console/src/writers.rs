@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use tokio::sync::Mutex;
 use wire::Str;

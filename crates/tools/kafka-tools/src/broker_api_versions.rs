@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Admin;
+use client_core::Admin;
 use env::Env;
 use wire::ApiKey;
 use wire::messages::ApiVersionsResponse;

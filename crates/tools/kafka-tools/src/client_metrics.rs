@@ -1,6 +1,6 @@
 //! `kafka-client-metrics`: manages subscriptions for metrics that clients push.
 
-use client::{Admin, ConfigChange, ConfigEntry};
+use client_core::{Admin, ConfigChange, ConfigEntry};
 use env::Env;
 use wire::{Str, Uuid};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
+use client_core::{Acks, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
 use records::{Codec, Compression};
 use wire::Str;
 

@@ -1,6 +1,6 @@
 //! `kafka-cluster`: shows the id and the nodes of a cluster, and unregisters nodes.
 
-use client::{Admin, Error as ClientError};
+use client_core::{Admin, Error as ClientError};
 use env::Env;
 use wire::ErrorCode;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, Security};
+use client_core::{Admin, ClientConfig, Cluster, Security};
 use env::Env;
 
 use crate::error::Error;

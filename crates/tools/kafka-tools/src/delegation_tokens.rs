@@ -1,7 +1,7 @@
 //! `kafka-delegation-tokens`: creates, renews, expires and shows delegation tokens.
 
 use bytes::Bytes;
-use client::{Admin, DelegationToken, Principal};
+use client_core::{Admin, DelegationToken, Principal};
 use env::Env;
 use wire::Str;
 use wire::shape::base64;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, Cluster, ConsumedRecord, Consumer, NewTopic, OffsetReset, Producer, ProducerRecord,
 };
 use env::Env;

@@ -22,7 +22,7 @@ pub enum Error {
     Invalid { name: String, value: String, allowed: String },
     /// The cluster has refused a request. The message begins with the name of Java's exception.
     #[error("{}", crate::exception::shown(.0))]
-    Client(#[from] client::Error),
+    Client(#[from] client_core::Error),
     /// The error was printed already.
     #[error("failed")]
     AlreadyReported,
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn an_empty_message_is_replaced_by_the_text_of_its_code() {
         let code = ErrorCode::GroupAuthorizationFailed;
-        let reason = |message| client::Error::refused(code.code(), Some(message)).to_string();
+        let reason = |message| client_core::Error::refused(code.code(), Some(message)).to_string();
         assert_eq!(reason(""), code.text());
         assert_eq!(reason("denied"), "denied");
     }

@@ -1,7 +1,7 @@
 //! The names of errors in Apache Kafka's tools: they print the Java class of the exception before
 //! its message.
 
-use client::Error;
+use client_core::Error;
 use wire::ErrorCode;
 
 /// Formats an error as `class: message`, like a Java exception.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, FeatureChange};
+use client_core::{Admin, FeatureChange};
 use env::Env;
 use metadata::MetadataVersion;
 use metadata::features::{default_levels, required_metadata_version};

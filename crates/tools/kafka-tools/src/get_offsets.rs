@@ -1,6 +1,6 @@
 //! `kafka-get-offsets`: shows the offsets of partitions by time.
 
-use client::{Error as ClientError, Partitions};
+use client_core::{Error as ClientError, Partitions};
 use env::Env;
 use wire::Str;
 
@@ -63,7 +63,7 @@ const NAMED: [(&str, i64); 6] = [
 pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     given.require(&["bootstrap-server"])?;
     let servers = given.one("bootstrap-server")?.unwrap_or_default();
-    if client::ClientConfig::new(servers, "").is_err() {
+    if client_core::ClientConfig::new(servers, "").is_err() {
         let problem = "Please provide valid host:port like host1:9091,host2:9092\n";
         return Err(Refused(problem.to_owned()).into());
     }

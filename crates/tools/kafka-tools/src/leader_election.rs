@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, Error as ClientError, Partitions};
+use client_core::{Admin, Error as ClientError, Partitions};
 use env::Env;
 use serde_json::Value;
 use wire::{ErrorCode, Str};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::LogDirs;
+use client_core::LogDirs;
 use env::Env;
 use serde_json::Value;
 use wire::{ErrorCode, Str};

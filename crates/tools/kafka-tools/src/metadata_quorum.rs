@@ -1,6 +1,6 @@
 //! `kafka-metadata-quorum`: shows the state of the metadata quorum and changes its voters.
 
-use client::{Admin, Quorum};
+use client_core::{Admin, Quorum};
 use env::Env;
 use wire::messages::describe_quorum_response::ReplicaState;
 use wire::{ErrorCode, Uuid};
@@ -371,7 +371,7 @@ async fn remove(
         }
         return Ok(());
     }
-    let failed = |action: &str, error: &client::Error| {
+    let failed = |action: &str, error: &client_core::Error| {
         Error::Refused(format!(
             "Failed to {action} {id}: {}. To unregister the controller from the cluster, run \
              `kafka-cluster.sh unregister-controller --id {id}`.",
@@ -381,7 +381,7 @@ async fn remove(
     let admin = admin_with(env, given, terminal, properties).await?;
     admin.remove_voter(id, directory_id).await.map_err(|error| {
         let is_no_voter =
-            matches!(error, client::Error::Refused { code: ErrorCode::VoterNotFound, .. });
+            matches!(error, client_core::Error::Refused { code: ErrorCode::VoterNotFound, .. });
         match unregisters && (is_no_voter || is_unsupported(&error)) {
             true => failed("remove KRaft voter", &error),
             false => error.into(),

@@ -1,6 +1,6 @@
 //! `--print-metrics`: prints the metrics of a client with the names of the Java clients.
 
-use client::Producer;
+use client_core::Producer;
 
 use crate::error::Error;
 use crate::java::decimal;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Admin, Cluster, Partitions};
+use client_core::{Admin, Cluster, Partitions};
 use env::{Env, Task};
 use records::batches;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
@@ -284,7 +284,7 @@ async fn fetch(
     cluster: Cluster,
     broker: i32,
     mut request: FetchRequest,
-) -> Result<FetchResponse, client::Error> {
+) -> Result<FetchResponse, client_core::Error> {
     let connection = cluster.broker(broker).await?;
     let version = connection.version(ApiKey::Fetch, i16::MAX)?;
     if version >= WITH_REPLICA_STATE {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, Rebalance, TopicPartition};
+use client_core::{ConsumedRecord, Consumer, Rebalance, TopicPartition};
 use env::Env;
 use wire::{ErrorCode, Str};
 
@@ -311,7 +311,7 @@ impl Run<'_> {
         let (mut error, mut success) = (String::new(), true);
         match self.consumer.commit_offsets(offsets).await {
             Ok(()) => {}
-            Err(fenced @ client::Error::Refused { code: ErrorCode::FencedInstanceId, .. }) => {
+            Err(fenced @ client_core::Error::Refused { code: ErrorCode::FencedInstanceId, .. }) => {
                 return Err(fenced.into());
             }
             Err(refused) => {

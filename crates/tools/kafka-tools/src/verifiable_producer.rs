@@ -1,7 +1,7 @@
 //! `kafka-verifiable-producer`: sends numbers and reports the result of each as JSON.
 
 use bytes::Bytes;
-use client::{Delivery, Producer, ProducerRecord};
+use client_core::{Delivery, Producer, ProducerRecord};
 use env::{Env, Instant};
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -184,7 +184,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
 struct Sent {
     key: Option<String>,
     value: String,
-    delivery: Result<Delivery, client::Error>,
+    delivery: Result<Delivery, client_core::Error>,
 }
 
 struct Sender<'a> {

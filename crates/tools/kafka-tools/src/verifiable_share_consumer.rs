@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{AcknowledgeType, Admin, Cluster, ConfigChange, ConsumedRecord, ShareConsumer};
+use client_core::{AcknowledgeType, Admin, Cluster, ConfigChange, ConsumedRecord, ShareConsumer};
 use env::Env;
 use serde_json::Value;
 use wire::Str;

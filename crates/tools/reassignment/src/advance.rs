@@ -1,6 +1,6 @@
 //! Carries out a plan one step at a time, for callers that keep no state between the steps.
 
-use client::{Admin, Error, Partitions};
+use client_core::{Admin, Error, Partitions};
 
 use crate::layout::Move;
 use crate::survey::{Survey, is_unknown_topic};

@@ -1,6 +1,6 @@
 //! Keeps new replicas away from a broker (KIP-1066).
 
-use client::{Admin, ConfigChange, Error};
+use client_core::{Admin, ConfigChange, Error};
 use wire::{ErrorCode, Str};
 
 const BROKER: i8 = 4;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use client::{Admin, Error};
+use client_core::{Admin, Error};
 use wire::Str;
 use wire::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use wire::messages::metadata_response::MetadataResponseTopic;

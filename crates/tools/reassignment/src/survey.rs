@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE};
+use client_core::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE};
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::describe_configs_request::DescribeConfigsResource;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, ConfigChange, Error, Reassignments, TOPIC_RESOURCE};
+use client_core::{Admin, ConfigChange, Error, Reassignments, TOPIC_RESOURCE};
 use wire::Str;
 
 use crate::layout::Move;

@@ -50,30 +50,31 @@ impl From<schema_client::Error> for Error {
     }
 }
 
-impl From<Arc<client::Error>> for Error {
-    fn from(error: Arc<client::Error>) -> Self {
+impl From<Arc<client_core::Error>> for Error {
+    fn from(error: Arc<client_core::Error>) -> Self {
         Self::from(&*error)
     }
 }
 
-impl From<client::Error> for Error {
-    fn from(error: client::Error) -> Self {
+impl From<client_core::Error> for Error {
+    fn from(error: client_core::Error) -> Self {
         Self::from(&error)
     }
 }
 
-impl From<&client::Error> for Error {
-    fn from(error: &client::Error) -> Self {
+impl From<&client_core::Error> for Error {
+    fn from(error: &client_core::Error) -> Self {
         let code = match error {
-            client::Error::Refused { code, .. } => of_kafka(*code),
-            client::Error::NotInMetadata { .. } | client::Error::NoSuchPartition { .. } => 40403,
-            client::Error::RecordTooLarge { .. } => 413,
+            client_core::Error::Refused { code, .. } => of_kafka(*code),
+            client_core::Error::NotInMetadata { .. }
+            | client_core::Error::NoSuchPartition { .. } => 40403,
+            client_core::Error::RecordTooLarge { .. } => 413,
             error if error.is_retriable() => 50003,
             _ => 50002,
         };
         let message = match error {
             // Brokers may leave the text out.
-            client::Error::Refused { code, message } if message.is_empty() => {
+            client_core::Error::Refused { code, message } if message.is_empty() => {
                 code.text().to_owned()
             }
             error => error.to_string(),

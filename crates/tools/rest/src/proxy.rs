@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, Cluster, Producer, ProducerConfig};
+use client_core::{Admin, Cluster, Producer, ProducerConfig};
 use schema_client::{Registry, SchemaRegistry};
 use tokio::sync::OnceCell;
 use web::api::{Found, Route, describe, find};

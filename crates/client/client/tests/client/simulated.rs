@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, CommittedOffset, CommittedOffsets, Consumer, ConsumerConfig,
     Endpoint, Error, InternalTopic, NewTopic, OffsetReset, Producer, ProducerConfig,
     ProducerRecord, Str, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsTasks,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Cluster;
+use client_core::Cluster;
 use config::tenant::SERVICE_USER;
 use connector::{Data, Description, Outcome, Report, Setting, Settings};
 use convert::CONVERTERS;

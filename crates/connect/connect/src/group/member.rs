@@ -5,7 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, Error, GroupChange, GroupConfig, GroupProtocol, JoinedMembers, Membership};
+use client_core::{
+    Cluster, Error, GroupChange, GroupConfig, GroupProtocol, JoinedMembers, Membership,
+};
 use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};

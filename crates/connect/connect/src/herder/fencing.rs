@@ -7,7 +7,7 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use client::{Admin, Cluster};
+use client_core::{Admin, Cluster};
 use connector::{Error, Plugin};
 use web::Method;
 use web::url::encode;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::Cluster;
+use client_core::Cluster;
 use connector::{Setting, SettingError};
 use web::client::{ClientRequest, ask};
 use web::header::HeaderValue;

@@ -1,6 +1,6 @@
 //! Offsets of connectors, read and changed by people.
 
-use client::{Admin, Cluster, GroupOffset};
+use client_core::{Admin, Cluster, GroupOffset};
 use connector::{JsonObject, Plugin, Settings, SourceOffsets};
 use serde_json::{Value, json};
 use wire::{ErrorCode, Str};
@@ -147,7 +147,7 @@ fn sink_changes(changes: &SourceOffsetChanges) -> Result<SinkOffsetChanges, ApiE
 /// Removes all offsets of a group; one that does not exist has none.
 async fn delete_group(admin: &Admin, group: &Str) -> Result<(), ApiError> {
     match admin.delete_group(group).await {
-        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => Ok(()),
+        Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => Ok(()),
         other => Ok(other?),
     }
 }

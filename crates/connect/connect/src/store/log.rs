@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 
 use super::java_file;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Isolation, NewTopic, Producer,
     ProducerConfig, ProducerRecord, StateTopic,
 };
@@ -74,7 +74,7 @@ impl TopicLog {
             retry_delay: Duration::from_secs(1),
         };
         let name = topic.name().clone();
-        let on_poll = move |polled: Result<Vec<ConsumedRecord>, client::Error>| {
+        let on_poll = move |polled: Result<Vec<ConsumedRecord>, client_core::Error>| {
             let polled =
                 polled.inspect_err(|error| tracing::warn!("cannot read topic {name}: {error}"));
             for record in polled.unwrap_or_default() {
@@ -120,7 +120,7 @@ impl TopicLog {
         &self,
         Leading { producer, has_claimed }: &Leading,
         records: &[(Bytes, Option<Bytes>)],
-    ) -> Result<(), client::Error> {
+    ) -> Result<(), client_core::Error> {
         let mut has_claimed = has_claimed.lock().await;
         if !*has_claimed {
             producer.init_transactions().await?;
@@ -170,7 +170,7 @@ impl TopicLog {
     }
 }
 
-async fn partitions(topic: &StateTopic) -> Result<Vec<i32>, client::Error> {
+async fn partitions(topic: &StateTopic) -> Result<Vec<i32>, client_core::Error> {
     let partitions = topic.cluster().partitions(topic.name(), false).await?;
     Ok(partitions.iter().map(|partition| partition.partition_index).collect())
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client::{Cluster, Producer, ProducerConfig, ProducerRecord};
+use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord};
 use connector::reporter::{RESULTS, Reply};
 use connector::{
     Error, Errors, JsonObject, Original, Refused, Setting, SettingError, Settings, SinkRecord,

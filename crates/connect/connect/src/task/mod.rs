@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{Cluster, Consumer, Producer};
+use client_core::{Cluster, Consumer, Producer};
 use connector::{Error, Plugin, SettingError, Settings};
 use env::{Backoff, Env, Task, TaskError};
 use java_compat::Regex;

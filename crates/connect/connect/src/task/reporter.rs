@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord, Security};
+use client_core::{ClientConfig, Cluster, Producer, ProducerConfig, ProducerRecord, Security};
 use connector::reporter::{ERRORS, RESULTS, Reply, ReporterTopic};
 use connector::{Error, SettingError, Settings, SinkRecord};
 use wire::Str;
@@ -114,7 +114,7 @@ impl Reporter {
             }
             Ok(())
         };
-        written.await.map_err(|error: Arc<client::Error>| {
+        written.await.map_err(|error: Arc<client_core::Error>| {
             Error::Failed(format!("cannot write to reporter topic {}: {error}", topic.name))
         })
     }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use client::{Delivered, Delivery};
+use client_core::{Delivered, Delivery};
 use connector::{JsonObject, SourceTask};
 
 /// Partitions of a source with their offsets.
@@ -39,7 +39,7 @@ impl Sent {
     pub(super) fn collect(
         &mut self,
         task: &mut dyn SourceTask,
-    ) -> Option<(Arc<client::Error>, Arc<JsonObject>)> {
+    ) -> Option<(Arc<client_core::Error>, Arc<JsonObject>)> {
         while let Some(first) = self.waiting.front() {
             match first.delivery.as_ref().map(Delivery::outcome) {
                 Some(None) => return None,
@@ -62,10 +62,10 @@ impl Sent {
     }
 
     /// Why records were given up. Most of them only because an earlier one was: that one tells more.
-    pub(super) fn failure(&self) -> Option<Arc<client::Error>> {
+    pub(super) fn failure(&self) -> Option<Arc<client_core::Error>> {
         let outcomes = self.waiting.iter().filter_map(|record| record.delivery.as_ref()?.outcome());
         let mut errors = outcomes.filter_map(Result::err);
-        errors.find(|error| !matches!(**error, client::Error::Transaction(_)))
+        errors.find(|error| !matches!(**error, client_core::Error::Transaction(_)))
     }
 
     /// The offsets that can be stored.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::{Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic};
+use client_core::{Cluster, ConsumedRecord, Consumer, OffsetReset, Rebalance, StateTopic};
 use connector::{
     Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicId, TopicPartition,
 };
@@ -48,7 +48,7 @@ pub(super) struct SinkRun<'a> {
     put: BTreeMap<TopicPartition, i64>,
     cluster: Cluster,
     /// The partitions that the sink has opened, by the consumer's names for them.
-    opened: BTreeMap<client::TopicPartition, TopicPartition>,
+    opened: BTreeMap<client_core::TopicPartition, TopicPartition>,
     outage: Option<Outage>,
 }
 
@@ -194,7 +194,7 @@ impl<'a> SinkRun<'a> {
     }
 
     /// Returns the open partitions whose topic was deleted and created again, and rewinds them.
-    fn recreated(&mut self) -> Vec<client::TopicPartition> {
+    fn recreated(&mut self) -> Vec<client_core::TopicPartition> {
         let mut found = Vec::new();
         for (at, opened) in &self.opened {
             let current = self.consumer.topic_id(&at.0).and_then(topic_id);
@@ -216,9 +216,9 @@ impl<'a> SinkRun<'a> {
     async fn open(
         &mut self,
         task: &mut dyn SinkTask,
-    ) -> Result<Vec<client::TopicPartition>, Error> {
+    ) -> Result<Vec<client_core::TopicPartition>, Error> {
         let new = self.consumer.assignment().into_iter().filter(|at| !self.opened.contains_key(at));
-        let identified = |(topic, partition): client::TopicPartition| {
+        let identified = |(topic, partition): client_core::TopicPartition| {
             let topic_id = topic_id(self.consumer.topic_id(&topic)?);
             Some((TopicPartition { topic: topic.as_str().into(), partition, topic_id }, None))
         };
@@ -406,7 +406,7 @@ impl<'a> SinkRun<'a> {
     async fn commit_offsets(
         &mut self,
         safe: BTreeMap<TopicPartition, i64>,
-    ) -> Result<(), client::Error> {
+    ) -> Result<(), client_core::Error> {
         let mut names: Vec<Str> = safe.keys().map(|at| Str::copy_from(&at.topic)).collect();
         names.dedup();
         let topics = self.cluster.metadata(Some(&names)).await?.topics;
@@ -421,6 +421,6 @@ fn topic_id(id: Uuid) -> Option<TopicId> {
     (!id.is_zero()).then_some(TopicId(id.0))
 }
 
-fn by_name(partition: &TopicPartition) -> client::TopicPartition {
+fn by_name(partition: &TopicPartition) -> client_core::TopicPartition {
     (Str::copy_from(&partition.topic), partition.partition)
 }

@@ -1,6 +1,6 @@
 //! Runs a task of a source: polls, transforms, converts, sends, and stores offsets of what is safe.
 
-use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
+use client_core::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use connector::{Error, Record, Settings, Source, SourceOffsets, SourceRecord, SourceTask};
 use wire::ErrorCode;
 
@@ -417,8 +417,8 @@ impl SourceRun<'_> {
     }
 }
 
-fn produce_failure(error: &client::Error) -> Failure {
-    use client::Error as E;
+fn produce_failure(error: &client_core::Error) -> Failure {
+    use client_core::Error as E;
     let (cause, advice) = match error {
         E::RecordTooLarge { .. }
         | E::Refused { code: ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge, .. } => (

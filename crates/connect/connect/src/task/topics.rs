@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use client::{Admin, Cluster, NewTopic, StateTopic};
+use client_core::{Admin, Cluster, NewTopic, StateTopic};
 use connector::{Error, SettingError, Settings};
 use java_compat::Regex;
 use wire::{ErrorCode, Str};
@@ -147,7 +147,7 @@ impl KnownTopics {
         }
         let name = Str::copy_from(topic);
         if let Some(new) = self.new.topic(&name)? {
-            let failed = |error: client::Error| {
+            let failed = |error: client_core::Error| {
                 let text = format!("cannot create topic {topic}: {error}");
                 if error.is_retriable() { Error::Retry(text) } else { Error::Failed(text) }
             };
@@ -158,8 +158,9 @@ impl KnownTopics {
                 for (_, result) in created.map_err(failed)? {
                     match result {
                         Ok(_) => tracing::info!("task {}: created topic {topic}", self.id),
-                        Err(client::Error::Refused {
-                            code: ErrorCode::TopicAlreadyExists, ..
+                        Err(client_core::Error::Refused {
+                            code: ErrorCode::TopicAlreadyExists,
+                            ..
                         }) => {}
                         Err(error) => return Err(failed(error)),
                     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Producer;
+use client_core::Producer;
 use connector::{Error, SettingError, Settings};
 use wire::{ErrorCode, Str};
 
@@ -79,12 +79,16 @@ const OF_TRANSACTION: [ErrorCode; 7] = [
 ];
 
 /// Tells whether the task can begin again where the last transaction ended.
-pub(super) fn failed(error: &client::Error) -> Error {
+pub(super) fn failed(error: &client_core::Error) -> Error {
     let text =
         format!("the transaction failed to commit, so none of its records were written: {error}");
     let may_pass = match error {
-        client::Error::Refused { code, .. } => code.is_retriable() || OF_TRANSACTION.contains(code),
-        client::Error::RecordTooLarge { .. } | client::Error::NoSuchPartition { .. } => false,
+        client_core::Error::Refused { code, .. } => {
+            code.is_retriable() || OF_TRANSACTION.contains(code)
+        }
+        client_core::Error::RecordTooLarge { .. } | client_core::Error::NoSuchPartition { .. } => {
+            false
+        }
         _ => true,
     };
     if may_pass { Error::Retry(text) } else { Error::Failed(text) }
@@ -96,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_fenced_task_begins_again_and_a_record_that_is_too_large_fails_it() {
-        let refused = |code: ErrorCode| failed(&client::Error::refused(code.code(), None));
+        let refused = |code: ErrorCode| failed(&client_core::Error::refused(code.code(), None));
         assert!(matches!(refused(ErrorCode::ProducerFenced), Error::Retry(_)));
         assert!(matches!(refused(ErrorCode::NotLeaderOrFollower), Error::Retry(_)));
         assert!(matches!(refused(ErrorCode::MessageTooLarge), Error::Failed(_)));

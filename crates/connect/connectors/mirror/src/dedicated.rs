@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::ClientConfig;
+use client_core::ClientConfig;
 use connector::{Setting, SettingError, Settings};
 
 use crate::settings::{OF_CHECKPOINT, OF_HEARTBEAT, OF_SOURCE};

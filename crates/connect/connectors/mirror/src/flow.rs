@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{ClientConfig, Cluster, NewTopic, PropertyError, StateTopic, Str};
+use client_core::{ClientConfig, Cluster, NewTopic, PropertyError, StateTopic, Str};
 use connector::{Error, Report, Setting, SettingError, Settings};
 use env::Env;
 use java_compat::Regex;
@@ -73,12 +73,12 @@ impl Side {
 
 /// Names the step that a cluster's error is about. Only a record that cannot be read is final: an
 /// operator can grant a permission or start a broker while the task waits and shows the reason.
-pub(crate) fn failure(step: impl std::fmt::Display, error: &client::Error) -> Error {
+pub(crate) fn failure(step: impl std::fmt::Display, error: &client_core::Error) -> Error {
     let text = format!("cannot {step}: {error}");
     match error {
-        client::Error::Corrupt { .. }
-        | client::Error::NoOffset(_)
-        | client::Error::Unsupported(_) => Error::Failed(text),
+        client_core::Error::Corrupt { .. }
+        | client_core::Error::NoOffset(_)
+        | client_core::Error::Unsupported(_) => Error::Failed(text),
         _ => Error::Retry(text),
     }
 }
@@ -205,7 +205,7 @@ impl Share {
             (Share::Listed(listed), None) => listed.contains(name),
             (Share::Listed(listed), Some(index)) => listed.contains(&format!("{name}-{index}")),
             (Share::Hashed { index, count }, _) => {
-                let first = client::partition_of_key(name.as_bytes(), *count as usize);
+                let first = client_core::partition_of_key(name.as_bytes(), *count as usize);
                 (first.unsigned_abs() + partition.unwrap_or(0).unsigned_abs()) % count == *index
             }
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
-use client::{Str, TopicPartition};
+use client_core::{Str, TopicPartition};
 use connector::{Data, JsonObject, Kind, Record, Schema, SourceRecord, Value};
 use serde_json::json;
 

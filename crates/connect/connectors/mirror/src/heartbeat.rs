@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use client::{Cluster, StateTopic};
+use client_core::{Cluster, StateTopic};
 use connector::{
     Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
     SourceOffsets, SourceRecord, SourceTask,

@@ -1,7 +1,7 @@
 //! Dead letter topics (KIP-1191), and expiry.
 
-use client::AcknowledgeType::{Reject, Release};
-use client::queue::{self, header};
+use client_core::AcknowledgeType::{Reject, Release};
+use client_core::queue::{self, header};
 use records::Compression;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! When, and in which order, a queue delivers its records.
 
-use client::AcknowledgeType::{Accept, Release};
-use client::queue::header::{DELAY_MS, DELIVER_AT, PRIORITY};
+use client_core::AcknowledgeType::{Accept, Release};
+use client_core::queue::header::{DELAY_MS, DELIVER_AT, PRIORITY};
 
 use super::*;
 

@@ -6,7 +6,7 @@ mod stream;
 
 use std::time::Duration;
 
-use client::{
+use client_core::{
     AcknowledgeType, Admin, Cluster, ConfigChange, ConsumedRecord, Consumer, ConsumerConfig, Error,
     Header, NewTopic, OffsetReset, Producer, ProducerConfig, ProducerRecord, QueueStats,
     ShareEvent, ShareHandle, ShareStream,

@@ -1,6 +1,6 @@
 //! The share consumer for servers.
 
-use client::AcknowledgeType::{Accept, PutBack, Release};
+use client_core::AcknowledgeType::{Accept, PutBack, Release};
 
 use super::*;
 

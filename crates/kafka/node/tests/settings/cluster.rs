@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Connection};
+use client_core::{ClientConfig, Cluster, Connection};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
 use records::BatchBuilder;

@@ -1,6 +1,6 @@
 //! Groups, their members and offsets, and transactions.
 
-use client::Cluster;
+use client_core::Cluster;
 use records::BatchBuilder;
 use wire::messages::{
     ConsumerGroupHeartbeatRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,

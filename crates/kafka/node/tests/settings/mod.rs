@@ -9,7 +9,7 @@ mod node;
 use std::time::Duration;
 
 use crate::support::*;
-use client::Cluster;
+use client_core::Cluster;
 use env::Env;
 use wire::messages::FindCoordinatorRequest;
 use wire::{ApiRequest, ErrorCode, Str};

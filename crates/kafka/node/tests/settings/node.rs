@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Connection;
+use client_core::Connection;
 use wire::messages::{
     CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
     DescribeTopicPartitionsRequest, FetchRequest, MetadataRequest,

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster};
+use client_core::{ClientConfig, Cluster};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions, StartError};

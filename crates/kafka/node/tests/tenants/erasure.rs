@@ -1,6 +1,6 @@
 //! The key of a tenant: all of its topics get it, and destroying it erases them.
 
-use client::{Producer, ProducerConfig, ProducerRecord};
+use client_core::{Producer, ProducerConfig, ProducerRecord};
 use wire::ErrorCode::{InvalidConfig, KafkaStorageError, PolicyViolation};
 
 use super::*;
@@ -39,7 +39,8 @@ fn destroying_its_key_erases_a_tenant_and_no_other() {
         }
         let late = set(&world.operator, (BROKER, ""), "tenant.globex.encryption.key", "a").await;
         assert_refused(late, InvalidConfig, "globex.t is not encrypted");
-        let removal = vec![("tenant.acme.encryption.key".into(), client::ConfigChange::Delete)];
+        let removal =
+            vec![("tenant.acme.encryption.key".into(), client_core::ConfigChange::Delete)];
         let removed = world.operator.alter_configs(BROKER, &wire::Str::new(), removal).await;
         assert_refused(removed, InvalidConfig, "cannot be removed");
         let segment = |tenant| files.read(format!("/data/{tenant}.t-0/00000000000000000000.log"));

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::Admin;
+use client_core::Admin;
 use wire::messages::{ConsumerGroupHeartbeatRequest, InitProducerIdRequest};
 use wire::{ApiKey, ErrorCode, Reader, Request, Str, Writer};
 

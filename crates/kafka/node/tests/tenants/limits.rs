@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, NewTopic, QuotaOp};
+use client_core::{Admin, NewTopic, QuotaOp};
 use records::BatchBuilder;
 use wire::ErrorCode::PolicyViolation;
 use wire::messages::alter_configs_request::AlterConfigsResource;

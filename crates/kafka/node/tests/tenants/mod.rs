@@ -9,7 +9,7 @@ mod users;
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, ConfigChange, Error, NewTopic, Security};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Error, NewTopic, Security};
 use env::{Env, Sim};
 use wire::{ErrorCode, Str};
 

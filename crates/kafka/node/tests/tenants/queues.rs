@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, NewTopic, StateTopic};
+use client_core::{Admin, NewTopic, StateTopic};
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::{ErrorCode, Str, queue};

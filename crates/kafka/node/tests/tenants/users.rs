@@ -1,6 +1,6 @@
 //! The users, ACLs and quotas of a tenant, and the changes of the tenant itself.
 
-use client::{AclRule, Admin, ConfigChange, Error, ResourcePattern, ScramChange};
+use client_core::{AclRule, Admin, ConfigChange, Error, ResourcePattern, ScramChange};
 use security::ScramHash;
 use wire::messages::alter_configs_request::AlterConfigsResource;
 use wire::messages::broker_registration_request::{Feature, Listener};
@@ -151,7 +151,8 @@ fn a_broker_that_knows_no_tenants_and_a_tenant_exclude_each_other() {
             ..BrokerRegistrationRequest::default()
         };
         let client_id = Str::from("broker");
-        let controller = client::Connection::open(&world.env, "broker", 9093, &client_id, LIMIT);
+        let controller =
+            client_core::Connection::open(&world.env, "broker", 9093, &client_id, LIMIT);
         let controller = controller.await.expect("a connection");
         let response = controller.call(&request).await.expect("a response");
         assert_eq!(response.error_code, ErrorCode::UnsupportedVersion.code());

@@ -19,7 +19,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, ClientConfig, Cluster, ConfigChange, Consumer, ConsumerConfig, Isolation, NewTopic,
     OffsetReset, TOPIC_RESOURCE,
 };
@@ -203,7 +203,7 @@ impl World {
         found.map_or((-1, 0), |partition| (partition.leader_id, partition.isr_nodes.len()))
     }
 
-    async fn leader(&self, index: i32) -> client::Connection {
+    async fn leader(&self, index: i32) -> client_core::Connection {
         self.cluster.broker(self.placement(index).await.0).await.unwrap()
     }
 

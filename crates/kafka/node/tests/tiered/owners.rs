@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use client::Error;
+use client_core::Error;
 use env::Files;
 use tier::Event;
 use wire::ErrorCode;
@@ -301,7 +301,7 @@ fn lost_metadata_deletes_nothing_and_a_store_without_a_marker_is_taken_over() {
         world.refuses(1, "has lost records of __remote_log_metadata").await;
         assert_eq!((world.offset(EARLIEST).await, world.objects().len()), (0, 6));
 
-        let producer = client::Producer::new(&world.cluster, Default::default());
+        let producer = client_core::Producer::new(&world.cluster, Default::default());
         for value in events {
             let partition = match Event::decode(value.clone()).unwrap().unwrap() {
                 Event::Add(segment) => segment.partition,
@@ -310,7 +310,8 @@ fn lost_metadata_deletes_nothing_and_a_store_without_a_marker_is_taken_over() {
             };
             let partition = Some(tier::metadata_partition(partition, 2));
             let (topic, value) = (METADATA, Some(value));
-            let record = client::ProducerRecord { topic, partition, value, ..Default::default() };
+            let record =
+                client_core::ProducerRecord { topic, partition, value, ..Default::default() };
             producer.send(record).await.unwrap().settled().await.unwrap();
         }
         world.restart_on(1, "typo", None).await;

@@ -196,13 +196,14 @@ fn a_new_leader_serves_only_the_committed_transactions_of_fenced_producers() {
         let mut committed = Vec::new();
         for turn in 0..9 {
             let transactional_id = Some("id".into());
-            let config = client::ProducerConfig { transactional_id, ..Default::default() };
-            let producer = client::Producer::new(&world.cluster, config);
+            let config = client_core::ProducerConfig { transactional_id, ..Default::default() };
+            let producer = client_core::Producer::new(&world.cluster, config);
             producer.init_transactions().await.unwrap();
             producer.begin_transaction().unwrap();
             for number in turn * 7..turn * 7 + 7 {
                 let value = Some(value(number).into());
-                let record = client::ProducerRecord { topic: TOPIC, value, ..Default::default() };
+                let record =
+                    client_core::ProducerRecord { topic: TOPIC, value, ..Default::default() };
                 producer.send(record).await.unwrap().settled().await.unwrap();
             }
             match turn % 3 {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ConfigChange, Error, ErrorCode, Str};
+use client_core::{Admin, ConfigChange, Error, ErrorCode, Str};
 use operator_core::Failure;
 use operator_core::kafka::calls::{
     AddVoter, CheckRestart, Configure, Describe, Description, Handshake, Release, RemoveVoter,

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster};
+use client_core::{Admin, ClientConfig, Cluster};
 use env::Env;
 use futures_util::future::BoxFuture;
 use operator_core::cluster::ClusterRef;

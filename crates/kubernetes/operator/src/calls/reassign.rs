@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, ConfigChange, Error, Str, TOPIC_RESOURCE};
+use client_core::{Admin, ConfigChange, Error, Str, TOPIC_RESOURCE};
 use operator_core::Failure;
 use operator_core::kafka::calls::{Goal, Progress, Reassign};
 use reassignment::{Layout, MIN_IN_SYNC, Move, Partition, Survey};

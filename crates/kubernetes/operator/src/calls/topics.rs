@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, NewTopic, TOPIC_RESOURCE};
+use client_core::{Admin, NewTopic, TOPIC_RESOURCE};
 use operator_core::Failure;
 use operator_core::cluster::ClusterRef;
 use operator_core::topic::calls::{
@@ -42,7 +42,7 @@ fn open<'a>(
 /// Puts results into the order of the calls.
 fn ordered<T: Clone>(
     names: &[Str],
-    results: impl IntoIterator<Item = (Str, Result<T, client::Error>)>,
+    results: impl IntoIterator<Item = (Str, Result<T, client_core::Error>)>,
 ) -> Vec<Result<T, Failure>> {
     let results: BTreeMap<Str, _> = results.into_iter().collect();
     let result = |name| match results.get(name) {
@@ -57,7 +57,7 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
     let mut topics = BTreeMap::new();
     for topic in admin.cluster().metadata(Some(&names)).await.map_err(kafka_error)?.topics {
         let replicas = topic.partitions.iter().map(|it| it.replica_nodes.len() as i32);
-        let found = client::check(topic.error_code, None).map(|()| Topic {
+        let found = client_core::check(topic.error_code, None).map(|()| Topic {
             id: topic.topic_id.to_string(),
             partitions: topic.partitions.len() as i32,
             replicas: replicas.collect::<BTreeSet<_>>().into_iter().collect(),
@@ -75,7 +75,7 @@ pub(super) async fn describe(io: &Io, calls: Vec<Describe>) -> Replies<Option<To
             match (entries, &mut *found) {
                 (Ok(entries), Ok(topic)) => {
                     let own = entries.into_iter().filter(|it| it.config_source == TOPIC_CONFIG);
-                    let entry = |it: client::ConfigEntry| {
+                    let entry = |it: client_core::ConfigEntry| {
                         (it.name.to_string(), it.value.unwrap_or_default().to_string())
                     };
                     topic.config = own.map(entry).collect();
@@ -150,8 +150,9 @@ pub(super) async fn configure(io: &Io, calls: Vec<Configure>) -> Replies<()> {
         ..IncrementalAlterConfigsRequest::default()
     };
     let results = admin.cluster().call(&request).await.map_err(kafka_error)?.responses.into_iter();
-    let results = results
-        .map(|it| (it.resource_name, client::check(it.error_code, it.error_message.as_deref())));
+    let results = results.map(|it| {
+        (it.resource_name, client_core::check(it.error_code, it.error_message.as_deref()))
+    });
     Ok(ordered(&names, results))
 }
 
@@ -175,7 +176,7 @@ pub(super) async fn add_partitions(io: &Io, calls: Vec<AddPartitions>) -> Replie
     let results = results.into_iter();
     Ok(ordered(
         &names,
-        results.map(|it| (it.name, client::check(it.error_code, it.error_message.as_deref()))),
+        results.map(|it| (it.name, client_core::check(it.error_code, it.error_message.as_deref()))),
     ))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use authentication::{ITERATIONS_MIN, ScramHash};
-use client::{AclRule, Admin, QuotaMatch, QuotaOp, ResourcePattern, ScramChange};
+use client_core::{AclRule, Admin, QuotaMatch, QuotaOp, ResourcePattern, ScramChange};
 use operator_core::Failure;
 use operator_core::user::acl::{
     Acl, FIRST_CODE, OPERATIONS, PATTERN_TYPES, PERMISSIONS, RESOURCE_TYPES,
@@ -79,7 +79,11 @@ pub(super) async fn alter(io: &Io, call: Alter) -> Result<(), Failure> {
 type Rules = BTreeMap<(i8, ResourcePattern), Vec<AclRule>>;
 
 /// Denials are added first and removed last.
-async fn change_acls(admin: &Admin, rules: Rules, is_added: bool) -> Result<(), client::Error> {
+async fn change_acls(
+    admin: &Admin,
+    rules: Rules,
+    is_added: bool,
+) -> Result<(), client_core::Error> {
     if is_added {
         for ((_, pattern), rules) in &rules {
             admin.create_acls(pattern, rules).await?;

@@ -36,9 +36,9 @@ pub struct DemoArguments {
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
-    Kafka(#[from] client::Error),
+    Kafka(#[from] client_core::Error),
     #[error(transparent)]
-    Delivery(#[from] std::sync::Arc<client::Error>),
+    Delivery(#[from] std::sync::Arc<client_core::Error>),
     #[error(transparent)]
     File(#[from] std::io::Error),
     #[error("{target}: {reason}")]
@@ -131,9 +131,10 @@ impl Demo {
         self.directory.join(name)
     }
 
-    fn client(&self, env: &Env, client_id: &str) -> Result<client::Cluster, Error> {
-        let config = client::ClientConfig::new(&format!("127.0.0.1:{}", self.broker), client_id)?;
-        Ok(client::Cluster::new(env, config))
+    fn client(&self, env: &Env, client_id: &str) -> Result<client_core::Cluster, Error> {
+        let config =
+            client_core::ClientConfig::new(&format!("127.0.0.1:{}", self.broker), client_id)?;
+        Ok(client_core::Cluster::new(env, config))
     }
 
     /// Fills the cluster, then keeps its traffic going.

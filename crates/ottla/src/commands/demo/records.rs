@@ -1,7 +1,7 @@
 //! The shop's schemas, and random records that match them.
 
 use bytes::Bytes;
-use client::ProducerRecord;
+use client_core::ProducerRecord;
 use env::Random;
 use records::Header;
 use serde_json::{Value, json};

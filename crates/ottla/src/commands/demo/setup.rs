@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, GroupOffset, NewTopic, Producer, ProducerConfig};
+use client_core::{Admin, GroupOffset, NewTopic, Producer, ProducerConfig};
 use env::Env;
 use serde_json::{Value, json};
 use web::client::{ClientRequest, ask};

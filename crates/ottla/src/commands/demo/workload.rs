@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     BoxFuture, Cluster, Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig,
     ProducerRecord, ShareConsumer,
 };

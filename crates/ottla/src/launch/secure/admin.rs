@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, ScramChange};
+use client_core::{Admin, ClientConfig, Cluster, ScramChange};
 use config::{StaticConfig, properties};
 use env::Env;
 use node::StartError;
@@ -103,7 +103,7 @@ async fn is_deleted(admin: &Admin) -> bool {
     is_deleted
 }
 
-fn cannot_create(error: client::Error) -> StartError {
+fn cannot_create(error: client_core::Error) -> StartError {
     StartError::Unsupported(format!("cannot create user {ADMIN}: {error}"))
 }
 

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use client::BoxFuture;
+use client_core::BoxFuture;
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, OsOptions, Task};
 use node::StartError;

@@ -8,7 +8,7 @@ use amqp_core::channel::{Assembler, Confirms, Publish, Unacked};
 use amqp_core::queue::{ConsumerId, Verdict};
 use amqp_core::{Code, Message};
 use bytes::Bytes;
-use client::Str;
+use client_core::Str;
 
 use super::Connection;
 use super::consuming::{Held, Subscription};

@@ -7,7 +7,7 @@ use amqp_codec::{Method, Table, Value};
 use amqp_core::queue::{Consumer, ConsumerId, Item, Verdict};
 use amqp_core::topology::{Declaration, Queue};
 use amqp_core::{Code, Message, names};
-use client::Str;
+use client_core::Str;
 use wire::Uuid;
 
 use super::Connection;

@@ -3,7 +3,7 @@
 use amqp_codec::{Method, Table};
 use amqp_core::names;
 use amqp_core::topology::Declaration;
-use client::Str;
+use client_core::Str;
 use wire::Uuid;
 
 use super::Connection;

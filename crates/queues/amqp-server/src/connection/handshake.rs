@@ -8,7 +8,7 @@ use amqp_codec::{
 };
 use amqp_core::{Code, Exception};
 use bytes::{Buf, Bytes};
-use client::LoginError;
+use client_core::LoginError;
 use web::{Authorization, Credentials};
 
 use super::Ending;

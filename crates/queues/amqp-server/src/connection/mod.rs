@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use amqp_codec::{Frame, Malformed, Method, MethodId, Payload, id};
 use amqp_core::{Code, Exception};
-use client::BoxFuture;
+use client_core::BoxFuture;
 use env::{Instant, SocketReader, SocketWriter};
 use wire::Uuid;
 

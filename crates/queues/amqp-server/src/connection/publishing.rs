@@ -7,7 +7,7 @@ use amqp_codec::{Method, Properties, id};
 use amqp_core::channel::{Assembler, Publish};
 use amqp_core::topology::Route;
 use amqp_core::{Code, Message, Schedule, names};
-use client::Str;
+use client_core::Str;
 use env::Instant;
 
 use super::Connection;

@@ -10,7 +10,7 @@ use amqp_core::queue::{
 };
 use amqp_core::topology::Queue;
 use amqp_core::{Exception, Message};
-use client::{
+use client_core::{
     AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
     ShareStream, Str,
 };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_core::queue::Tail;
-use client::{Consumer, ConsumerConfig, OffsetReset, TopicPartition};
+use client_core::{Consumer, ConsumerConfig, OffsetReset, TopicPartition};
 
 use super::stored::{Depth, Stored};
 use crate::error::{OrException, Result};

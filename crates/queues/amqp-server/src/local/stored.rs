@@ -10,7 +10,7 @@ use amqp_core::dead_letter::Reason;
 use amqp_core::queue::Verdict;
 use amqp_core::topology::Queue;
 use amqp_core::{Code, Message, Schedule};
-use client::Str;
+use client_core::Str;
 use tokio::sync::watch;
 use wire::queue::header;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::{Exception, Message};
-use client::{
+use client_core::{
     BoxFuture, Cluster, Delivered, Delivery, Error, Header, Producer, ProducerConfig,
     ProducerRecord, Str,
 };

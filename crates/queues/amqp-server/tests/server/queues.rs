@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use amqp_codec::{Method, Properties, Table, Value, id};
-use client::{Admin, Header, Producer, ProducerConfig, ProducerRecord};
+use client_core::{Admin, Header, Producer, ProducerConfig, ProducerRecord};
 
 use crate::peer::Peer;
 use crate::world::{World, on_one_node, seconds};

@@ -1,7 +1,7 @@
 //! Each tenant is a virtual host, whose queues are topics inside the tenant.
 
 use amqp_codec::{Properties, Table, Value};
-use client::{Admin, ConfigChange, Header, Producer, ProducerRecord, Str};
+use client_core::{Admin, ConfigChange, Header, Producer, ProducerRecord, Str};
 
 use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
@@ -89,7 +89,7 @@ fn addresses_and_headers_of_another_tenant_reach_nothing() {
         assert_eq!(acme.deliveries().await, ["pong"]);
 
         // What a Kafka client of globex can write to its transit topic.
-        let producer = Producer::new(&world.kafka, client::ProducerConfig::default());
+        let producer = Producer::new(&world.kafka, client_core::ProducerConfig::default());
         for source in ["acme.amqp.late", "amqp.late"] {
             let key = wire::queue::header::TOPIC.into();
             let record = ProducerRecord {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use amqp_server::{Access, Config, Definitions, Server};
-use client::{ClientConfig, Cluster, UserLogins};
+use client_core::{ClientConfig, Cluster, UserLogins};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};

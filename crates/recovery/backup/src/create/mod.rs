@@ -5,7 +5,7 @@ mod upload;
 
 use std::collections::BTreeMap;
 
-use client::{BoxFuture, Cluster, Partitions};
+use client_core::{BoxFuture, Cluster, Partitions};
 use encryption::KeyStore;
 use object_storage::Store;
 use wire::Str;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use futures_util::future::join;
 use object_storage::Store;
@@ -208,7 +208,7 @@ impl<'a> Uploader<'a> {
 }
 
 async fn upload(store: &Store, packs: Vec<(u64, Vec<u8>)>) -> Result<(), Error> {
-    let mut puts: Vec<client::BoxFuture<'_, Result<(), Error>>> = Vec::new();
+    let mut puts: Vec<client_core::BoxFuture<'_, Result<(), Error>>> = Vec::new();
     for (id, pack) in packs {
         puts.push(Box::pin(async move { Ok(store.put(&pack_key(id), pack.into()).await?) }));
     }

@@ -1,7 +1,7 @@
 //! Carries out the plan of a restore.
 
 use bytes::Bytes;
-use client::{Admin, BoxFuture, NewTopic};
+use client_core::{Admin, BoxFuture, NewTopic};
 use futures_util::{StreamExt as _, stream};
 use records::EndTxnMarker;
 use wire::Str;

@@ -10,7 +10,7 @@ mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{BoxFuture, Cluster};
+use client_core::{BoxFuture, Cluster};
 use encryption::KeyStore;
 use object_storage::Store;
 use wire::Str;
@@ -139,13 +139,14 @@ impl Plan {
         if self.topics.iter().all(|topic| topic.name != transit) {
             return Ok(());
         }
-        match client::Admin::new(&self.cluster).describe_share_group(&transit).await {
+        match client_core::Admin::new(&self.cluster).describe_share_group(&transit).await {
             Ok(group) if !group.members.is_empty() => Err(Error::Rejected(
                 "cannot restore AMQP queues while the cluster's AMQP server runs: start the nodes \
                  without amqp.listeners, restore, and then enable it again"
                     .to_owned(),
             )),
-            Ok(_) | Err(client::Error::Refused { code: wire::ErrorCode::GroupIdNotFound, .. }) => {
+            Ok(_)
+            | Err(client_core::Error::Refused { code: wire::ErrorCode::GroupIdNotFound, .. }) => {
                 Ok(())
             }
             Err(error) => Err(error.into()),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Admin;
+use client_core::Admin;
 use wire::Str;
 
 use super::{Plan, TopicPlan};

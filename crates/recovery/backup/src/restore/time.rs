@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use client::BoxFuture;
+use client_core::BoxFuture;
 use records::{BatchView, EndTxnMarker};
 
 use super::Plan;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{AclRule, Admin, Cluster, QuotaOp, ResourcePattern};
+use client_core::{AclRule, Admin, Cluster, QuotaOp, ResourcePattern};
 use serde::{Deserialize, Serialize};
 use wire::{ErrorCode, Str};
 
@@ -59,7 +59,7 @@ pub(super) async fn copy(context: &Context, source: &Cluster) -> Result<Notes, E
         let what = if is_acl { "ACLs" } else { "quotas" };
         let read = async |admin| if is_acl { acls(admin).await } else { quotas(admin).await };
         let theirs = match read(&source).await {
-            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => continue,
+            Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => continue,
             Err(error) if !error.may_pass() => {
                 notes.not_copied.push(format!("{what}: {error}"));
                 continue;
@@ -67,7 +67,7 @@ pub(super) async fn copy(context: &Context, source: &Cluster) -> Result<Notes, E
             theirs => theirs.during(format!("read the source's {what}"))?,
         };
         match read(&local).await {
-            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+            Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
                 let text = format!("{} ACLs: this cluster has no authorizer", theirs.len());
                 notes.not_copied.extend((!theirs.is_empty()).then_some(text));
             }
@@ -120,7 +120,7 @@ async fn reconcile(
                 // A range that this cluster does not support yet; an invalid ACL denies nothing.
                 let is_unsupported = matches!(
                     error,
-                    client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }
+                    client_core::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }
                 );
                 lacking.extend((item.denies() && is_unsupported).then_some(item));
                 notes.not_copied.push(format!("{}: {error}", text(item)));
@@ -141,7 +141,7 @@ async fn reconcile(
     Ok(())
 }
 
-async fn acls(admin: &Admin) -> Result<Items, client::Error> {
+async fn acls(admin: &Admin) -> Result<Items, client_core::Error> {
     let item = |(on, rule): (ResourcePattern, AclRule)| {
         let who =
             (rule.principal.to_string(), rule.host.to_string(), rule.operation, rule.permission);
@@ -150,7 +150,7 @@ async fn acls(admin: &Admin) -> Result<Items, client::Error> {
     Ok(admin.describe_acls(None).await?.into_iter().map(item).collect())
 }
 
-async fn quotas(admin: &Admin) -> Result<Items, client::Error> {
+async fn quotas(admin: &Admin) -> Result<Items, client_core::Error> {
     let mut items = Items::new();
     for entry in admin.describe_quotas(&[], false).await? {
         let part = |(kind, name): &(Str, Option<Str>)| {
@@ -169,7 +169,7 @@ async fn quotas(admin: &Admin) -> Result<Items, client::Error> {
 }
 
 /// Creates or changes an item, or with `None` removes it.
-async fn set(admin: &Admin, item: &Item, value: Option<f64>) -> Result<(), client::Error> {
+async fn set(admin: &Admin, item: &Item, value: Option<f64>) -> Result<(), client_core::Error> {
     match item.clone() {
         Item::Acl(
             (resource_type, name, pattern_type),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, Cluster, GroupOffset, Partitions, TopicPartition};
+use client_core::{Admin, Cluster, GroupOffset, Partitions, TopicPartition};
 use futures_util::future::join_all;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
@@ -78,15 +78,15 @@ impl Groups {
     }
 }
 
-fn explain(error: &client::Error) -> String {
+fn explain(error: &client_core::Error) -> String {
     match error {
-        client::Error::Refused {
+        client_core::Error::Refused {
             code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup,
             ..
         } => "it has members in this cluster, and is behind the source's group; stop them, or \
               exclude the group from the link"
             .to_owned(),
-        client::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. } => {
+        client_core::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. } => {
             "the link's user needs Describe on the group".to_owned()
         }
         error => error.to_string(),
@@ -98,11 +98,11 @@ fn explain(error: &client::Error) -> String {
 async fn read(
     admin: &Admin,
     group: &ListedGroup,
-) -> Result<(Offsets, BTreeSet<TopicPartition>), client::Error> {
+) -> Result<(Offsets, BTreeSet<TopicPartition>), client_core::Error> {
     let mut drained = BTreeSet::new();
     let read = if group.protocol_type == *"share" {
         let starts = admin.share_group_offsets(&group.group_id).await;
-        let offset = |(key, start): (TopicPartition, Option<client::ShareOffset>)| {
+        let offset = |(key, start): (TopicPartition, Option<client_core::ShareOffset>)| {
             let start = start?;
             drained.extend((start.lag == Some(0)).then(|| key.clone()));
             Some((key, GroupOffset::new(start.start_offset)))
@@ -112,7 +112,7 @@ async fn read(
         admin.group_offsets(&group.group_id, None).await
     };
     match read {
-        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+        Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
             Ok(Default::default())
         }
         read => Ok((read?, drained)),
@@ -125,7 +125,7 @@ async fn copy(
     listed: &ListedGroup,
     known: Group,
     ends: &Ends,
-) -> Result<Group, client::Error> {
+) -> Result<Group, client_core::Error> {
     let (mut theirs, drained) = read(source, listed).await?;
     theirs.retain(|(topic, _), _| ends.contains_key(topic));
     // Leader epochs are left out: those of the mirror are its own.

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use wire::Str;
 
 use self::groups::Groups;

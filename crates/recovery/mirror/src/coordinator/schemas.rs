@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::{Cluster, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic};
+use client_core::{Cluster, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic};
 use serde_json::Value;
 use wire::Str;
 

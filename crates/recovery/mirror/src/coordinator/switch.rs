@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use futures_util::future::join_all;
 use wire::Str;
 use wire::extensions::ImportRequest;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Cluster, NewTopic};
+use client_core::{Admin, Cluster, NewTopic};
 use futures_util::future::join_all;
 use wire::{Str, Uuid};
 
@@ -185,8 +185,10 @@ async fn adopt(
     }
     match_partitions(context, name, (ours.count(), theirs.count())).await?;
     let mut changes = settings.changes_to(configs);
-    changes
-        .push((Str::from_static(GATE), client::ConfigChange::Set(Str::copy_from(&context.name))));
+    changes.push((
+        Str::from_static(GATE),
+        client_core::ConfigChange::Set(Str::copy_from(&context.name)),
+    ));
     gate::alter(&context.local, name, changes).await?;
     Ok(if is_empty { context.now_ms() } else { continued_ms.unwrap_or(0) })
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, Cluster, Connection, check};
+use client_core::{Admin, Cluster, Connection, check};
 use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
 use wire::messages::fetch_response::PartitionData;
@@ -206,7 +206,7 @@ impl Fetcher {
     }
 
     /// Returns the appends that failed.
-    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, client::Error)> {
+    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, client_core::Error)> {
         let mut failed = Vec::new();
         while !appends.is_empty() {
             let some = appends.split_off(appends.len().saturating_sub(CONCURRENCY));
@@ -218,10 +218,10 @@ impl Fetcher {
         failed
     }
 
-    fn append_failed(&mut self, slot: usize, error: &client::Error) {
+    fn append_failed(&mut self, slot: usize, error: &client_core::Error) {
         // Corruption in transit passes; on the source's disk it stays visible as this error.
         let text = match error {
-            client::Error::Refused { code: ErrorCode::InvalidRecord, message } => {
+            client_core::Error::Refused { code: ErrorCode::InvalidRecord, message } => {
                 format!("the source has sent an invalid batch: {message}")
             }
             error => format!("cannot append: {error}"),

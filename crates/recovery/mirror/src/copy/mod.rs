@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use tokio::sync::Notify;
 use wire::{Str, Uuid};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Cluster, check};
+use client_core::{Cluster, check};
 use records::BatchView;
 use wire::extensions::ImportRequest;
 use wire::messages::FetchRequest;
@@ -37,13 +37,17 @@ impl Target {
     }
 
     /// Returns a cursor at the end of the log, once all in-sync replicas have it.
-    pub(super) async fn open(&self, at: &Assigned) -> Result<Cursor, client::Error> {
+    pub(super) async fn open(&self, at: &Assigned) -> Result<Cursor, client_core::Error> {
         let end = self.cluster.import(self.broker, &self.request(at)).await?;
         let last = if end == 0 { None } else { self.batch_at(at, end - 1).await? };
         Ok(Cursor::new(end, last))
     }
 
-    pub(super) async fn append(&self, at: &Assigned, append: Append) -> Result<(), client::Error> {
+    pub(super) async fn append(
+        &self,
+        at: &Assigned,
+        append: Append,
+    ) -> Result<(), client_core::Error> {
         let Append { expected_end: expected_end_offset, records, log_start_offset } = append;
         let request =
             ImportRequest { expected_end_offset, records, log_start_offset, ..self.request(at) };
@@ -51,7 +55,10 @@ impl Target {
     }
 
     /// Aborts the open transactions, whose markers the source has deleted.
-    pub(super) async fn abort_transactions(&self, at: &Assigned) -> Result<Cursor, client::Error> {
+    pub(super) async fn abort_transactions(
+        &self,
+        at: &Assigned,
+    ) -> Result<Cursor, client_core::Error> {
         let request = ImportRequest { end_producers: true, ..self.request(at) };
         Ok(Cursor::new(self.cluster.import(self.broker, &request).await?, None))
     }
@@ -61,7 +68,7 @@ impl Target {
         &self,
         at: &Assigned,
         offset: i64,
-    ) -> Result<Option<Fingerprint>, client::Error> {
+    ) -> Result<Option<Fingerprint>, client_core::Error> {
         let partition = FetchPartition {
             partition: at.index,
             fetch_offset: offset,
@@ -92,7 +99,7 @@ impl Target {
             bytes.and_then(|bytes| records::in_current_format(bytes).ok()).unwrap_or_default();
         match BatchView::first(&bytes) {
             Ok(Some(batch)) => Ok(Some(Fingerprint::of_mirror(&batch))),
-            _ => Err(client::Error::refused(
+            _ => Err(client_core::Error::refused(
                 ErrorCode::OffsetNotAvailable.code(),
                 Some("the mirror's last batch cannot be read yet"),
             )),

@@ -221,8 +221,8 @@ async fn leader_replaced(registry: &Registry, leader: &OtherLeader, head: &Head)
     }
 }
 
-pub(crate) fn is_unauthorized(error: &client::Error) -> bool {
-    matches!(error, client::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. })
+pub(crate) fn is_unauthorized(error: &client_core::Error) -> bool {
+    matches!(error, client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. })
 }
 
 /// Executes a request that came over the relay topic, and responds there.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::StateTopic;
+use client_core::StateTopic;
 use wire::Str;
 
 use crate::error::Error;

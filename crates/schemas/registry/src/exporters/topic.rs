@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client::StateTopic;
+use client_core::StateTopic;
 use wire::Str;
 
 use super::{All, Exporter};
@@ -14,7 +14,7 @@ use crate::store::prepare;
 
 const TOPIC: Str = Str::from_static("_ottla_schema_exporters");
 
-fn failed(source: impl Into<Arc<client::Error>>) -> Error {
+fn failed(source: impl Into<Arc<client_core::Error>>) -> Error {
     Error::Store { what: "the exporters topic", source: source.into() }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership};
+use client_core::{Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership};
 use env::Task;
 use tokio::sync::{Mutex, Notify, RwLock, watch};
 use wire::Str;
@@ -133,7 +133,7 @@ impl Election {
         );
         let reason = "nothing listens at its address";
         let member_id = gone.member_id.clone();
-        let removed = client::remove_member(&self.cluster, &self.group_id, member_id, reason);
+        let removed = client_core::remove_member(&self.cluster, &self.group_id, member_id, reason);
         if let Err(error) = removed.await {
             tracing::debug!("cannot remove a member from the group: {error}");
         }

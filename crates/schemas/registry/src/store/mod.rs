@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic,
 };
@@ -248,7 +248,7 @@ impl Store {
 
     /// Makes one attempt to write records in order. Returns the offset of the last one, if the broker
     /// has told it.
-    async fn write(&self, records: &[Encoded]) -> Result<Option<i64>, Arc<client::Error>> {
+    async fn write(&self, records: &[Encoded]) -> Result<Option<i64>, Arc<client_core::Error>> {
         let mut deliveries = Vec::with_capacity(records.len());
         for (key, value) in records {
             let record = ProducerRecord {
@@ -267,13 +267,13 @@ impl Store {
         Ok(last)
     }
 
-    fn write_error(&self, source: Arc<client::Error>) -> Error {
+    fn write_error(&self, source: Arc<client_core::Error>) -> Error {
         match *source {
-            client::Error::RecordTooLarge { .. }
-            | client::Error::Refused { code: wire::ErrorCode::MessageTooLarge, .. } => {
+            client_core::Error::RecordTooLarge { .. }
+            | client_core::Error::Refused { code: wire::ErrorCode::MessageTooLarge, .. } => {
                 too_large(&source)
             }
-            _ if source.may_pass() || matches!(*source, client::Error::Expired { .. }) => {
+            _ if source.may_pass() || matches!(*source, client_core::Error::Expired { .. }) => {
                 Error::TimedOut(format!(
                     "Write to the Kafka store timed out after {} ms: {source}",
                     self.timeout.as_millis()
@@ -298,7 +298,7 @@ impl Store {
 /// The broker's own bound decides; this is only to let larger ones through that were raised.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
-fn too_large(source: &client::Error) -> Error {
+fn too_large(source: &client_core::Error) -> Error {
     Error::TooLarge(format!("Register operation failed because schema is too large: {source}"))
 }
 

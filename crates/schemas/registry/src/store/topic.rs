@@ -1,6 +1,6 @@
 //! The topic itself: it must have one partition, and be compacted, or schemas are lost.
 
-use client::{Admin, Error, StateTopic, TOPIC_RESOURCE};
+use client_core::{Admin, Error, StateTopic, TOPIC_RESOURCE};
 use wire::{ErrorCode, Str};
 
 const CLEANUP: &str = "cleanup.policy";

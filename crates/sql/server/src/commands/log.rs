@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, NewTopic, Offsets, StateTopic,
 };
 use tokio::sync::{OnceCell, watch};
@@ -63,7 +63,7 @@ struct State {
 }
 
 impl State {
-    fn receive(&self, records: Result<Vec<ConsumedRecord>, client::Error>) {
+    fn receive(&self, records: Result<Vec<ConsumedRecord>, client_core::Error>) {
         let records = records.inspect_err(|error| tracing::debug!("{}: {error}", self.topic));
         for record in records.unwrap_or_default() {
             if lock(&self.fault).is_some() {
@@ -140,7 +140,7 @@ impl CommandLog {
     }
 
     /// Adds an address to those, once the topic is replayed.
-    pub(crate) async fn announce(&self, address: &str) -> Result<(), client::Error> {
+    pub(crate) async fn announce(&self, address: &str) -> Result<(), client_core::Error> {
         let is_known = lock(&self.state.servers).contains(address);
         let Some(topic) = self.topic.as_ref().filter(|_| !is_known) else { return Ok(()) };
         topic.append(format!("{SERVER_KEY}{address}").into(), None, TIMEOUT).await.map(drop)

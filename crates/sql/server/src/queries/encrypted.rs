@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::Admin;
+use client_core::Admin;
 use ottla_streams::KafkaStreams;
 use sql::PersistentQuery;
 use wire::Str;

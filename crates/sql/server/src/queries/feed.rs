@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
 use sql::InputRecord;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Cluster, Isolation};
+use client_core::{Cluster, Isolation};
 use env::Env;
 use security::Operation;
 use sql::{LocalPlan, LocalQuery, RunError};

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use schema_client::{Decoder, Part, Registry, Style};
 use security::Operation;
 use sql::{InputRecord, ResultColumn, ResultRow};

@@ -203,7 +203,7 @@ impl Pull {
             let owner = key
                 .routing
                 .as_ref()
-                .map(|it| client::partition_of_key(it, count.max(1).unsigned_abs() as usize));
+                .map(|it| client_core::partition_of_key(it, count.max(1).unsigned_abs() as usize));
             let is_chosen = |it: &i32| owner.is_none_or(|owner| owner == *it) == expected;
             for partition in (0..count).filter(is_chosen) {
                 routes.entry(partition).or_default().push(index);

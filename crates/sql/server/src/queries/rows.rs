@@ -230,7 +230,7 @@ impl Session {
     pub(super) fn spawn(
         &self,
         env: &env::Env,
-        work: client::BoxFuture<'static, Result<Ending>>,
+        work: client_core::BoxFuture<'static, Result<Ending>>,
     ) -> Task<Result<Ending>> {
         let (server, user) = (Arc::clone(&self.server), Arc::clone(&self.user));
         env.spawn("sql transient query", async move {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, GroupOffset};
+use client_core::{Admin, GroupOffset};
 use schema_client::SchemaId;
 use sql::PersistentQuery;
 use wire::{ErrorCode, Str};
@@ -164,7 +164,7 @@ impl Server {
         let offsets = cluster.retrying(list).await?;
         match admin.alter_group_offsets(&group, &offsets).await {
             // The group has members: another server was first with the same statement.
-            Err(client::Error::Refused { code: ErrorCode::UnknownMemberId, .. }) => Ok(()),
+            Err(client_core::Error::Refused { code: ErrorCode::UnknownMemberId, .. }) => Ok(()),
             result => Ok(result?),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, NewTopic};
+use client_core::{Admin, NewTopic};
 use schema_client::NewSchema;
 use security::Operation;
 use serde_json::{Value as Json, json};
@@ -227,7 +227,10 @@ async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Resu
         };
         let name = new.name.clone();
         match Admin::new(&user.cluster).create_topics(vec![new]).await?.pop() {
-            Some((_, Err(client::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }))) => {}
+            Some((
+                _,
+                Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }),
+            )) => {}
             Some((_, Err(error))) => {
                 return Err(
                     ApiError::from(error).context(&format!("Failed to create topic '{name}'"))
@@ -257,8 +260,9 @@ async fn delete(user: &User, topics: &[String], subjects: &[String]) -> Result<(
         let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
         for (_, result) in Admin::new(&user.cluster).delete_topics(&names).await? {
             match result {
-                Err(client::Error::Refused {
-                    code: ErrorCode::UnknownTopicOrPartition, ..
+                Err(client_core::Error::Refused {
+                    code: ErrorCode::UnknownTopicOrPartition,
+                    ..
                 }) => {}
                 result => result?,
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Admin;
+use client_core::Admin;
 use serde_json::{Value as Json, json};
 use sql::{Explanation, PersistentQuery, Planner, ResultColumn, Role, Source};
 use sql_syntax::{SourceKind, Statement};

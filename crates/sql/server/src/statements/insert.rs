@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::{Delivery, ProducerRecord};
+use client_core::{Delivery, ProducerRecord};
 use security::Operation;
 use sql::{InsertPlan, OutputRecord, Plan, Planner};
 use sql_types::{Field, SqlType, Value};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::Admin;
+use client_core::Admin;
 use serde_json::{Value as Json, json};
 use sql_expr::{Function, Kind};
 use sql_syntax::{Listing, SourceKind};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::StateTopic;
+use client_core::StateTopic;
 use serde_json::{Value as Json, json};
 
 use super::{VISITS, simulate};

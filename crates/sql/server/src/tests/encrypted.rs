@@ -1,6 +1,6 @@
 //! Queries of topics that are encrypted at rest.
 
-use client::{Admin, Str};
+use client_core::{Admin, Str};
 
 use super::{VISITS, simulate};
 

@@ -10,7 +10,7 @@ mod statements;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
+use client_core::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};

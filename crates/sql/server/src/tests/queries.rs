@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, StateTopic};
+use client_core::{Admin, StateTopic};
 use serde_json::{Value as Json, json};
 
 use super::{VISITS, rest_of, simulate};
@@ -171,7 +171,8 @@ fn latest_means_the_time_of_the_statement_even_if_the_topic_is_created_again() {
         assert!(rest_of(&mut push).await.contains("The topic visits was deleted"));
         world.env.sleep(Duration::from_mins(1)).await;
         assert_eq!(api.execute("SHOW QUERIES;").await[0]["queries"][0]["state"], "ERROR");
-        let again = client::NewTopic { partitions: Some(4), ..client::NewTopic::default() };
+        let again =
+            client_core::NewTopic { partitions: Some(4), ..client_core::NewTopic::default() };
         StateTopic::new(&world.cluster, "visits".into()).create(again).await.unwrap();
         api.execute("INSERT INTO visits VALUES ('meanwhile', 3);").await;
         world.env.sleep(Duration::from_mins(2)).await;

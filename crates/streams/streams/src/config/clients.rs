@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Acks, ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
+use client_core::{Acks, ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
 
 /// The prefixes of client properties. A longer one takes precedence.
 const PREFIXES: [&str; 5] =

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
+use client_core::{ClientConfig, ConsumerConfig, Isolation, OffsetReset, ProducerConfig};
 use streams_core::{ErrorHandler, LateRecord, TaskConfig};
 
 use crate::{HostInfo, StreamsError};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, ConfigChange, ConfigEntry, Connection, ErrorCode, Producer, ProducerConfig, Str,
 };
 use env::{Backoff, Instant};
@@ -41,7 +41,7 @@ pub(crate) fn transactional_id(application_id: &str, process_id: &str, thread: u
     Str::from(format!("{application_id}-{}", member_id(process_id, thread)))
 }
 
-pub(super) fn rejected(instance: &Instance, error: &client::Error) -> StreamsError {
+pub(super) fn rejected(instance: &Instance, error: &client_core::Error) -> StreamsError {
     StreamsError::Kafka(format!("group {} rejects this instance: {error}", instance.id()))
 }
 
@@ -90,7 +90,7 @@ async fn fence(instance: &Instance, note: &str, protocol: GroupProtocol) -> Resu
         return Ok(());
     };
     let (cluster, group) = (&instance.cluster, Str::copy_from(instance.id()));
-    let unless_transient = |result: Result<(), client::Error>| match result {
+    let unless_transient = |result: Result<(), client_core::Error>| match result {
         Err(error) if !error.may_pass() => {
             tracing::debug!("fencing the previous instance of {group}: {error}");
             Ok(())
@@ -106,7 +106,7 @@ async fn fence(instance: &Instance, note: &str, protocol: GroupProtocol) -> Resu
         }
         if protocol == GroupProtocol::Streams {
             let member = member_id(process_id, thread);
-            result = result.and(client::remove_streams_member(cluster, &group, member).await);
+            result = result.and(client_core::remove_streams_member(cluster, &group, member).await);
         }
         unless_transient(result)?;
     }
@@ -137,7 +137,7 @@ fn group_settings(instance: &Instance) -> [GroupSetting; 5] {
 async fn missing_settings(
     instance: &Instance,
     coordinator: &Connection,
-) -> Result<Vec<(Str, ConfigChange)>, client::Error> {
+) -> Result<Vec<(Str, ConfigChange)>, client_core::Error> {
     let settings = group_settings(instance);
     let resource = DescribeConfigsResource {
         resource_type: GROUP_RESOURCE,
@@ -150,7 +150,7 @@ async fn missing_settings(
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
     let mut entries: Vec<ConfigEntry> = Vec::new();
     for result in coordinator.call(&request).await?.results {
-        client::check(result.error_code, result.error_message.as_deref())?;
+        client_core::check(result.error_code, result.error_message.as_deref())?;
         entries.extend(result.configs);
     }
     let change = |(name, given, default): GroupSetting| {
@@ -183,7 +183,7 @@ async fn configure(instance: &Instance) -> Result<(), Fault> {
         while env.now() < deadline && !missing_settings(instance, &coordinator).await?.is_empty() {
             env.sleep(backoff.next(env.random())).await;
         }
-        Ok::<_, client::Error>(())
+        Ok::<_, client_core::Error>(())
     };
     let Err(error) = configured.await else { return Ok(()) };
     let given = group_settings(instance).into_iter().filter(|(_, given, _)| given.is_some());
@@ -200,11 +200,11 @@ async fn configure(instance: &Instance) -> Result<(), Fault> {
 
 /// Returns the source topics and internal topics that only one of the group's and this instance's
 /// topology has, and whether the group has members.
-async fn compare_topology(instance: &Instance) -> Result<(Vec<String>, bool), client::Error> {
+async fn compare_topology(instance: &Instance) -> Result<(Vec<String>, bool), client_core::Error> {
     let group = Str::copy_from(instance.id());
     let described = match Admin::new(&instance.cluster).describe_streams_group(&group).await {
         // It has another type, or another thread or instance has removed the topology.
-        Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
+        Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
             return Ok((Vec::new(), false));
         }
         other => other?,
@@ -256,7 +256,7 @@ pub(super) async fn forget_topology(instance: &Instance, since: Instant) -> Resu
 }
 
 /// Returns false if the group has members.
-async fn make_classic(instance: &Instance) -> Result<bool, client::Error> {
+async fn make_classic(instance: &Instance) -> Result<bool, client_core::Error> {
     let group = instance.id();
     let protocol = JoinGroupRequestProtocol { name: classic::PROTOCOL, ..Default::default() };
     let timeout = instance.config.main_consumer().session_timeout;
@@ -273,18 +273,18 @@ async fn make_classic(instance: &Instance) -> Result<bool, client::Error> {
     match ErrorCode::from_code(response.error_code) {
         Some(ErrorCode::MemberIdRequired) => Ok(true),
         Some(ErrorCode::InconsistentGroupProtocol) => Ok(false),
-        _ => client::check(response.error_code, None).map(|()| true),
+        _ => client_core::check(response.error_code, None).map(|()| true),
     }
 }
 
 /// Deletes the group, its offsets, and the configuration that instances have given it.
-pub(crate) async fn delete(instance: &Instance) -> Result<(), client::Error> {
+pub(crate) async fn delete(instance: &Instance) -> Result<(), client_core::Error> {
     if !instance.has_group() {
         return Ok(());
     }
     let (admin, group) = (Admin::new(&instance.cluster), Str::copy_from(instance.id()));
     match admin.delete_group(&group).await {
-        Ok(()) | Err(client::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {}
+        Ok(()) | Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {}
         Err(error) => return Err(error),
     }
     let set = group_settings(instance).into_iter().filter(|(_, a, b)| a.is_some() || b.is_some());

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, Cluster, CommittedOffsets, ErrorCode, GroupChange, GroupConfig, GroupMetadata,
     JoinedMembers, Membership, Str, TopicPartition,
 };
@@ -45,7 +45,7 @@ struct Shared {
 }
 
 struct Mailbox {
-    event: Option<Result<Event, client::Error>>,
+    event: Option<Result<Event, client_core::Error>>,
     identity: GroupMetadata,
     seat: Seat,
     /// When the thread last looked.
@@ -95,22 +95,26 @@ impl ClassicMember {
     pub(super) async fn committed(
         &self,
         partitions: &[TopicPartition],
-    ) -> Result<CommittedOffsets, client::Error> {
-        client::committed_offsets(&self.shared.cluster, &self.identity.group_id, partitions).await
+    ) -> Result<CommittedOffsets, client_core::Error> {
+        client_core::committed_offsets(&self.shared.cluster, &self.identity.group_id, partitions)
+            .await
     }
 
-    pub(super) async fn commit(&self, offsets: &CommittedOffsets) -> Result<(), client::Error> {
-        client::commit_offsets(&self.shared.cluster, &self.identity, offsets).await
+    pub(super) async fn commit(
+        &self,
+        offsets: &CommittedOffsets,
+    ) -> Result<(), client_core::Error> {
+        client_core::commit_offsets(&self.shared.cluster, &self.identity, offsets).await
     }
 
-    pub(super) async fn leave(self) -> Result<(), client::Error> {
+    pub(super) async fn leave(self) -> Result<(), client_core::Error> {
         self.task.abort();
         let GroupMetadata { group_id, member_id, .. } = lock(&self.shared.mailbox).identity.clone();
         if member_id.is_empty() {
             return Ok(());
         }
         let cluster = &self.shared.instance.cluster;
-        client::remove_member(cluster, &group_id, member_id, "the instance is closing").await
+        client_core::remove_member(cluster, &group_id, member_id, "the instance is closing").await
     }
 }
 
@@ -121,7 +125,7 @@ impl Drop for ClassicMember {
 }
 
 impl Shared {
-    fn tell(&self, event: Result<Event, client::Error>) {
+    fn tell(&self, event: Result<Event, client_core::Error>) {
         lock(&self.mailbox).event = Some(event);
         self.has_news.notify_one();
     }
@@ -145,8 +149,9 @@ impl Shared {
             let layout_epoch = || self.instance.lifecycle.control().layout_epoch;
             let epoch = layout_epoch();
             let joined = membership.join(&*self).await;
-            if let Err(client::Error::Refused {
-                code: ErrorCode::InconsistentGroupProtocol, ..
+            if let Err(client_core::Error::Refused {
+                code: ErrorCode::InconsistentGroupProtocol,
+                ..
             }) = joined
                 && env.now() < deadline
             {
@@ -176,7 +181,7 @@ impl Shared {
     }
 
     /// An assignment has the member's seat in its first line, and then all seats with an endpoint.
-    fn accept(&self, membership: &Membership, assignment: &[u8]) -> Result<(), client::Error> {
+    fn accept(&self, membership: &Membership, assignment: &[u8]) -> Result<(), client_core::Error> {
         let text = std::str::from_utf8(assignment).unwrap_or_default();
         let seats = text.split('\n').map(Seat::decode).collect::<Option<Vec<_>>>();
         let (own, all) =
@@ -213,42 +218,46 @@ pub(super) async fn remove_process(
     cluster: &Cluster,
     group: &Str,
     process_id: &str,
-) -> Result<(), client::Error> {
+) -> Result<(), client_core::Error> {
     for member in Admin::new(cluster).describe_classic_group(group).await?.members {
         let seat = std::str::from_utf8(&member.member_metadata).ok().and_then(Seat::decode);
         if seat.is_some_and(|seat| seat.process_id == process_id) {
-            client::remove_member(cluster, group, member.member_id, "its process has ended")
+            client_core::remove_member(cluster, group, member.member_id, "its process has ended")
                 .await?;
         }
     }
     Ok(())
 }
 
-fn malformed() -> client::Error {
+fn malformed() -> client_core::Error {
     let message = "a member of the group sent a malformed subscription or assignment";
-    client::Error::refused(ErrorCode::InconsistentGroupProtocol.code(), Some(message))
+    client_core::Error::refused(ErrorCode::InconsistentGroupProtocol.code(), Some(message))
 }
 
-impl client::GroupProtocol for Shared {
-    fn offers(&self) -> Result<Vec<(Str, Bytes)>, client::Error> {
+impl client_core::GroupProtocol for Shared {
+    fn offers(&self) -> Result<Vec<(Str, Bytes)>, client_core::Error> {
         // Members with other topics have no protocol in common, so the group rejects them.
         let parts = self.instance.topology.subtopologies.iter();
         let sources = parts.flat_map(|part| part.sources.iter().map(|own| (part.id, &own.topic)));
         let internal = topics::internal(&self.instance).map(|(part, own)| (part.id, &own.name));
         let all = sources.chain(internal).map(|(id, topic)| format!("{id}:{topic} "));
-        let hash = client::partition_of_key(String::from_iter(all).as_bytes(), i32::MAX as usize);
+        let hash =
+            client_core::partition_of_key(String::from_iter(all).as_bytes(), i32::MAX as usize);
         let name = Str::from(format!("{PROTOCOL}-{hash:x}"));
         Ok(vec![(name, lock(&self.mailbox).seat.encode().into())])
     }
 
-    async fn assign(&self, joined: JoinedMembers) -> Result<BTreeMap<Str, Bytes>, client::Error> {
+    async fn assign(
+        &self,
+        joined: JoinedMembers,
+    ) -> Result<BTreeMap<Str, Bytes>, client_core::Error> {
         let instance = &*self.instance;
         let layout = topics::resolve(instance, false).await.map_err(|fault| {
             let code = match fault {
                 Fault::Transient(_) => ErrorCode::RequestTimedOut,
                 Fault::Fatal(_) => ErrorCode::InvalidTopicException,
             };
-            client::Error::refused(code.code(), Some(&fault.into_error().to_string()))
+            client_core::Error::refused(code.code(), Some(&fault.into_error().to_string()))
         })?;
         let subscriptions =
             joined.members.iter().map(|member| std::str::from_utf8(&member.metadata));

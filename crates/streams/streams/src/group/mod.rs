@@ -8,7 +8,7 @@ mod streams;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use client::{Cluster, CommittedOffsets, Producer, ProducerConfig, TopicPartition};
+use client_core::{Cluster, CommittedOffsets, Producer, ProducerConfig, TopicPartition};
 use streams_core::TaskId;
 
 pub(crate) use admin::{delete, instance_note, prepare, transactional_id};
@@ -157,7 +157,7 @@ impl Member {
     pub(crate) async fn committed(
         &self,
         partitions: &[TopicPartition],
-    ) -> Result<CommittedOffsets, client::Error> {
+    ) -> Result<CommittedOffsets, client_core::Error> {
         match self {
             Self::Streams(member) if !partitions.is_empty() => {
                 member.inner.committed(partitions).await
@@ -167,7 +167,10 @@ impl Member {
         }
     }
 
-    pub(crate) async fn commit(&self, offsets: &CommittedOffsets) -> Result<(), client::Error> {
+    pub(crate) async fn commit(
+        &self,
+        offsets: &CommittedOffsets,
+    ) -> Result<(), client_core::Error> {
         match self {
             Self::Streams(member) => member.inner.commit(offsets).await,
             Self::Classic(member) => member.commit(offsets).await,
@@ -180,7 +183,7 @@ impl Member {
         &self,
         producer: &Producer,
         offsets: &CommittedOffsets,
-    ) -> Result<(), client::Error> {
+    ) -> Result<(), client_core::Error> {
         match self {
             Self::Streams(member) => member.inner.send_offsets(producer, offsets).await,
             Self::Classic(member) => {
@@ -190,7 +193,7 @@ impl Member {
         }
     }
 
-    pub(crate) async fn leave(self) -> Result<(), client::Error> {
+    pub(crate) async fn leave(self) -> Result<(), client_core::Error> {
         match self {
             Self::Streams(member) => member.inner.leave().await,
             Self::Classic(member) => member.leave().await,

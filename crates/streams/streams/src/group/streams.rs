@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use client::{
+use client_core::{
     Endpoint, EndpointPartitions, ErrorCode, Str, StreamsAssignment, StreamsMember,
     StreamsMemberConfig, StreamsStatus, StreamsTasks, TopicPartition,
 };
@@ -33,13 +33,13 @@ pub(crate) struct StreamsGroupMember {
 }
 
 /// Returns the topics of a sub-topology, sorted as Kafka Streams sorts them.
-pub(super) fn describe(instance: &Instance, part: &Subtopology) -> client::Subtopology {
+pub(super) fn describe(instance: &Instance, part: &Subtopology) -> client_core::Subtopology {
     fn names<'a>(topics: impl Iterator<Item = &'a Arc<str>>) -> Vec<Str> {
         BTreeSet::from_iter(topics).into_iter().map(|topic| Str::copy_from(topic)).collect()
     }
     let internal = |mut topics: Vec<&InternalTopic>| {
         topics.sort_by_key(|topic| &topic.name);
-        let described = topics.into_iter().map(|topic| client::InternalTopic {
+        let described = topics.into_iter().map(|topic| client_core::InternalTopic {
             name: Str::copy_from(&topic.name),
             partitions: topic.partitions.unwrap_or(0),
             replication_factor: instance.config.replication_factor.unwrap_or(0),
@@ -50,7 +50,7 @@ pub(super) fn describe(instance: &Instance, part: &Subtopology) -> client::Subto
     let external = part.sources.iter().filter(|source| source.repartition.is_none());
     let repartition = part.sources.iter().filter_map(|source| source.repartition.as_ref());
     let changelogs = part.stores.iter().filter_map(|store| store.changelog.as_ref());
-    client::Subtopology {
+    client_core::Subtopology {
         id: Str::from(part.id.to_string()),
         source_topics: names(external.map(|source| &source.topic)),
         repartition_sink_topics: names(part.repartition_sink_topics.iter()),
@@ -199,8 +199,8 @@ fn task_ids(tasks: &BTreeSet<(Str, i32)>) -> Result<BTreeSet<TaskId>, StreamsErr
     tasks.iter().map(id).collect()
 }
 
-fn is_topology_mismatch(error: &client::Error) -> bool {
-    let client::Error::Refused { code, message } = error else { return false };
+fn is_topology_mismatch(error: &client_core::Error) -> bool {
+    let client_core::Error::Refused { code, message } = error else { return false };
     // The last means a group of another type, as Kafka Streams for Java leaves for one session.
     let codes = [
         ErrorCode::StreamsInvalidTopologyEpoch,

@@ -87,7 +87,9 @@ impl SchemaRegistry {
         let properties: BTreeMap<&str, &str> = properties.into_iter().collect();
         let is_tls = |name: &str| {
             let name = name.strip_prefix("schema.registry.");
-            name.is_some_and(|it| it.starts_with("ssl.") && client::ClientConfig::is_property(it))
+            name.is_some_and(|it| {
+                it.starts_with("ssl.") && client_core::ClientConfig::is_property(it)
+            })
         };
         if let Some(name) = properties.keys().find(|it| !PROPERTIES.contains(it) && !is_tls(it)) {
             return Err(RegistryError(format!("unknown or unsupported property {name}")));

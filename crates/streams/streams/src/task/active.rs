@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{CommittedOffset, CommittedOffsets, Consumer, PartitionRecords, TopicPartition};
+use client_core::{CommittedOffset, CommittedOffsets, Consumer, PartitionRecords, TopicPartition};
 use env::Instant;
 use streams_core::{Error, StateStore, Task, TaskCounters, TaskId};
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use client::{Consumer, PartitionRecords, Record, TopicPartition};
+use client_core::{Consumer, PartitionRecords, Record, TopicPartition};
 use streams_core::{Collector, Prepared, Task};
 
 use super::raw_record;

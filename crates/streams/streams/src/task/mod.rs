@@ -11,9 +11,9 @@ pub(crate) use active::{ActiveTask, Clock, Start};
 pub(crate) use restoring::RestoringTask;
 pub(crate) use stores::TaskStores;
 
-pub(crate) fn raw_record(record: client::Record) -> RawRecord {
-    let client::Record { offset, timestamp, key, value, headers } = record;
-    let header = |header: client::Header| Header {
+pub(crate) fn raw_record(record: client_core::Record) -> RawRecord {
+    let client_core::Record { offset, timestamp, key, value, headers } = record;
+    let header = |header: client_core::Header| Header {
         key: String::from_utf8_lossy(&header.key).into_owned(),
         value: header.value,
     };

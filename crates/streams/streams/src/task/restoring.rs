@@ -1,6 +1,6 @@
 //! A task that applies its changelogs: a standby, or an active task before its first record.
 
-use client::{Consumer, PartitionRecords, TopicPartition};
+use client_core::{Consumer, PartitionRecords, TopicPartition};
 use streams_core::StateStore;
 
 use super::{Start, TaskStores, raw_record};

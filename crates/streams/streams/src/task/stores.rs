@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use client::{Str, TopicPartition};
+use client_core::{Str, TopicPartition};
 use streams_core::{StateStore, StoreDescriptor, Subtopology, TaskId};
 
 use crate::instance::{Instance, OpenTask};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, CommittedOffsets};
+use client_core::{Admin, CommittedOffsets};
 use env::Instant;
 
 use super::StreamThread;

@@ -14,7 +14,7 @@ mod tasks;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{BoxFuture, Consumer, PartitionRecords};
+use client_core::{BoxFuture, Consumer, PartitionRecords};
 use env::{Backoff, Instant, watch};
 
 pub(crate) use output::{Output, TaskOutput};
@@ -297,7 +297,9 @@ impl StreamThread {
 }
 
 /// Waits forever without a consumer.
-async fn poll(consumer: &mut Option<Consumer>) -> Result<Vec<PartitionRecords>, client::Error> {
+async fn poll(
+    consumer: &mut Option<Consumer>,
+) -> Result<Vec<PartitionRecords>, client_core::Error> {
     match consumer {
         Some(consumer) => consumer.poll_partitions(IDLE_MAX).await,
         None => std::future::pending().await,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Producer, ProducerConfig, Str, TopicPartition, TopicWriter};
+use client_core::{Producer, ProducerConfig, Str, TopicPartition, TopicWriter};
 use env::Instant;
 use streams_core::{BoxError, Collector, DeferredPartitioner, OutputRecord, Partitioning};
 
@@ -93,7 +93,7 @@ impl Output {
             }
             let writer = match output_topics::writer(&self.instance, &self.producer, topic).await {
                 // It was there a moment ago, so no broker may answer.
-                Err(error @ client::Error::NotInMetadata { .. }) => {
+                Err(error @ client_core::Error::NotInMetadata { .. }) => {
                     return Err(Fault::Transient(kafka(&error)));
                 }
                 other => other?,
@@ -138,11 +138,11 @@ impl Output {
         let partition = match record.partition {
             Partitioning::Exact(partition) => Some(partition),
             Partitioning::Hash(key) => {
-                Some(client::partition_of_key(key, writer.partition_count()))
+                Some(client_core::partition_of_key(key, writer.partition_count()))
             }
             Partitioning::Any => None,
         };
-        let header = |header: &streams_core::Header| client::Header {
+        let header = |header: &streams_core::Header| client_core::Header {
             key: Bytes::copy_from_slice(header.key.as_bytes()),
             value: header.value.clone(),
         };
@@ -192,7 +192,7 @@ impl Output {
     /// Waits for the producer, tells why that takes long, and gives up on a topic that is gone.
     async fn watching(
         &self,
-        delivery: impl Future<Output = Result<(), client::Error>>,
+        delivery: impl Future<Output = Result<(), client_core::Error>>,
     ) -> Result<(), Fault> {
         let mut stalls = 0;
         let result = tokio::select! {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, ErrorCode, Producer, Str, TOPIC_RESOURCE, TopicWriter};
+use client_core::{Admin, ErrorCode, Producer, Str, TOPIC_RESOURCE, TopicWriter};
 use env::Backoff;
 
 use crate::error::Fault;
@@ -44,7 +44,7 @@ pub(super) async fn find(
     let found = loop {
         let response = instance.cluster.metadata_creating(Some(&name), may_create).await?;
         let code = response.topics.first().map(|topic| topic.error_code);
-        match client::check(code.unwrap_or(ErrorCode::UnknownTopicOrPartition.code()), None) {
+        match client_core::check(code.unwrap_or(ErrorCode::UnknownTopicOrPartition.code()), None) {
             Ok(()) => break Ok(()),
             Err(error) if error.is_retriable() => {}
             Err(error) => {
@@ -81,7 +81,7 @@ pub(super) async fn writer(
     instance: &Instance,
     producer: &Producer,
     topic: &str,
-) -> Result<TopicWriter, client::Error> {
+) -> Result<TopicWriter, client_core::Error> {
     let (admin, name) = (Admin::new(&instance.cluster), [Str::copy_from(topic)]);
     let (writer, configs) = tokio::join!(biased; producer.writer(&name[0]), admin.describe_configs(TOPIC_RESOURCE, &name));
     let mut entries = configs?.into_iter().filter_map(|(_, entries)| entries.ok()).flatten();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::{CommittedOffsets, Isolation, Str, TopicPartition};
+use client_core::{CommittedOffsets, Isolation, Str, TopicPartition};
 use streams_core::{OffsetReset, TaskId};
 
 use crate::StreamsError;
@@ -63,9 +63,9 @@ pub(super) async fn restoring(
 
 fn sources(instance: &Instance, task: TaskId, layout: &Layout) -> Vec<Source> {
     let default = match instance.config.main_consumer().offset_reset {
-        client::OffsetReset::Earliest => OffsetReset::Earliest,
-        client::OffsetReset::Latest => OffsetReset::Latest,
-        client::OffsetReset::None => OffsetReset::None,
+        client_core::OffsetReset::Earliest => OffsetReset::Earliest,
+        client_core::OffsetReset::Latest => OffsetReset::Latest,
+        client_core::OffsetReset::None => OffsetReset::None,
     };
     let all = instance.subtopology(task.subtopology).into_iter().flat_map(|part| &part.sources);
     let present = all.enumerate().filter(|(_, own)| task.partition < layout.partitions(&own.topic));

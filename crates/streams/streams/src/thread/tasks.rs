@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Consumer, ConsumerConfig, OffsetReset, PartitionRecords, TopicPartition};
+use client_core::{Consumer, ConsumerConfig, OffsetReset, PartitionRecords, TopicPartition};
 use streams_core::TaskId;
 
 use super::Output;

@@ -59,8 +59,10 @@ fn count(input: &str, output: &str) -> Result<Topology, BoxError> {
 async fn many(id: &str, properties: &[(&str, &str)]) -> Result<Vec<KafkaStreams>, BoxError> {
     let value = |name| properties.iter().find(|(own, _)| *own == name).map_or("", |(_, own)| own);
     let env = env::Env::current()?;
-    let cluster =
-        client::Cluster::new(&env, client::ClientConfig::new(value("bootstrap.servers"), id)?);
+    let cluster = client_core::Cluster::new(
+        &env,
+        client_core::ClientConfig::new(value("bootstrap.servers"), id)?,
+    );
     let state = LocalState::on_disk(&env, value("state.dir").as_ref());
     let (mut all, started) = (Vec::new(), Instant::now());
     for number in 0..100 {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Acks;
+use client_core::Acks;
 use env::Random;
 use records::Compression;
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use client::{Admin, Cluster};
+use client_core::{Admin, Cluster};
 use config::{Sources, StaticConfig};
 use env::{Files, SimNode};
 use tokio::time::sleep;

@@ -76,7 +76,7 @@ pub(super) struct Harm<'a> {
     plan: &'a Plan,
     sim: &'a Sim,
     nodes: &'a [SimNode],
-    cluster: &'a client::Cluster,
+    cluster: &'a client_core::Cluster,
     history: &'a History,
     replicas: &'a Replicas<'a>,
     begun: tokio::time::Instant,
@@ -89,7 +89,7 @@ impl<'a> Harm<'a> {
         plan: &'a Plan,
         sim: &'a Sim,
         nodes: &'a [SimNode],
-        cluster: &'a client::Cluster,
+        cluster: &'a client_core::Cluster,
         history: &'a History,
         replicas: &'a Replicas<'a>,
     ) -> Self {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::SimNode;
 use records::batches;
 use wire::messages::MetadataRequest;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::queue::{DELIVERY_LIMIT, EXPIRED, REJECTED};
+use client_core::queue::{DELIVERY_LIMIT, EXPIRED, REJECTED};
 
 use super::{Case, Violation};
 use crate::cluster::NodeFault;

@@ -1,6 +1,6 @@
 //! A client that changes settings which must not affect stored records.
 
-use client::{Admin, ConfigChange, TOPIC_RESOURCE};
+use client_core::{Admin, ConfigChange, TOPIC_RESOURCE};
 use wire::Str;
 
 use super::{Client, Phase};

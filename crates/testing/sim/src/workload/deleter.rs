@@ -56,6 +56,6 @@ async fn delete(
     let response = client.cluster.call(&request).await.map_err(|error| error.to_string())?;
     let answer = response.topics.first().and_then(|topic| topic.partitions.first());
     let answer = answer.ok_or("an answer without the partition")?;
-    client::check(answer.error_code, None).map_err(|error| error.to_string())?;
+    client_core::check(answer.error_code, None).map_err(|error| error.to_string())?;
     Ok(answer.low_watermark)
 }

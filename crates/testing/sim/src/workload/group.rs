@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Consumer, ConsumerConfig, Error, check};
+use client_core::{Consumer, ConsumerConfig, Error, check};
 use wire::Str;
 use wire::messages::OffsetFetchRequest;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -115,7 +115,7 @@ async fn look(client: &Client, group: &Str, partition: Partition) {
 
 /// Returns the committed offset of a group, -1 if there is none.
 pub(crate) async fn committed(
-    cluster: &client::Cluster,
+    cluster: &client_core::Cluster,
     group: &Str,
     (topic, partition): &Partition,
 ) -> Result<i64, Error> {

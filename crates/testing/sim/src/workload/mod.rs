@@ -19,7 +19,7 @@ mod transactor;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{ClientConfig, Cluster, Connection, Error};
+use client_core::{ClientConfig, Cluster, Connection, Error};
 use env::{Env, Random, watch};
 use wire::Str;
 
@@ -87,7 +87,7 @@ pub(crate) async fn leader(
     let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
     let found = partitions.into_iter().find(|partition| partition.partition_index == *index);
     let found = found.ok_or(Error::Closed)?;
-    client::check(found.error_code, None)?;
+    client_core::check(found.error_code, None)?;
     cluster.broker(found.leader_id).await
 }
 

@@ -13,7 +13,7 @@ const BROKER: i32 = 1;
 pub(super) async fn run(client: Client, topic: usize) {
     let plan = client.topic(topic);
     let random = &client.random;
-    let admin = client::Admin::new(&client.cluster);
+    let admin = client_core::Admin::new(&client.cluster);
     let name = Str::copy_from(&plan.name);
     while !client.stopped() {
         let index = random.below(plan.partitions as u64) as i32;

@@ -17,10 +17,10 @@ pub(crate) const LATEST: i64 = -1;
 /// # Errors
 /// There was no response, or the request was refused.
 pub(crate) async fn list_offset(
-    cluster: &client::Cluster,
+    cluster: &client_core::Cluster,
     of: &Partition,
     timestamp: i64,
-) -> Result<i64, client::Error> {
+) -> Result<i64, client_core::Error> {
     let (topic, partition) = of;
     let partition = ListOffsetsPartition {
         partition_index: *partition,
@@ -37,8 +37,8 @@ pub(crate) async fn list_offset(
         ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..ListOffsetsRequest::default() };
     let response = super::leader(cluster, of).await?.call(&request).await?;
     let answer = response.topics.first().and_then(|topic| topic.partitions.first());
-    let answer = answer.ok_or(client::Error::Closed)?;
-    client::check(answer.error_code, None)?;
+    let answer = answer.ok_or(client_core::Error::Closed)?;
+    client_core::check(answer.error_code, None)?;
     Ok(answer.offset)
 }
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Acks, Connection, Error};
+use client_core::{Acks, Connection, Error};
 use env::Instant;
 use records::{BatchBuilder, Producer};
 use wire::ErrorCode;
@@ -86,7 +86,7 @@ async fn identity(client: &Client) -> Result<i64, Error> {
         ..InitProducerIdRequest::default()
     };
     let response = client.cluster.call(&request).await?;
-    client::check(response.error_code, None)?;
+    client_core::check(response.error_code, None)?;
     Ok(response.producer_id)
 }
 

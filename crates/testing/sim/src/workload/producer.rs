@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, Delivery, Producer, ProducerConfig};
+use client_core::{Acks, Delivery, Producer, ProducerConfig};
 use records::Compression;
 
 use super::Client;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation, OffsetReset};
+use client_core::{ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation, OffsetReset};
 use env::Random;
 use wire::Str;
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, Admin, Consumer, Error, NewTopic, Producer, ProducerConfig};
+use client_core::{Acks, Admin, Consumer, Error, NewTopic, Producer, ProducerConfig};
 use wire::{ErrorCode, Str, Uuid};
 
 use super::{Client, reader};

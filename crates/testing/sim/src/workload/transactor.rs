@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, Connection, Error, check};
+use client_core::{Acks, Connection, Error, check};
 use records::{BatchBuilder, Producer};
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use wire::messages::{

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use backup::{CreateOptions, Passphrase, Progress, Retention, Summary, format_time};
 use clap::{Args, Subcommand};
-use client::{ClientConfig, Cluster};
+use client_core::{ClientConfig, Cluster};
 use config::{EncryptionConfig, Origin, StaticConfig};
 use encryption::KeyStore;
 use env::Env;
@@ -332,7 +332,7 @@ pub(super) fn patient(context: &Context<'_>) -> Cluster {
 async fn showing<T>(
     context: &mut Context<'_>,
     progress: &Progress,
-    mut work: client::BoxFuture<'_, Result<T, backup::Error>>,
+    mut work: client_core::BoxFuture<'_, Result<T, backup::Error>>,
 ) -> Result<T, Error> {
     let began = context.env.now();
     loop {
@@ -372,7 +372,9 @@ pub(super) fn warn(context: &mut Context<'_>, text: &str) {
 fn failed(error: backup::Error) -> Error {
     match error {
         // It names the topic or the permission, which the general advice would replace.
-        backup::Error::Cluster(client::Error::Refused { message, .. }) => Error::Refused(message),
+        backup::Error::Cluster(client_core::Error::Refused { message, .. }) => {
+            Error::Refused(message)
+        }
         backup::Error::Cluster(error) => Error::Client(error),
         other => Error::Refused(other.to_string()),
     }

@@ -1,7 +1,7 @@
 //! `ottla cluster drain`: a node leaves the cluster for good.
 
 use clap::Args;
-use client::{Admin, Partitions};
+use client_core::{Admin, Partitions};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
 use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
@@ -205,7 +205,7 @@ async fn give_up(
         .collect();
     let partitions = targets.keys().cloned().collect();
     let results = admin.alter_partition_reassignments(targets, true).await?;
-    results.into_values().collect::<Result<(), client::Error>>()?;
+    results.into_values().collect::<Result<(), client_core::Error>>()?;
     admin.elect_leaders(true, Some(partitions)).await?;
     Ok(moves)
 }
@@ -236,8 +236,8 @@ fn show(context: &mut Context<'_>, drained: &Drained) -> Result<(), Error> {
 async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
     match reassignment::set_cordon(admin, node, true).await {
         Ok(()) => {}
-        Err(client::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
-        Err(client::Error::Refused { message, .. }) => terminal.complain(format!(
+        Err(client_core::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
+        Err(client_core::Error::Refused { message, .. }) => terminal.complain(format!(
             "could not cordon node {node} (cordoned.log.dirs), so new topics may still get \
              replicas on it: {message}"
         )),
@@ -267,7 +267,7 @@ async fn remove_voter(admin: &Admin, node: i32) -> Result<bool, Error> {
         return Ok(false);
     }
     match admin.remove_voter(node, voter.replica_directory_id).await {
-        Err(client::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }) => Ok(false),
+        Err(client_core::Error::Refused { code: ErrorCode::UnsupportedVersion, .. }) => Ok(false),
         done => Ok(done.map(|()| true)?),
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::Admin;
+use client_core::Admin;
 use env::Instant;
 use kafka_tools::error::Error;
 use reassignment::Move;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use client::{ConfigChange, TOPIC_RESOURCE};
+use client_core::{ConfigChange, TOPIC_RESOURCE};
 use kafka_tools::error::Error;
 use reassignment::{MIN_IN_SYNC, Move, Survey, is_unknown_topic, min_in_sync, names, topics_of};
 use wire::Str;

@@ -14,7 +14,7 @@ mod restart_safe;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use client::{Admin, Quorum};
+use client_core::{Admin, Quorum};
 use env::Env;
 use kafka_tools::error::Error;
 use reassignment::{Cost, Move, Survey, throttle};
@@ -147,8 +147,8 @@ pub(super) async fn run(
 /// Asks again while the cluster fails to answer.
 async fn patiently<T>(
     env: &Env,
-    ask: impl AsyncFn() -> Result<T, client::Error>,
-) -> Result<T, client::Error> {
+    ask: impl AsyncFn() -> Result<T, client_core::Error>,
+) -> Result<T, client_core::Error> {
     let began = env.now();
     loop {
         match ask().await {
@@ -162,10 +162,10 @@ async fn patiently<T>(
 }
 
 /// Returns the quorum that keeps the metadata; `None` for servers before Kafka 3.3, which cannot tell.
-async fn quorum_of(admin: &Admin) -> Result<Option<Quorum>, client::Error> {
+async fn quorum_of(admin: &Admin) -> Result<Option<Quorum>, client_core::Error> {
     match admin.describe_quorum().await {
         Ok(quorum) => Ok(Some(quorum)),
-        Err(client::Error::Unsupported(_)) => Ok(None),
+        Err(client_core::Error::Unsupported(_)) => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use client::{Admin, Partitions};
+use client_core::{Admin, Partitions};
 use env::{Env, Instant};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, LogDirs, Quorum};
+use client_core::{Admin, LogDirs, Quorum};
 use kafka_tools::error::Error;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::{ErrorCode, Str};

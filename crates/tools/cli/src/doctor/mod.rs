@@ -12,7 +12,7 @@ mod stores;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{ClientConfig, Security};
+use client_core::{ClientConfig, Security};
 use config::ServerConfig;
 use env::{Env, OsOptions};
 use kafka_tools::connect::client_config;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, check};
+use client_core::{Admin, ClientConfig, check};
 use env::Env;
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
 
-use client::Security;
+use client_core::Security;
 use config::endpoint::{SecurityProtocol, parse_host_port};
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions};

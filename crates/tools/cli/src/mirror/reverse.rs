@@ -5,7 +5,7 @@ use std::io;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use env::{File, OpenOptions};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
@@ -127,7 +127,7 @@ impl Saved {
         if let Some(it) = record {
             let text =
                 |bytes: &Option<bytes::Bytes>| bytes.as_ref().map(|it| BASE64_STANDARD.encode(it));
-            let header = |it: &client::Header| json!({"key": String::from_utf8_lossy(&it.key), "value": text(&it.value)});
+            let header = |it: &client_core::Header| json!({"key": String::from_utf8_lossy(&it.key), "value": text(&it.value)});
             let line = json!({
                 "topic": it.topic.as_str(),
                 "partition": it.partition,

@@ -9,7 +9,7 @@ mod status;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use client::{Admin, ClientConfig, Cluster};
+use client_core::{Admin, ClientConfig, Cluster};
 use kafka_tools::error::Error;
 use queue_admin::{NewQueue, Queue, Source};
 
@@ -202,7 +202,7 @@ fn failed(error: queue_admin::Error) -> Error {
             Error::Refused(format!("{error}; list the queues with `ottla queue`"))
         }
         // It names the setting or the permission, which the general advice would replace.
-        queue_admin::Error::Cluster(client::Error::Refused { message, code })
+        queue_admin::Error::Cluster(client_core::Error::Refused { message, code })
             if !message.is_empty() && message != code.text() =>
         {
             Error::Refused(message)

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, queue};
+use client_core::{Admin, queue};
 use kafka_tools::error::Error;
 use wire::Str;
 

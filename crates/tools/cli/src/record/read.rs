@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Admin, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, Partitions, check,
 };
 use convert::DateFormat;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use kafka_tools::error::Error;
 use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
 use wire::Str;

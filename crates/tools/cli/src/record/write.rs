@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Delivery, Producer, ProducerConfig, ProducerRecord};
+use client_core::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use kafka_tools::error::Error;
 use kafka_tools::input::Input;
 use records::Header;

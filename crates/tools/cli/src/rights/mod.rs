@@ -9,7 +9,7 @@ mod why_denied;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use kafka_tools::error::Error;
 use metadata::Acl;
 use security::{

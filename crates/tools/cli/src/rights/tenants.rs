@@ -1,6 +1,6 @@
 //! The tenants as the operator sees them. Only a tenant's own rules apply to its users.
 
-use client::TenantDescription;
+use client_core::TenantDescription;
 use kafka_tools::error::Error;
 use metadata::Acl;
 use security::Principal;

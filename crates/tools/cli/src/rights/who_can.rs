@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use kafka_tools::error::Error;
 use metadata::Cidr;
 use security::{Decision, Principal, Role};

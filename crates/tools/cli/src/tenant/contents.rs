@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
+use client_core::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
 use config::tenant::of_service_topic;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};

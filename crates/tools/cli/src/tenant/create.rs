@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use kafka_tools::error::Error;
 use wire::ErrorCode;
 

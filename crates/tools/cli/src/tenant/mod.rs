@@ -5,7 +5,7 @@ mod create;
 mod limits;
 
 use clap::Subcommand;
-use client::{ConfigChange, TenantDescription};
+use client_core::{ConfigChange, TenantDescription};
 use config::tenant::{STATE, setting_name};
 use contents::Contents;
 use create::Create;

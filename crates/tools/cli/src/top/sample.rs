@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Partitions};
+use client_core::{Admin, Partitions};
 use env::{Env, Instant};
 use kafka_tools::error::Error;
 use wire::Str;

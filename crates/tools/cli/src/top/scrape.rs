@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use client::ClientConfig;
+use client_core::ClientConfig;
 use env::Env;
 use kafka_tools::error::Error;
 

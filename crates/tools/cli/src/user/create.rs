@@ -1,6 +1,6 @@
 //! `ottla user create`.
 
-use client::QuotaOp;
+use client_core::QuotaOp;
 use kafka_tools::error::Error;
 use wire::Str;
 

@@ -7,7 +7,7 @@ mod password;
 pub(super) mod rights;
 
 use clap::Subcommand;
-use client::{QuotaMatch, QuotaOp, ScramChange};
+use client_core::{QuotaMatch, QuotaOp, ScramChange};
 use create::Create;
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;

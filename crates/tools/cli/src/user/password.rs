@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use client::ScramChange;
+use client_core::ScramChange;
 use kafka_tools::error::Error;
 use security::ScramHash;
 use wire::Str;

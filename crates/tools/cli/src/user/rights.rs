@@ -1,6 +1,6 @@
 //! The ACLs of a user.
 
-use client::{AclRule, Error as ClientError, ResourcePattern};
+use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
 use wire::{ErrorCode, Str};

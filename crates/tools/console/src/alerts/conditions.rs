@@ -1,6 +1,6 @@
 //! Finds what alerts are about.
 
-use client::Admin;
+use client_core::Admin;
 
 use super::settings::Settings;
 use crate::api::groups::{committed, look_up};

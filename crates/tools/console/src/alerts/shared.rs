@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, Error, Replay, StateTopic};
+use client_core::{Cluster, Error, Replay, StateTopic};
 use tokio::sync::Mutex;
 use wire::messages::ApiVersionsRequest;
 use wire::{ErrorCode, Str};

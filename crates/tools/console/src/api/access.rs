@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{AclRule, QuotaOp, ResourcePattern, ScramChange};
+use client_core::{AclRule, QuotaOp, ResourcePattern, ScramChange};
 use security::{ITERATIONS_MIN, ScramHash};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -100,7 +100,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let rules = match admin.describe_acls(None).await {
         Ok(rules) => Some(rules),
         // Without an authorizer everybody may do everything.
-        Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => None,
+        Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => None,
         Err(error) => return Err(error.into()),
     };
     let roles = match &rules {

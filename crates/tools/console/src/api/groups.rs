@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, OffsetResult, TopicPartition};
+use client_core::{Admin, OffsetResult, TopicPartition};
 use serde_json::{Value, json};
 use web::Response;
 use wire::Str;

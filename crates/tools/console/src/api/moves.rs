@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, Reassignments};
+use client_core::{Admin, Reassignments};
 use reassignment::{Move, Survey, throttle};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -182,8 +182,9 @@ pub(crate) async fn cancel(call: Call) -> Result<Response, Error> {
     for (_, result) in admin.alter_partition_reassignments(none, true).await? {
         match result {
             // It was done in the meantime.
-            Err(client::Error::Refused {
-                code: wire::ErrorCode::NoReassignmentInProgress, ..
+            Err(client_core::Error::Refused {
+                code: wire::ErrorCode::NoReassignmentInProgress,
+                ..
             }) => {}
             result => result?,
         }

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::ProducerRecord;
+use client_core::ProducerRecord;
 use records::Header;
 use schema_client::{Part, SchemaId, Style};
 use serde::Deserialize;

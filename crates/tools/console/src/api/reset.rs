@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, GroupOffset, OffsetResult, TopicPartition};
+use client_core::{Admin, GroupOffset, OffsetResult, TopicPartition};
 use serde::Deserialize;
 use serde_json::json;
 use web::Response;

@@ -28,7 +28,7 @@ pub(super) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
         ..DescribeClusterRequest::default()
     };
     let response = call.cluster().call(&request).await?;
-    client::check(response.error_code, response.error_message.as_deref())?;
+    client_core::check(response.error_code, response.error_message.as_deref())?;
     Ok(response.cluster_authorized_operations & (1 << right as i32) != 0)
 }
 

@@ -1,6 +1,6 @@
 //! Role bindings and the members of custom roles, which are stored as ACLs.
 
-use client::{AclRule, ResourcePattern};
+use client_core::{AclRule, ResourcePattern};
 use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{ConfigChange, TOPIC_RESOURCE};
+use client_core::{ConfigChange, TOPIC_RESOURCE};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
@@ -68,7 +68,7 @@ async fn describe(call: &Call, kind: i8) -> Result<Response, Error> {
     // The source whose values the resource itself has: of a topic, or of one broker.
     let own = if kind == TOPIC_RESOURCE { 1 } else { 2 };
     for result in response.results {
-        client::check(result.error_code, result.error_message.as_deref())?;
+        client_core::check(result.error_code, result.error_message.as_deref())?;
         settings.extend(result.configs.iter().map(|setting| show(setting, own)));
     }
     answer(&json!({"settings": settings}))

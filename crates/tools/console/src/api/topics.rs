@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::NewTopic;
+use client_core::NewTopic;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use web::Response;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Cluster;
+use client_core::Cluster;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -30,7 +30,7 @@ pub(super) async fn survey(
     for broker in &picture.brokers {
         let connection = cluster.broker(broker.id).await?;
         let response = connection.call(&ListGroupsRequest::default()).await?;
-        client::check(response.error_code, None)?;
+        client_core::check(response.error_code, None)?;
         // Each broker lists the groups that it coordinates.
         let mut groups: Vec<Group> =
             response.groups.into_iter().map(|listed| group(&listed, broker.id)).collect();
@@ -79,7 +79,7 @@ async fn complete(
             picture,
             connectors,
         );
-        let bounds = |(topic, index): &client::TopicPartition| {
+        let bounds = |(topic, index): &client_core::TopicPartition| {
             let partition = picture.topic(topic).and_then(|topic| topic.partition(*index));
             partition.map_or((None, None), |partition| (partition.start, partition.end))
         };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::TopicPartition;
+use client_core::TopicPartition;
 use wire::Str;
 
 use super::picture::Progress;

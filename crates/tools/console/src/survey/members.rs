@@ -1,6 +1,6 @@
 //! Describes the members of groups and their assignments, for each of Kafka's group protocols.
 
-use client::{Cluster, TopicPartition};
+use client_core::{Cluster, TopicPartition};
 use wire::consumer_protocol::ConsumerProtocolAssignment;
 use wire::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest,
@@ -18,7 +18,7 @@ pub(crate) struct Member {
 }
 
 /// Each group's id with its members, or with the coordinator's error.
-type Described = Vec<(Str, Result<Vec<Member>, client::Error>)>;
+type Described = Vec<(Str, Result<Vec<Member>, client_core::Error>)>;
 
 /// The responses of the four protocols have the same fields, but no common type.
 macro_rules! described {
@@ -31,7 +31,7 @@ macro_rules! described {
                 host: $member.client_host,
             });
             let members = members.collect();
-            let checked = client::check($group.error_code, $group.error_message.as_deref());
+            let checked = client_core::check($group.error_code, $group.error_message.as_deref());
             ($group.group_id, checked.map(|()| members))
         });
         groups.collect()

@@ -1,6 +1,6 @@
 //! Reads the cluster's mirror links.
 
-use client::Cluster;
+use client_core::Cluster;
 use mirror::{LinkReport, Links, STATE_TOPIC};
 use wire::Str;
 

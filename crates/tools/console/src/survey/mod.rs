@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use history::History;
 use tokio::sync::{Notify, watch};
@@ -301,7 +301,7 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
-    use client::ClientConfig;
+    use client_core::ClientConfig;
     use env::Sim;
 
     use super::*;

@@ -1,6 +1,6 @@
 //! Asks for the disks of the brokers, and the sizes of their logs.
 
-use client::{Admin, Cluster};
+use client_core::{Admin, Cluster};
 
 use super::picture::{ClusterSnapshot, Dir};
 use super::places;

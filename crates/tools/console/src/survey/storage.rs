@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Cluster;
+use client_core::Cluster;
 use serde::Serialize;
 use wire::Str;
 

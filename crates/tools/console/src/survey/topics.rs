@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use client::Cluster;
+use client_core::Cluster;
 use env::Instant;
 use wire::messages::metadata_response::MetadataResponseTopic;
 

@@ -7,7 +7,7 @@ mod wanted;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, IsTerminal as _};
 
-use client::{AclRule, Admin, ResourcePattern};
+use client_core::{AclRule, Admin, ResourcePattern};
 use env::Env;
 
 use crate::connect::admin;

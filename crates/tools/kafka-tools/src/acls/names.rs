@@ -1,6 +1,6 @@
 //! The names of resource types, pattern types, operations and permissions.
 
-use client::{AclRule, ResourcePattern};
+use client_core::{AclRule, ResourcePattern};
 
 pub(super) const TOPIC: i8 = 2;
 pub(super) const GROUP: i8 = 3;

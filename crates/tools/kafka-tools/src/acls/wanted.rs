@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{AclRule, ResourcePattern};
+use client_core::{AclRule, ResourcePattern};
 use wire::Str;
 
 use super::names::{

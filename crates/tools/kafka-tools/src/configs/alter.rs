@@ -1,6 +1,6 @@
 //! `kafka-configs --alter`.
 
-use client::ConfigChange;
+use client_core::ConfigChange;
 use wire::Str;
 
 use super::entity::Kind;

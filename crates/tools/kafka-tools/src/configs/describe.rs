@@ -1,6 +1,6 @@
 //! `kafka-configs --describe`.
 
-use client::ConfigEntry;
+use client_core::ConfigEntry;
 use wire::{ErrorCode, Str};
 
 use super::entity::Kind;
@@ -122,7 +122,7 @@ async fn names(context: &Context<'_>, kind: Kind) -> Result<Vec<Str>, Error> {
         let problem = "This Admin API is not yet supported when communicating directly with the \
                        controller quorum.";
         let code = ErrorCode::UnsupportedEndpointType.code();
-        return Err(client::Error::refused(code, Some(problem)).into());
+        return Err(client_core::Error::refused(code, Some(problem)).into());
     }
     Ok(match kind {
         Kind::Topics => {

@@ -7,7 +7,7 @@ mod entity;
 mod options;
 mod quotas;
 
-use client::Admin;
+use client_core::Admin;
 use env::Env;
 
 use crate::connect::admin;

@@ -1,6 +1,6 @@
 //! Quotas of users, clients and IP addresses, and SCRAM credentials of users.
 
-use client::{QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, ScramChange};
+use client_core::{QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, ScramChange};
 use security::ScramHash;
 use wire::Str;
 

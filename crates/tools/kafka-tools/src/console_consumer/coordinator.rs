@@ -1,7 +1,7 @@
 //! Formats records of the coordinators' topics as one JSON object each, like Apache Kafka's
 //! formatters.
 
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use wire::DecodeError;
 use wire::shape::{Pair, key_json};
 use wire::stored::{group, share, txn};

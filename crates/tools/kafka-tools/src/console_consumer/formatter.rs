@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use records::TimestampType;
 
 use super::coordinator;

@@ -7,7 +7,7 @@ mod options;
 
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer};
+use client_core::{ConsumedRecord, Consumer};
 use env::Env;
 
 use crate::clients::consumer_config;

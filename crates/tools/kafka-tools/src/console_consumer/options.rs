@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::OffsetReset;
+use client_core::OffsetReset;
 use wire::Str;
 
 use crate::error::Error;

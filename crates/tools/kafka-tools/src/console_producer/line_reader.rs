@@ -1,7 +1,7 @@
 //! Converts input lines to records.
 
 use bytes::Bytes;
-use client::ProducerRecord;
+use client_core::ProducerRecord;
 use records::Header;
 use wire::Str;
 

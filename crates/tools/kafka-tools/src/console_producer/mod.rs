@@ -6,7 +6,7 @@ mod options;
 use std::io::IsTerminal;
 use std::sync::Arc;
 
-use client::{Delivery, Producer, ProducerRecord};
+use client_core::{Delivery, Producer, ProducerRecord};
 use env::Env;
 use tokio::sync::mpsc;
 use wire::Str;
@@ -83,7 +83,7 @@ impl Sizes {
         Self { topic: record.topic.clone(), key: size(&record.key), value: size(&record.value) }
     }
 
-    fn failure(&self, error: &client::Error) -> String {
+    fn failure(&self, error: &client_core::Error) -> String {
         let size = |size: Option<usize>| match size {
             Some(size) => format!("{size} bytes"),
             None => "null".to_owned(),
@@ -149,7 +149,7 @@ impl Lines<'_> {
         };
         if self.settings.sync {
             self.producer.flush().await;
-            let settled: Result<_, Arc<client::Error>> = delivery.settled().await;
+            let settled: Result<_, Arc<client_core::Error>> = delivery.settled().await;
             return match settled {
                 Ok(_) => Ok(()),
                 Err(error) => Err(Error::Refused(error.to_string())),

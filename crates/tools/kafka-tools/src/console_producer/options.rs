@@ -146,7 +146,7 @@ pub(super) fn settings(
     }
     let either = |old, new| if given.has(old) { old } else { new };
     let servers = given.one("bootstrap-server")?.unwrap_or_default();
-    if client::ClientConfig::new(servers, "").is_err() {
+    if client_core::ClientConfig::new(servers, "").is_err() {
         let text = "Please provide valid host:port like host1:9091,host2:9092\n";
         return Err(Refused(text.to_owned()).into());
     }

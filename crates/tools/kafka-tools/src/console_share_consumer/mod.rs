@@ -4,7 +4,7 @@ mod options;
 
 use std::time::Duration;
 
-use client::{AcknowledgeType, ShareConsumer};
+use client_core::{AcknowledgeType, ShareConsumer};
 use env::Env;
 
 use crate::clients::consumer_config;
@@ -106,7 +106,7 @@ impl Run<'_> {
         ));
     }
 
-    fn show(&mut self, record: &client::ConsumedRecord) -> Result<(), Error> {
+    fn show(&mut self, record: &client_core::ConsumedRecord) -> Result<(), Error> {
         self.shown += 1;
         let mut text = Vec::new();
         match self.formatter.show(record, &mut text) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::AcknowledgeType;
+use client_core::AcknowledgeType;
 use wire::Str;
 
 use crate::error::Error;

@@ -1,6 +1,6 @@
 //! `kafka-consumer-groups --delete` and `--delete-offsets`.
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error};

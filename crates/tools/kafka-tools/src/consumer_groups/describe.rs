@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{GroupOffset, Partitions};
+use client_core::{GroupOffset, Partitions};
 use wire::Str;
 
 use super::description::{Description, Member, describe};

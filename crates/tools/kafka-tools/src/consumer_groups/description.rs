@@ -1,6 +1,6 @@
 //! The description of a group, for both the consumer protocol and the classic one.
 
-use client::{Admin, Error as ClientError};
+use client_core::{Admin, Error as ClientError};
 use wire::consumer_protocol::ConsumerProtocolAssignment;
 use wire::messages::consumer_group_describe_response::Assignment;
 use wire::{Bytes, ErrorCode, Reader, Str};

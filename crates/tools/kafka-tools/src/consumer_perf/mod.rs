@@ -4,7 +4,7 @@ mod options;
 
 use std::time::Duration;
 
-use client::{Consumer, Rebalance};
+use client_core::{Consumer, Rebalance};
 use env::{Env, Instant};
 
 use crate::clients::consumer_config;

@@ -5,7 +5,7 @@ pub(crate) mod plan;
 
 use std::time::Duration;
 
-use client::Admin;
+use client_core::Admin;
 use env::Env;
 use wire::Str;
 use wire::messages::list_groups_response::ListedGroup;

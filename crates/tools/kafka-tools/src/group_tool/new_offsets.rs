@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Error as ClientError, GroupOffset, Partitions};
+use client_core::{Error as ClientError, GroupOffset, Partitions};
 use wire::{ErrorCode, Str};
 
 use super::{Context, Kind, plan};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Partitions;
+use client_core::Partitions;
 use wire::Str;
 
 use crate::error::Error;

@@ -6,7 +6,7 @@ mod stats;
 
 use std::sync::Arc;
 
-use client::{Delivery, Error as ClientError, Producer, ProducerRecord};
+use client_core::{Delivery, Error as ClientError, Producer, ProducerRecord};
 use env::{Env, Instant};
 use tokio::sync::mpsc;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Partitions;
+use client_core::Partitions;
 use wire::Str;
 
 use super::{Context, Error, Replica, moves, plan, plural, throttle};

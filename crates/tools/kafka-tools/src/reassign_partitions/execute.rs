@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::{Error as ClientError, Partitions};
+use client_core::{Error as ClientError, Partitions};
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error, moves, plan, plural, throttle};

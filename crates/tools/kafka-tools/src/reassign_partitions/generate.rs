@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{Error as ClientError, Partitions};
+use client_core::{Error as ClientError, Partitions};
 use env::Random;
 use wire::{ErrorCode, Str};
 

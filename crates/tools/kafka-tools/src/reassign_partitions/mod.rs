@@ -11,7 +11,7 @@ mod verify;
 
 use std::collections::BTreeMap;
 
-use client::{Admin, Error as ClientError, Partitions};
+use client_core::{Admin, Error as ClientError, Partitions};
 use env::Env;
 use wire::{ErrorCode, Str};
 
@@ -80,7 +80,7 @@ impl Context<'_> {
                 let problem = format!("Topic {name} not found.");
                 return Err(ClientError::refused(topic.error_code, Some(&problem)).into());
             }
-            client::check(topic.error_code, None)?;
+            client_core::check(topic.error_code, None)?;
             for partition in topic.partitions {
                 found.insert((name.clone(), partition.partition_index), partition.replica_nodes);
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Error as ClientError, Partitions};
+use client_core::{Error as ClientError, Partitions};
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error, Place, Replica, plural};

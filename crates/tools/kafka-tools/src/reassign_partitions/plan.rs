@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Partitions;
+use client_core::Partitions;
 use serde_json::Value;
 use wire::Str;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{ConfigChange, Partitions, Reassignments, TOPIC_RESOURCE};
+use client_core::{ConfigChange, Partitions, Reassignments, TOPIC_RESOURCE};
 use wire::Str;
 
 use super::{Context, Error, plural};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use client::{ConsumedRecord, ShareConsumer};
+use client_core::{ConsumedRecord, ShareConsumer};
 use env::{Env, Instant};
 use tokio::sync::mpsc;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use wire::{ErrorCode, Str};
 
 use super::internal_topics::{self, input_topics};

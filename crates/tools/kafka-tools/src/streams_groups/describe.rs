@@ -1,6 +1,6 @@
 //! `kafka-streams-groups --describe`.
 
-use client::{GroupOffset, Partitions};
+use client_core::{GroupOffset, Partitions};
 use wire::Str;
 use wire::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Member, TaskIds,

@@ -46,7 +46,10 @@ pub(super) fn of(context: &mut Context<'_>, group: &DescribedGroup) -> Result<Ve
 ///
 /// # Errors
 /// The error of the first topic that cannot be deleted.
-pub(super) async fn delete(context: &Context<'_>, topics: &[Str]) -> Result<(), client::Error> {
+pub(super) async fn delete(
+    context: &Context<'_>,
+    topics: &[Str],
+) -> Result<(), client_core::Error> {
     let results = context.admin.delete_topics(topics).await?;
     results.into_iter().try_for_each(|(_, result)| result)
 }

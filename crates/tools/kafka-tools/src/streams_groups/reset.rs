@@ -1,6 +1,6 @@
 //! `kafka-streams-groups --reset-offsets`.
 
-use client::Error as ClientError;
+use client_core::Error as ClientError;
 use wire::{ErrorCode, Str};
 
 use super::internal_topics::{self, input_topics};

@@ -3,7 +3,7 @@
 
 mod offsets;
 
-use client::{Admin, Error as ClientError, remove_member, remove_streams_member};
+use client_core::{Admin, Error as ClientError, remove_member, remove_streams_member};
 use env::Env;
 use wire::{ErrorCode, Str};
 

@@ -30,9 +30,9 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     for (_, result) in context.admin.create_topics(vec![topic]).await? {
         match result {
             Ok(_) => {}
-            Err(client::Error::Refused { code: wire::ErrorCode::TopicAlreadyExists, .. })
-                if given.has("if-not-exists") =>
-            {
+            Err(client_core::Error::Refused {
+                code: wire::ErrorCode::TopicAlreadyExists, ..
+            }) if given.has("if-not-exists") => {
                 return Ok(());
             }
             Err(error) => return Err(error.into()),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{ConfigEntry, Reassignments, TOPIC_RESOURCE, TopicDescription};
+use client_core::{ConfigEntry, Reassignments, TOPIC_RESOURCE, TopicDescription};
 use wire::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition as Partition;
 use wire::{Str, Uuid};
 

@@ -7,7 +7,7 @@ mod describe;
 mod list;
 mod options;
 
-use client::{Admin, NewTopic};
+use client_core::{Admin, NewTopic};
 use env::Env;
 use wire::Str;
 

@@ -1,6 +1,6 @@
 //! `kafka-transactions abort`: ends a producer's open transaction in a partition.
 
-use client::{AbortedProducer, Admin, Error as ClientError};
+use client_core::{AbortedProducer, Admin, Error as ClientError};
 use wire::{ErrorCode, Str};
 
 use super::{failed, partition};

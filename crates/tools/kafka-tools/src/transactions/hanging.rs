@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Admin, Error as ClientError, TransactionFilter};
+use client_core::{Admin, Error as ClientError, TransactionFilter};
 use wire::messages::describe_producers_response::ProducerState;
 use wire::{ErrorCode, Str};
 
@@ -106,7 +106,7 @@ async fn partitions(
     let response = admin.cluster().metadata(topics).await.map_err(|error| failed_to(&error))?;
     let mut found = Vec::new();
     for topic in response.topics {
-        client::check(topic.error_code, None).map_err(|error| failed_to(&error))?;
+        client_core::check(topic.error_code, None).map_err(|error| failed_to(&error))?;
         let name = topic.name.unwrap_or_default();
         for partition in topic.partitions {
             if broker.is_none_or(|broker| partition.replica_nodes.contains(&broker)) {

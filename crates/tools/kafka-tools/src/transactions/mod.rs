@@ -3,7 +3,7 @@
 mod abort;
 pub mod hanging;
 
-use client::{Admin, Error as ClientError, TransactionFilter};
+use client_core::{Admin, Error as ClientError, TransactionFilter};
 use env::Env;
 use wire::{ErrorCode, Str};
 

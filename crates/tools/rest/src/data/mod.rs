@@ -5,7 +5,7 @@ mod text;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::{Decoder, Format, Part, compact};
 use serde_json::value::RawValue;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
-use client::{ConsumedRecord, TopicPartition};
+use client_core::{ConsumedRecord, TopicPartition};
 use env::Instant;
 use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
+use client_core::{
+    ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition,
+};
 use env::Instant;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::{Anchored, Input};

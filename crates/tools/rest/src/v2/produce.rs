@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::ProducerRecord;
+use client_core::ProducerRecord;
 use schema_client::{Format, ParsedSchema, Part, SchemaSelector, Style};
 use serde::Deserialize;
 use serde_json::value::RawValue;

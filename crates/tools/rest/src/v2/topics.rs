@@ -1,6 +1,6 @@
 //! Topics, partitions, brokers.
 
-use client::TOPIC_RESOURCE;
+use client_core::TOPIC_RESOURCE;
 use serde_json::{Value, json};
 use web::Response;
 use wire::Str;

@@ -1,6 +1,6 @@
 //! Who may do what.
 
-use client::{AclRule, ResourcePattern};
+use client_core::{AclRule, ResourcePattern};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;

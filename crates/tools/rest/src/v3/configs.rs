@@ -1,6 +1,6 @@
 //! Settings of topics, of brokers, and of all brokers together.
 
-use client::ConfigEntry;
+use client_core::ConfigEntry;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Response;
@@ -194,7 +194,7 @@ async fn change(call: &Call, owner: &Owner, changes: Changes) -> Result<Response
         _ => cluster.control().await?,
     };
     for result in connection.call(&request).await?.responses {
-        client::check(result.error_code, result.error_message.as_deref())?;
+        client_core::check(result.error_code, result.error_message.as_deref())?;
     }
     Ok(Response::empty())
 }

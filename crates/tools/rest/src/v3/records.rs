@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::{Delivered, Delivery, ProducerRecord};
+use client_core::{Delivered, Delivery, ProducerRecord};
 use records::Header;
 use schema_client::{Format, Part, SchemaSelector, Style, SubjectVersion};
 use serde::{Deserialize, Serialize};

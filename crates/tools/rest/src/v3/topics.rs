@@ -53,7 +53,7 @@ pub(super) async fn list(call: Call) -> Result<Response, Error> {
 pub(super) async fn find(call: &Call, name: &Str) -> Result<MetadataResponseTopic, Error> {
     let metadata = call.proxy.cluster().metadata(Some(std::slice::from_ref(name))).await?;
     let found = metadata.topics.into_iter().next().ok_or_else(Error::no_path)?;
-    client::check(found.error_code, None)?;
+    client_core::check(found.error_code, None)?;
     Ok(found)
 }
 
@@ -118,7 +118,7 @@ pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
     };
     let response = call.proxy.cluster().call_control(&request).await?;
     let made = response.topics.into_iter().next().ok_or_else(Error::no_path)?;
-    client::check(made.error_code, made.error_message.as_deref())?;
+    client_core::check(made.error_code, made.error_message.as_deref())?;
     let count = |count: i64| usize::try_from(count).unwrap_or_default();
     let counts = (count(made.num_partitions.into()), count(made.replication_factor.into()));
     let shown = topic(&place, &new.topic_name, counts, false);

@@ -1,6 +1,6 @@
 //! The schema history: table definitions by binlog position, in a topic with Debezium's format.
 
-use client::{
+use client_core::{
     ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, Security, StateTopic,
 };
 use connector::{Error, SettingError, Settings};
@@ -54,7 +54,7 @@ impl History {
         })
     }
 
-    fn failed(&self, error: &client::Error) -> Error {
+    fn failed(&self, error: &client_core::Error) -> Error {
         Error::Retry(format!("schema history topic {}: {error}", self.topic.name()))
     }
 

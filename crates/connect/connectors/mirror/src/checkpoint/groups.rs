@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::{
+use client_core::{
     Admin, Cluster, ErrorCode, GroupOffset, Partitions, Replay, StateTopic, Str, TopicPartition,
 };
 use connector::{Error, SettingError, Settings, SourceRecord};
@@ -181,8 +181,9 @@ impl Groups {
                 }
             };
             match committed.await {
-                Ok(()) | Err(client::Error::Refused { code: ErrorCode::UnknownMemberId, .. }) => {}
-                Err(error @ client::Error::Refused { .. }) => {
+                Ok(())
+                | Err(client_core::Error::Refused { code: ErrorCode::UnknownMemberId, .. }) => {}
+                Err(error @ client_core::Error::Refused { .. }) => {
                     tracing::warn!("cannot commit the offsets of group {group}: {error}");
                 }
                 Err(error) => return Err(failure("commit offsets on the target", &error)),

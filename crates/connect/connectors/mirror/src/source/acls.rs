@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{AclRule, ResourcePattern, Str, TOPIC_RESOURCE};
+use client_core::{AclRule, ResourcePattern, Str, TOPIC_RESOURCE};
 
 // Codes of DescribeAcls.
 pub(super) const LITERAL: i8 = 3;

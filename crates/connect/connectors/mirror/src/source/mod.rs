@@ -6,7 +6,7 @@ mod task;
 mod topics;
 
 use async_trait::async_trait;
-use client::{ConsumerConfig, Isolation, OffsetReset};
+use client_core::{ConsumerConfig, Isolation, OffsetReset};
 use connector::{
     Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
     SourceOffsets, SourceTask,

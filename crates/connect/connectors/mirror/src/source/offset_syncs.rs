@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{
+use client_core::{
     Cluster, Delivery, Producer, ProducerConfig, ProducerRecord, StateTopic, Str, TopicPartition,
 };
 use connector::{Error, Settings};

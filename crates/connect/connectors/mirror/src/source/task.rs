@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client::{Cluster, Consumer, OffsetReset, PartitionRecords, Str, TopicPartition};
+use client_core::{Cluster, Consumer, OffsetReset, PartitionRecords, Str, TopicPartition};
 use connector::{
     Data, Error, Header, JsonObject, Kind, Record, Schema, Settings, SourceOffsets, SourceRecord,
     SourceTask, Value,
@@ -115,7 +115,7 @@ impl Task {
         let data = |bytes: Option<Bytes>| {
             Data::new(Arc::clone(&self.schema), bytes.map_or(Value::Null, Value::Bytes))
         };
-        let header = |it: client::Header| Header {
+        let header = |it: client_core::Header| Header {
             name: String::from_utf8_lossy(&it.key).into(),
             data: data(it.value),
         };

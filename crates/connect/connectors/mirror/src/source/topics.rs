@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{
+use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, ErrorCode, NewTopic, ResourcePattern, Str,
     TOPIC_RESOURCE, TopicPartition,
 };
@@ -165,7 +165,7 @@ impl Topics {
         };
         match result {
             Ok(()) => tracing::info!("topic {remote} has {count} partitions, as its source has"),
-            Err(client::Error::Refused {
+            Err(client_core::Error::Refused {
                 code: ErrorCode::TopicAlreadyExists | ErrorCode::InvalidPartitions,
                 ..
             }) => {}
@@ -219,7 +219,9 @@ impl Topics {
     /// Creates ACLs on the target. None is removed.
     async fn copy_acls(&self) -> Result<(), Error> {
         let acls = match self.source.describe_acls(None).await {
-            Err(client::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => return Ok(()),
+            Err(client_core::Error::Refused { code: ErrorCode::SecurityDisabled, .. }) => {
+                return Ok(());
+            }
             acls => acls.map_err(|error| failure("read the source's ACLs", &error))?,
         };
         for (topic, rules) in acls::by_topic(&acls) {
@@ -245,13 +247,15 @@ impl Topics {
         &self,
         pattern: &ResourcePattern,
         rules: Vec<AclRule>,
-    ) -> Result<(), client::Error> {
+    ) -> Result<(), client_core::Error> {
         let (grants, denials): (Vec<_>, Vec<_>) =
             rules.into_iter().partition(|rule| rule.permission == ALLOW);
         for denial in denials {
             match self.target.create_acls(pattern, &[denial]).await {
                 // An invalid host, which older brokers accept, matches no client.
-                Err(error @ client::Error::Refused { code: ErrorCode::InvalidRequest, .. }) => {
+                Err(
+                    error @ client_core::Error::Refused { code: ErrorCode::InvalidRequest, .. },
+                ) => {
                     tracing::warn!("skipping an ACL of topic {}: {error}", pattern.name);
                 }
                 created => created?,

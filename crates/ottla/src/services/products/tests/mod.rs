@@ -5,7 +5,7 @@ mod permissions;
 mod tenant_services;
 mod tenants;
 
-use client::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
+use client_core::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern, Security};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim};
 use node::Loggers;
@@ -402,13 +402,13 @@ fn a_topic_with_schemas_refuses_what_does_not_fit() {
             ),
             ("schema.validation.strict", "true"),
         ];
-        let topic = client::NewTopic {
+        let topic = client_core::NewTopic {
             name: Str::from_static("orders"),
             partitions: Some(1),
             configs: configs
                 .map(|(name, value)| (Str::from_static(name), Str::from_static(value)))
                 .into(),
-            ..client::NewTopic::default()
+            ..client_core::NewTopic::default()
         };
         let created = Admin::new(&cluster).create_topics(vec![topic]).await.expect("an answer");
         assert!(created.iter().all(|(_, result)| result.is_ok()), "{created:?}");

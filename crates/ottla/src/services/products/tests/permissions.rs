@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Admin, ClientConfig, Cluster, ScramChange, Security, UserLogins, Users};
+use client_core::{Admin, ClientConfig, Cluster, ScramChange, Security, UserLogins, Users};
 use env::{Env, Sim};
 use security::ScramHash;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Admin, ClientConfig, Cluster, ConfigChange, ScramChange, Security};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange, ScramChange, Security};
 use env::Sim;
 use serde_json::{Value, json};
 use web::Method;

@@ -1,6 +1,6 @@
 //! Every service of a node serves the user of a tenant within that tenant, or rejects it.
 
-use client::{Admin, ConfigChange};
+use client_core::{Admin, ConfigChange};
 use env::Sim;
 use web::Method;
 use wire::Str;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Error, check};
+use client_core::{Error, check};
 use wire::consumer_protocol::consumer_protocol_assignment as assigned;
 use wire::consumer_protocol::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use wire::messages::join_group_request::JoinGroupRequestProtocol;

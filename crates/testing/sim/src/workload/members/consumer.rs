@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{Error, check};
+use client_core::{Error, check};
 use wire::messages::consumer_group_heartbeat_request::TopicPartitions;
 use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use wire::{Str, Uuid};

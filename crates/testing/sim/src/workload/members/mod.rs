@@ -11,7 +11,7 @@ mod holding;
 
 use std::time::Duration;
 
-use client::Error;
+use client_core::Error;
 use wire::{ApiRequest, Str};
 
 use super::{Client, Phase};

@@ -3,8 +3,8 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use client::queue::header;
-use client::{Admin, ConsumedRecord, Consumer, ConsumerConfig, Error, OffsetReset};
+use client_core::queue::header;
+use client_core::{Admin, ConsumedRecord, Consumer, ConsumerConfig, Error, OffsetReset};
 use wire::Str;
 
 use super::{DEAD_LETTER_PARTITIONS, DEAD_LETTER_TOPIC, TOPIC};

@@ -6,8 +6,8 @@ mod worker;
 
 use std::time::Duration;
 
-use client::queue::{DEAD_LETTER_ENABLE, header};
-use client::{
+use client_core::queue::{DEAD_LETTER_ENABLE, header};
+use client_core::{
     Admin, ConfigChange, Error, Header, NewTopic, Producer, ProducerConfig, ProducerRecord,
     TOPIC_RESOURCE,
 };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{AcknowledgeType, ConsumerConfig, Error, ShareEvent, ShareStream};
+use client_core::{AcknowledgeType, ConsumerConfig, Error, ShareEvent, ShareStream};
 use env::watch;
 
 use super::{GROUP, TOPIC};

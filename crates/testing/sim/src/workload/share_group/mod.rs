@@ -6,7 +6,7 @@ mod session;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{Admin, Cluster, ConfigChange, Connection, Error, check};
+use client_core::{Admin, Cluster, ConfigChange, Connection, Error, check};
 use wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use wire::{Str, Uuid};
 

@@ -1,6 +1,6 @@
 //! Which records a request selects: by timestamp, search text and filters.
 
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::Part;
 
 use super::field::Fields;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use client::{ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition};
+use client_core::{
+    ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, TopicPartition,
+};
 use env::{Env, Instant};
 
 use super::range::Ranges;

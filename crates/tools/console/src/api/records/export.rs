@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::Part;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

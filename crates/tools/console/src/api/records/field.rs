@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::Part;
 use serde_json::value::RawValue;
 

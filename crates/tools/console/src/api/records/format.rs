@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::Part;
 use serde::Serialize;
 use web::url::Query;

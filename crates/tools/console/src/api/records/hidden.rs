@@ -1,6 +1,6 @@
 //! Finds out which records an open transaction hides, and whose it is.
 
-use client::TopicPartition;
+use client_core::TopicPartition;
 use serde::Serialize;
 
 use super::range::Ranges;

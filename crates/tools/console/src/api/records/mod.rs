@@ -13,7 +13,7 @@ mod range;
 mod scan;
 
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use schema_client::Part;
 use serde::Serialize;
 

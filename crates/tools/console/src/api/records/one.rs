@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{
+use client_core::{
     Admin, ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset, ProducerRecord,
 };
 use serde::Deserialize;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::{OffsetResult, TopicPartition};
+use client_core::{OffsetResult, TopicPartition};
 use web::url::Query;
 use wire::Str;
 

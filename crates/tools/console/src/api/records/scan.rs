@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::ConsumedRecord;
+use client_core::ConsumedRecord;
 use env::Instant;
 use serde_json::json;
 use tokio::sync::mpsc;
