@@ -10,8 +10,9 @@ mod topic;
 use std::collections::BTreeMap;
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -56,10 +57,6 @@ pub(crate) fn serve(options: &Options) -> Result<()> {
     Ok(())
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Server {
     fn serve_connection(&self, stream: TcpStream) -> Result<()> {
         stream.set_nodelay(true)?;
@@ -93,7 +90,7 @@ impl Server {
                 responder.send(&CreateTopicsResponse::default())
             }
             Request::DeleteTopics(request) => {
-                lock(&self.topics).retain(|_, topic| !request.topic_names.contains(&topic.name));
+                self.topics.lock().retain(|_, topic| !request.topic_names.contains(&topic.name));
                 responder.send(&DeleteTopicsResponse::default())
             }
             _ => Err(format!("{} is not supported", responder.api).into()),
@@ -101,14 +98,14 @@ impl Server {
     }
 
     fn topic(&self, id: Uuid) -> Result<Arc<Topic>> {
-        Ok(Arc::clone(lock(&self.topics).get(&id).ok_or("unknown topic")?))
+        Ok(Arc::clone(self.topics.lock().get(&id).ok_or("unknown topic")?))
     }
 
     fn create(&self, request: &CreateTopicsRequest) -> Result<()> {
         for wanted in &request.topics {
             let id = Uuid::from_halves(1, records::crc32c(wanted.name.as_bytes()).into());
             let topic = Topic::create(wanted, &self.directory, self.storage)?;
-            lock(&self.topics).insert(id, Arc::new(topic));
+            self.topics.lock().insert(id, Arc::new(topic));
         }
         Ok(())
     }
@@ -116,7 +113,7 @@ impl Server {
     fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
         let is_wanted =
             |name| request.topics.iter().flatten().any(|topic| topic.name.as_ref() == Some(name));
-        let topics = lock(&self.topics);
+        let topics = self.topics.lock();
         let topics = topics.iter().filter(|(_, topic)| is_wanted(&topic.name));
         let topics = topics.map(|(id, topic)| {
             let partitions = (0..topic.partition_count).map(|partition_index| {

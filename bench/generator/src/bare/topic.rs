@@ -1,8 +1,8 @@
 //! Produce and Fetch of the bare server.
 
 use std::path::Path;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use records::{BatchView, StampedBatch};
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -11,7 +11,6 @@ use wire::messages::produce_response::{PartitionProduceResponse, TopicProduceRes
 use wire::messages::{FetchRequest, FetchResponse, ProduceResponse};
 use wire::{Records, Str};
 
-use super::lock;
 use super::output::Responder;
 use super::storage::{Kind, Storage};
 use crate::Result;
@@ -45,7 +44,7 @@ impl Topic {
     }
 
     pub(super) fn produce(&self, data: &TopicProduceData, responder: &Responder) -> Result<()> {
-        let (mut state, mut partition_responses) = (lock(&self.state), Vec::new());
+        let (mut state, mut partition_responses) = (self.state.lock(), Vec::new());
         for data in &data.partition_data {
             let bytes = data.records.as_ref().and_then(Records::as_bytes).ok_or("no records")?;
             BatchView::first(bytes)?.ok_or("incomplete batch")?.verify_crc()?;
@@ -66,7 +65,7 @@ impl Topic {
     }
 
     pub(super) fn fetch(&self, request: FetchRequest, responder: Responder) -> Result<()> {
-        let (mut state, mut partitions) = (lock(&self.state), Vec::new());
+        let (mut state, mut partitions) = (self.state.lock(), Vec::new());
         let mut left = u64::try_from(request.max_bytes)?;
         for wanted in request.topics.iter().flat_map(|topic| &topic.partitions) {
             let log = state.log(wanted.partition)?;

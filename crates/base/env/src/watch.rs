@@ -131,7 +131,8 @@ impl<T> Receiver<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
+
+    use parking_lot::Mutex;
 
     use tokio::task::{spawn, yield_now};
 
@@ -145,7 +146,7 @@ mod tests {
             let (mut receiver, order) = (sender.subscribe(), Arc::clone(&order));
             spawn(async move {
                 assert_eq!(receiver.wait_for(|value| *value == 2).await.unwrap(), 2);
-                order.lock().unwrap().push(number);
+                order.lock().push(number);
             })
         };
         let tasks: Vec<_> = (0..20).map(wait).collect();
@@ -156,7 +157,7 @@ mod tests {
         for task in tasks {
             task.await.unwrap();
         }
-        assert_eq!(*order.lock().unwrap(), Vec::from_iter(0..20));
+        assert_eq!(*order.lock(), Vec::from_iter(0..20));
     }
 
     #[tokio::test]

@@ -7,10 +7,11 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use env::{Env, Executor, Instant};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The deadlines of the connections of one data thread.
 #[derive(Debug)]
@@ -98,7 +99,7 @@ impl Deadlines {
     }
 
     fn lock(&self) -> MutexGuard<'_, Waits> {
-        self.waits.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waits.lock()
     }
 }
 
@@ -156,11 +157,11 @@ mod tests {
                 deadlines.reached(start + SECOND * seconds).await;
                 let took = env.now() - start;
                 assert!(took >= SECOND * seconds && took < SECOND * (seconds + 1), "{took:?}");
-                ended.lock().expect("no panic").push(seconds);
+                ended.lock().push(seconds);
             };
             // Some come before the timer that runs, some after it.
             tokio::join!(wait(5), wait(3), wait(4), wait(1), wait(9), wait(0));
-            assert_eq!(*ended.lock().expect("no panic"), [0, 1, 3, 4, 5, 9]);
+            assert_eq!(*ended.lock(), [0, 1, 3, 4, 5, 9]);
             deadlines.reached(start).await;
             deadlines.reached(env.now() + SECOND).await;
             assert_eq!(env.now().duration_since(start).as_secs(), 10);

@@ -1,10 +1,9 @@
 //! Limits log lines that clients can cause to one per second.
 
-use std::sync::Mutex;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use env::{Clock, Instant};
+use parking_lot::Mutex;
 
 /// Lets one line through per second and counts the others.
 #[derive(Debug, Default)]
@@ -22,7 +21,7 @@ impl LogGate {
     /// If a line may be written now: the number of lines left out since the last one.
     pub(crate) fn pass(&self, clock: &Clock) -> Option<u64> {
         let now = clock.now();
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         if state.closed_until.is_some_and(|until| now < until) {
             state.suppressed += 1;
             return None;

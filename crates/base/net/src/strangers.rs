@@ -3,7 +3,9 @@
 //! They are bounded by themselves, so that strangers cannot take the places of others.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::open_connections::Member;
 
@@ -33,7 +35,7 @@ impl Strangers {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Member>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

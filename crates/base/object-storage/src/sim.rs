@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use env::Env;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{Backend, Error, ErrorKind, Object, Page, PutMode, Store};
 
@@ -102,7 +103,7 @@ impl SimStore {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,10 +1,11 @@
 //! The server's side: certificates that can be renewed while connections are accepted.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use env::{Clock, Env, Files, Socket, SocketReader, SocketWriter};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::SingleCertAndKey;
 use rustls::{ServerConfig, ServerConnection};
@@ -75,7 +76,7 @@ impl Acceptor {
 
     /// Takes other settings. What they name counts after [`renew`](Self::renew).
     pub fn set(&self, settings: Settings) {
-        self.tried.lock().unwrap_or_else(PoisonError::into_inner).settings = settings;
+        self.tried.lock().settings = settings;
     }
 
     /// Reads keys and certificates again if anything about them has changed since the last try; new
@@ -85,7 +86,7 @@ impl Acceptor {
     /// # Errors
     /// [`TlsError`].
     pub fn renew(&self) -> Result<bool, TlsError> {
-        let mut tried = self.tried.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tried = self.tried.lock();
         let fingerprint = tried.settings.fingerprint(&self.files);
         if fingerprint == tried.fingerprint {
             tried.watch_validity(&self.clock);
@@ -171,7 +172,7 @@ mod tests {
         let env = Env::sim(1);
         files_in(&env);
         let acceptor = Acceptor::new(&env, settings("expired.pem", "", &[])).expect("a keystore");
-        let warned = || acceptor.tried.lock().expect("a lock").warned.clone();
+        let warned = || acceptor.tried.lock().warned.clone();
         assert!(warned().is_some_and(|problem| problem.text.contains("expired on 2020-01-02")));
         acceptor.set(settings("v1.pem", "", &[]));
         assert!(acceptor.renew().expect("a keystore"));

@@ -2,9 +2,10 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use env::{Files, Socket, SocketReader, SocketWriter};
+use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ClientConnection};
@@ -47,7 +48,7 @@ impl Connector {
     }
 
     fn config(&self, files: &Files) -> Result<Arc<ClientConfig>, TlsError> {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock();
         let fingerprint = self.settings.fingerprint(files);
         let old = match newest.take() {
             Some((known, config)) if known == fingerprint => {

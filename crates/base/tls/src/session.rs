@@ -5,11 +5,12 @@
 
 use std::fmt;
 use std::io::{self, BufRead, IoSlice, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
 use env::{Layer, SocketReader, SocketWriter};
+use parking_lot::{Mutex, MutexGuard};
 use rustls::{Connection, InvalidMessage};
 
 use crate::mapping::Mapping;
@@ -50,7 +51,7 @@ struct Known {
 
 impl Peer {
     fn lock(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Whether the handshake is complete.

@@ -1,9 +1,10 @@
 //! The `Authorization` header: a password or a bearer token (RFC 6750).
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use hyper::header::{HeaderName, HeaderValue};
+use parking_lot::Mutex;
 
 use crate::credentials::Credentials;
 use crate::request::Request;
@@ -34,7 +35,7 @@ impl BearerToken {
     }
 
     pub fn text(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 
     /// A copy that does not follow renewals.
@@ -46,7 +47,7 @@ impl BearerToken {
     /// Replaces the token for all its clones.
     pub fn renew(&self, newer: &Self) {
         let text = newer.text();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = text;
+        *self.0.lock() = text;
     }
 }
 

@@ -5,8 +5,8 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use hyper::body::Incoming;
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::body::Body;
@@ -198,7 +199,7 @@ impl Conversation {
         if let Err(error) = served {
             return tracing::debug!("HTTP: {error}");
         }
-        let tunnel = self.tunnel.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let tunnel = self.tunnel.lock().take();
         if let Some(tunnel) = tunnel {
             let _in_progress = InProgress::new(self);
             tunnel.run().await;
@@ -232,8 +233,7 @@ impl Conversation {
             && response.status() == hyper::StatusCode::SWITCHING_PROTOCOLS
         {
             let output = std::mem::replace(response.body_mut(), Body::Full(Bytes::new()));
-            *self.tunnel.lock().unwrap_or_else(PoisonError::into_inner) =
-                Some(upgrade.accept(output));
+            *self.tunnel.lock() = Some(upgrade.accept(output));
         } else if let Body::Stream(pieces) = response.body_mut()
             && options.streaming
         {

@@ -5,10 +5,11 @@
 //! A member that has lost its place keeps its old epoch until its owner calls
 //! [`GroupSession::rejoin`], so it cannot commit offsets for work that another member has now.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Backoff, Instant, Task};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use wire::{ApiRequest, ErrorCode, Str, Uuid};
 
@@ -216,7 +217,7 @@ impl<P: Protocol> GroupSession<P> {
 
 impl<P: Protocol> Shared<P> {
     fn state(&self) -> MutexGuard<'_, State<P>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     async fn run(self: Arc<Self>) {

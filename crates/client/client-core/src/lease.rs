@@ -5,10 +5,10 @@
 //! shortly after a successful heartbeat, and TCP discards what it cannot deliver in that time. A member
 //! that is replaced and back within one lease can still write: only transactions fence it for sure.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use env::{Env, Instant, watch};
+use parking_lot::Mutex;
 use wire::ErrorCode;
 
 use crate::connection::within;
@@ -66,15 +66,14 @@ impl Grantor {
 impl Lease {
     /// Takes the `throttle_time_ms` of a response.
     pub(crate) fn throttle(&self, ms: i32) {
-        let mut until = self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.throttled_until.lock();
         *until = (*until).max(self.env.now() + Duration::from_millis(ms.try_into().unwrap_or(0)));
     }
 
     /// Returns when a request may be sent. The error is retriable unless the lease has ended.
     pub(crate) async fn wait(&self) -> Result<(), Error> {
         let env = &self.env;
-        let throttled_until =
-            || *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let throttled_until = || *self.throttled_until.lock();
         // Another partition's response may extend the pause.
         while throttled_until() > env.now() {
             env.sleep_until(throttled_until()).await;

@@ -2,11 +2,12 @@
 //! the brokers, so that everybody has their own permissions.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use authentication::{Claims, token_expiry_ms};
 use env::{Env, Instant};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 use web::{Authorization, BearerToken, Credentials};
 use wire::Str;
@@ -249,7 +250,7 @@ impl<T: Clone> Users<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Key, User<T>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     fn find(&self, key: &Key) -> Option<(String, T)> {

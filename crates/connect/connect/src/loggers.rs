@@ -1,8 +1,8 @@
 //! The levels of loggers, which people change while they look for a fault.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 
 use crate::error::ApiError;
@@ -38,7 +38,7 @@ pub(crate) struct Changed(Mutex<BTreeMap<String, i64>>);
 
 impl Changed {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, i64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,11 +2,12 @@
 //! 243).
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use config::ServerConfig;
 use env::Task;
 use group::GROUP_TOPIC;
+use parking_lot::Mutex;
 use requests::RequestContext;
 use share::coordinator::SHARE_TOPIC;
 use tier::METADATA_TOPIC;
@@ -72,8 +73,8 @@ impl Broker {
     }
 }
 
-fn lock(creation: &AutoCreation) -> std::sync::MutexGuard<'_, BTreeSet<Str>> {
-    creation.under_way.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(creation: &AutoCreation) -> parking_lot::MutexGuard<'_, BTreeSet<Str>> {
+    creation.under_way.lock()
 }
 
 async fn create(broker: &Broker, names: &[Str], settings: &Settings) {

@@ -1,7 +1,6 @@
 //! Compression contexts. They are large, so they are used again and never moved.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use records::Codecs;
 
 /// The contexts that no thread uses; at most one for each thread.
@@ -11,10 +10,10 @@ pub(crate) struct CodecPool(Mutex<Vec<Box<Codecs>>>);
 
 impl CodecPool {
     pub(crate) fn with<T>(&self, work: impl FnOnce(&mut Codecs) -> T) -> T {
-        let free = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let free = self.0.lock().pop();
         let mut codecs = free.unwrap_or_default();
         let result = work(&mut codecs);
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(codecs);
+        self.0.lock().push(codecs);
         result
     }
 }

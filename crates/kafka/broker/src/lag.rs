@@ -5,7 +5,7 @@
 //! each new offset.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use coordination::Status;
@@ -112,7 +112,7 @@ impl Broker {
     }
 
     fn measure(&self, groups: Vec<SurveyedGroup>, remote_ends: &EndOffsets) -> Vec<GroupLag> {
-        let mut known = self.known_times.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known_times.lock();
         let (replicas, now) = (&*self.replicas, KnownTimes::new());
         let mut look = Look { replicas, remote_ends, before: &known, now };
         let lags = groups.into_iter().map(|group| look.group(group)).collect();

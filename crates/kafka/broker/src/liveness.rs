@@ -2,11 +2,12 @@
 //! refused connection.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
 use metadata::Image;
+use parking_lot::{Mutex, MutexGuard};
 use peers::Purpose;
 use wire::messages::ApiVersionsRequest;
 use wire::{ErrorCode, Request, Response, Str};
@@ -28,7 +29,7 @@ pub(crate) struct Probes {
 
 impl Probes {
     fn failing(&self) -> MutexGuard<'_, BTreeMap<i32, (i64, Instant)>> {
-        self.failing.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failing.lock()
     }
 
     /// Notes a failure, and returns since when the broker's probes have failed.

@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use config::Operation;
+use parking_lot::{Mutex, MutexGuard};
 use wire::ErrorCode;
 
 use crate::broker_settings::Refused;
@@ -203,7 +204,7 @@ impl Loggers {
     }
 
     fn levels(&self) -> MutexGuard<'_, LogLevels> {
-        self.levels.lock().unwrap_or_else(PoisonError::into_inner)
+        self.levels.lock()
     }
 }
 
@@ -308,7 +309,7 @@ mod tests {
         }
 
         fn set_levels(&self, levels: &LogLevels) {
-            *self.0.lock().unwrap() = Some(levels.clone());
+            *self.0.lock() = Some(levels.clone());
         }
     }
 
@@ -335,7 +336,7 @@ mod tests {
         loggers.alter(&[set("log", "TRACE"), set("root", "WARN")], false).unwrap();
         assert_eq!(shown(&loggers), "log=TRACE log::roll=TRACE net=WARN root=WARN");
         let own = [("log".to_owned(), LogLevel::Trace)].into();
-        let in_force = output.0.lock().unwrap().clone();
+        let in_force = output.0.lock().clone();
         assert_eq!(in_force, Some(LogLevels { root: LogLevel::Warn, own }));
         loggers
             .alter(&[("log", Some(Operation::Delete), ""), set("log::roll", "FATAL")], false)
@@ -377,7 +378,7 @@ mod tests {
         loggers.alter(&[set("net", "DEBUG"), set("no.such", "DEBUG")], false).unwrap_err();
         loggers.alter(&[set("net", "DEBUG")], true).unwrap();
         assert_eq!(shown(&loggers), "log=INFO log::roll=INFO net=INFO root=INFO");
-        assert_eq!(*output.0.lock().unwrap(), None);
+        assert_eq!(*output.0.lock(), None);
     }
 
     /// `old` was renamed to `new`, and `part` was split from it.

@@ -5,10 +5,11 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::Image;
+use parking_lot::{Mutex, MutexGuard};
 use peers::{Address, Error, Purpose};
 use tokio::sync::oneshot;
 use wire::{ErrorCode, Request, Response};
@@ -69,7 +70,7 @@ pub(crate) struct Waiting<Q: RemoteRequest>(Mutex<HashMap<i32, Vec<Asked<Q>>>>);
 
 impl<Q: RemoteRequest> Waiting<Q> {
     fn lock(&self) -> MutexGuard<'_, HashMap<i32, Vec<Asked<Q>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes those that the next request carries. If there are none, the task of the broker ends.

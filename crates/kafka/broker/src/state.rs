@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use config::ServerConfig;
@@ -10,6 +10,7 @@ use coordination::Coordinator;
 use env::Env;
 use metadata::Image;
 use metrics::{Level, Tally};
+use parking_lot::Mutex;
 use peers::Peers;
 use replication::Replicas;
 use requests::{

@@ -2,11 +2,12 @@
 //! (kafka-semantics 174).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
 use group::InternalTopic;
+use parking_lot::{Mutex, MutexGuard};
 use requests::RequestContext;
 use wire::messages::{
     CreateTopicsRequest,
@@ -93,7 +94,7 @@ impl StreamsTopics {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 }
 

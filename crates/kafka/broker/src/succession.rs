@@ -4,11 +4,11 @@
 //! ask again for a second, and franz-go for five.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use env::Instant;
 use metadata::{Image, Partition, Topic};
+use parking_lot::Mutex;
 use wire::messages::metadata_request::MetadataRequestTopic;
 
 use crate::connection::ConnectionState;
@@ -35,7 +35,7 @@ impl LastAsked {
 
     /// Notes a request, and tells whether the connection was quiet before it.
     fn ends_quiet(&self, now: Instant) -> bool {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         now.saturating_duration_since(std::mem::replace(&mut last, now)) >= QUIET_MIN
     }
 }

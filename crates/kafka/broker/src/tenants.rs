@@ -1,12 +1,13 @@
 //! What tenants use on this broker, for their storage limit and for metrics.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use env::Instant;
 use metadata::{Image, Tenant};
+use parking_lot::Mutex;
 use wire::Str;
 
 use crate::Broker;
@@ -46,7 +47,7 @@ impl Broker {
         let (now, TenantStorage { measured, measuring }) = (self.env.now(), &self.tenant_storage);
         let is_new = |at: Instant| now.saturating_duration_since(at) < MEASUREMENT_AGE_MAX;
         if !measured.load().as_ref().is_some_and(|it| is_new(it.0))
-            && let Ok(_measuring) = measuring.try_lock()
+            && let Some(_measuring) = measuring.try_lock()
         {
             measured.store(Some(Arc::new((now, self.storage_by_tenant(image)))));
         }

@@ -5,11 +5,12 @@
 //! make a node look silent.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use config::ServerConfig;
 use env::{Backoff, Env, watch};
+use parking_lot::{Mutex, MutexGuard};
 use peers::{Address, Connection, Peers};
 use quorum_node::failure_detector::{FailureDetector, PING_INTERVAL, Ping, Suspect};
 use requests::{Operation, RequestContext, Resource};
@@ -262,7 +263,7 @@ impl Liveness {
     }
 
     fn detector(&self) -> MutexGuard<'_, FailureDetector> {
-        self.0.detector.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.detector.lock()
     }
 }
 

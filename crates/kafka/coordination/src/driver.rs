@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
 use coordinator::{Call, Error, Shard};
 use env::{Env, Task};
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use replica::TransactionEnd;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -59,7 +60,7 @@ impl<S: Shard> Common<S> {
     }
 
     pub(crate) fn cluster(&self) -> S::Cluster {
-        self.cluster.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.cluster.read().clone()
     }
 }
 
@@ -103,7 +104,7 @@ impl<S: Shard> Coordinator<S> {
     /// Sets what shards that are loaded from now on know of the cluster, and returns what they knew
     /// before. [`tell_all`](Self::tell_all) tells the others.
     pub fn set_cluster(&self, cluster: S::Cluster) -> S::Cluster {
-        let mut current = self.common.cluster.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.common.cluster.write();
         std::mem::replace(&mut *current, cluster)
     }
 
@@ -297,11 +298,11 @@ impl<S: Shard> Coordinator<S> {
     }
 
     fn shards_ref(&self) -> RwLockReadGuard<'_, BTreeMap<i32, LedShard<S>>> {
-        self.shards.read().unwrap_or_else(PoisonError::into_inner)
+        self.shards.read()
     }
 
     fn shards_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<i32, LedShard<S>>> {
-        self.shards.write().unwrap_or_else(PoisonError::into_inner)
+        self.shards.write()
     }
 }
 

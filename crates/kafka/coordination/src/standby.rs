@@ -5,11 +5,12 @@
 //! It is dropped when its log was cut, and when compaction took records that it had not seen.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use coordinator::Shard;
 use env::Instant;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::driver::Common;
 use crate::log::{LogError, ShardLog};
@@ -101,7 +102,7 @@ impl<S: Shard> Standbys<S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, ByPartition<S>> {
-        self.by_partition.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_partition.lock()
     }
 }
 

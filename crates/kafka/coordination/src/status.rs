@@ -1,6 +1,6 @@
 //! The status of a shard.
 
-use std::sync::{PoisonError, RwLock};
+use parking_lot::RwLock;
 
 /// What a shard is doing.
 ///
@@ -39,11 +39,11 @@ impl SharedStatus {
     }
 
     pub(crate) fn get(&self) -> Status {
-        *self.0.read().unwrap_or_else(PoisonError::into_inner)
+        *self.0.read()
     }
 
     pub(crate) fn set(&self, next: Status) {
-        let mut status = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut status = self.0.write();
         let is_legal = match *status {
             Status::Loading { .. } => true,
             Status::Active => next != Status::Active,

@@ -4,11 +4,12 @@
 //! slowest listener: a broker that loads its logs, or whose disk hangs, must not hold it up.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use controller::MetadataEvent;
 use env::{Env, Task};
 use metadata::Update;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc};
 
 /// Updates that may wait; beyond that the whole node waits for the broker after all.
@@ -89,6 +90,6 @@ impl Backlog {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

@@ -1,7 +1,7 @@
 //! What a service in the node's process can know of its broker without a request.
 
 use std::net::IpAddr;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use broker::{Broker, PushReport, ServiceMetrics};
 use config::ServerConfig;
@@ -50,7 +50,7 @@ impl BrokerView {
     /// Adds metrics to the node's from now on.
     pub fn add_metrics(&self, write: ServiceMetrics) {
         if let Some(broker) = self.broker.upgrade() {
-            broker.service_metrics.lock().unwrap_or_else(PoisonError::into_inner).push(write);
+            broker.service_metrics.lock().push(write);
         }
     }
 

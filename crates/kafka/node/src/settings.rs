@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -15,6 +15,7 @@ use env::Env;
 use log::LogDirsOptions;
 use metadata::{ClientQuotasImage, Image, ResourceType};
 use net::{Limits, ListenerLimits, ListenerSpec, SecurityProtocol};
+use parking_lot::Mutex;
 use quorum_node::{Settings as QuorumSettings, SnapshotSettings, static_voters};
 use replication::{
     BrokerDefaults, CleanerSettings, Cordoned, DirectorySettings, ExpiryIntervals, FetcherSettings,
@@ -480,7 +481,7 @@ pub(crate) fn topic_settings(config: Arc<ArcSwap<ServerConfig>>) -> Arc<TopicSet
             let overrides = overrides.into_iter().flat_map(|map| map.iter());
             return settings_of(&config, topic, overrides.map(|(name, value)| (&**name, &**value)));
         }
-        let mut shared = of_defaults.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared = of_defaults.lock();
         if let Some((of, settings)) = shared.as_ref()
             && Arc::ptr_eq(of, &config)
         {

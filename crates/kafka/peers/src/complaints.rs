@@ -2,11 +2,11 @@
 //! for ever, and its log would not say why.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use client_core::Error;
 use env::{Env, Instant};
+use parking_lot::Mutex;
 use wire::{ErrorCode, Response};
 
 use crate::pool::Address;
@@ -52,7 +52,7 @@ impl Complaints {
     }
 
     fn is_due(&self, env: &Env, to: &Address) -> bool {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let now = env.now();
         last.retain(|_, at| now < *at + PAUSE);
         if last.contains_key(to) {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Connection, Dialing, Error, Security};
 use env::{Env, Executor};
+use parking_lot::{Mutex, MutexGuard};
 use wire::{Request, Response, Str};
 
 use crate::complaints::Complaints;
@@ -173,7 +174,7 @@ impl Peers {
     }
 
     fn connections(&self) -> MutexGuard<'_, BTreeMap<(Address, Purpose), Connection>> {
-        self.0.connections.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.connections.lock()
     }
 }
 

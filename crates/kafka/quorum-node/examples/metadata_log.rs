@@ -8,11 +8,12 @@
 #![allow(clippy::print_stdout, reason = "printing is what it is for")]
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use env::{Env, OsOptions};
 use log::{LogDirs, LogDirsOptions};
+use parking_lot::Mutex;
 use quorum_node::{
     Endpoint, Error, FormatOptions, Handle, InitialVoters, NoPeers, QuorumEvent, QuorumNode,
     Settings, SnapshotImage, SnapshotSource, bootstrap, format,
@@ -26,7 +27,7 @@ struct Committed(Mutex<(i64, i64, Vec<Bytes>)>);
 
 impl SnapshotSource for Committed {
     fn image(&self) -> Option<SnapshotImage> {
-        let committed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let committed = self.0.lock();
         let (end_offset, last_contained_log_timestamp, records) = committed.clone();
         let records = Box::new(records.into_iter().filter(|record| !is_transaction_end(record)));
         Some(SnapshotImage { end_offset, last_contained_log_timestamp, records })
@@ -126,7 +127,7 @@ async fn replay(handle: &Handle, committed: &Committed) -> Result<i32, Error> {
                 println!("epoch {epoch} leader {leader:?}");
                 if handle.status().borrow().is_leader {
                     let all = (subscription.next_offset(), timestamp, records);
-                    *committed.0.lock().unwrap_or_else(PoisonError::into_inner) = all;
+                    *committed.0.lock() = all;
                     return Ok(epoch);
                 }
             }

@@ -1,11 +1,12 @@
 //! What a partition needs of its broker: the time, the cluster image, the way to the controller.
 
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::ArcSwap;
 use env::Env;
 use metadata::Image;
+use parking_lot::{Mutex, MutexGuard};
 use replica::{BrokerStatus, Brokers, Context, IsrProposal};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
@@ -121,12 +122,12 @@ impl BrokerContext {
 
     /// The partitions that [`Replicas::watch_followers`](crate::Replicas::watch_followers) looks at.
     pub(crate) fn watched(&self) -> MutexGuard<'_, Vec<Weak<Partition>>> {
-        self.watched.lock().unwrap_or_else(PoisonError::into_inner)
+        self.watched.lock()
     }
 
     /// The partitions whose logs [`Replicas::upkeep`](crate::Replicas::upkeep) brings onto the disk.
     pub(crate) fn new_logs(&self) -> MutexGuard<'_, Vec<Weak<Partition>>> {
-        self.new_logs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.new_logs.lock()
     }
 
     pub(crate) fn now(&self) -> Instant {

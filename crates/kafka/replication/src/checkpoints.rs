@@ -5,10 +5,11 @@
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 use log::{Log, LogDir, OffsetCheckpoint, TopicPartition};
+use parking_lot::MutexGuard;
 
 use crate::partition::Partition;
 use crate::replicas::Replicas;
@@ -163,7 +164,7 @@ impl Replicas {
     }
 
     pub(crate) fn written(&self) -> MutexGuard<'_, Written> {
-        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+        self.written.lock()
     }
 }
 

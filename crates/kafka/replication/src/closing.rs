@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use log::Log;
+use parking_lot::Mutex;
 
 use crate::flush::{ONE_BY_ONE, flush_together};
 use crate::partition::Partition;
@@ -47,7 +48,7 @@ impl Replicas {
                     biased;
                     failed = &mut worker => break failed,
                     () = self.env().sleep(SILENCE_MAX) => {
-                        let left = left.lock().unwrap_or_else(PoisonError::into_inner).len();
+                        let left = left.lock().len();
                         tracing::info!(left, of = count, "flushing logs to disk");
                     }
                 }
@@ -68,7 +69,7 @@ impl Replicas {
                 failed.insert(log.dir().path().to_owned());
             }
         };
-        let next = || left.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let next = || left.lock().pop();
         while let Some(partition) = next() {
             if let Some(copy) = partition.future.lock().as_mut() {
                 close(&mut copy.log);

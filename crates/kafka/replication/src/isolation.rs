@@ -11,8 +11,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::partition::{Partition, ReadAsk, ReadOutcome, Visibility};
 use crate::replicas::Replicas;
@@ -69,7 +70,7 @@ impl Isolation {
     }
 
     fn followers(&self) -> MutexGuard<'_, BTreeMap<i32, i64>> {
-        self.heard_followers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.heard_followers.lock()
     }
 }
 

@@ -4,9 +4,10 @@
 //! brokers: reassignments set both, so that clients keep their share of the network.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::moves::throttle::{Throttle, Window};
@@ -93,7 +94,7 @@ impl RateThrottle {
     }
 
     fn lock(&self) -> MutexGuard<'_, Throttle> {
-        self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.throttle.lock()
     }
 }
 

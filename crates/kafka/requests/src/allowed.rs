@@ -1,8 +1,8 @@
 //! What a connection was allowed of late: clients ask for the same few things with every request.
 
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::Str;
 
@@ -64,7 +64,7 @@ impl Allowed {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,11 +1,12 @@
 //! The groups of one connection's client: those of its token, and those that LDAP has for its name.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use ldap::Directory;
 use metadata::Image;
+use parking_lot::{Mutex, MutexGuard};
 use security::{Groups, Principal, Proven};
 use wire::Str;
 
@@ -78,7 +79,7 @@ impl ClientGroups {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

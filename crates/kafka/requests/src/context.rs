@@ -1,11 +1,12 @@
 //! What is known of a request besides its fields.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use metadata::{ClientQuotasImage, Image, TenantsImage};
 use net::{Call, Connection};
+use parking_lot::Mutex;
 use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::{ApiKey, ErrorResponse, Str};
 
@@ -172,7 +173,7 @@ impl ClientConnection {
             None => {}
         }
         let member = self.member.get_or_init(Box::default);
-        let mut member = member.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut member = member.lock();
         let tenants = (image, quotas.tenant_connections());
         context.access = Member::access(&mut member, tenants, &self.access, &context.principal)
             .map_err(net::Reply::close)?;
@@ -198,7 +199,7 @@ impl ClientConnection {
             return None;
         }
         let (user, client_id) = (&context.principal.name, &context.client_id);
-        let mut known = self.known_limits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known_limits.lock();
         if let Some(known) = &*known
             && Arc::ptr_eq(&known.image, &image.client_quotas)
             && Arc::ptr_eq(&known.tenants, &image.tenants)

@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use ldap::Directory;
 use net::{Call, Reply};
+use parking_lot::Mutex;
 use security::{
     Mechanism, PlainMessage, Principal, Proven, SaslAnswer, SaslError, SaslServer, Users as _,
 };
@@ -122,7 +123,7 @@ impl Login {
             }
             ApiKey::SaslAuthenticate if self.expects_messages() => Err(self.authenticate(received)),
             api if !is_known => {
-                let mut step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut step = self.step.lock();
                 if api == ApiKey::ApiVersions && matches!(*step, Step::First) {
                     *step = Step::Handshake;
                     return Ok(received);
@@ -159,7 +160,7 @@ impl Login {
     }
 
     fn expects_messages(&self) -> bool {
-        let step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let step = self.step.lock();
         matches!(*step, Step::Messages { .. })
     }
 
@@ -175,7 +176,7 @@ impl Login {
             match self.offer.find(&message.mechanism) {
                 Some(offered) => {
                     let exchange = SaslServer::new(offered.mechanism);
-                    let mut step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut step = self.step.lock();
                     *step = Step::Messages { exchange, are_bare };
                 }
                 None => {
@@ -228,7 +229,7 @@ impl Login {
     /// The message, if it is one of PLAIN whose password LDAP has to check.
     fn for_directory(&self, message: &[u8]) -> Option<(Arc<Directory>, PlainMessage)> {
         let directory = self.offer.directory.as_ref()?;
-        let step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let step = self.step.lock();
         let Step::Messages { exchange, .. } = &*step else { return None };
         let plain =
             (exchange.mechanism() == Mechanism::Plain).then(|| PlainMessage::parse(message));
@@ -264,7 +265,7 @@ impl Login {
         });
         let outcome =
             proven.map_err(|error| self.told(error, Mechanism::Plain)).and_then(|proven| {
-                *self.step.lock().unwrap_or_else(PoisonError::into_inner) = Step::Requests;
+                *self.step.lock() = Step::Requests;
                 self.begin_session(&proven, Mechanism::Plain, true)?;
                 Ok(SaslAnswer { message: Vec::new(), user: Some(proven) })
             });
@@ -303,12 +304,12 @@ impl Login {
 
     /// Whether the next frame is a message of the mechanism and no request.
     fn expects_bare_messages(&self) -> bool {
-        let step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let step = self.step.lock();
         matches!(*step, Step::Messages { are_bare: true, .. })
     }
 
     fn takes_long(&self, message: &[u8]) -> bool {
-        let step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let step = self.step.lock();
         matches!(&*step, Step::Messages { exchange, .. } if exchange.takes_long(message))
     }
 
@@ -320,7 +321,7 @@ impl Login {
     }
 
     fn answer(&self, message: &[u8]) -> Outcome {
-        let mut step = self.step.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut step = self.step.lock();
         let Step::Messages { exchange, .. } = &mut *step else { return Err(String::new()) };
         let mechanism = exchange.mechanism();
         let nonce = || {

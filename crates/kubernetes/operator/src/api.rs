@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use env::Env;
@@ -13,6 +12,7 @@ use kube::core::Request;
 use kube::core::params::GetParams;
 use kube::{Client, Resource as _};
 use operator_core::{Failure, Key, Kind, Write, kinds, labels};
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
@@ -48,7 +48,7 @@ impl Api {
             Some((group["name"].as_str()?.to_owned(), version.to_owned()))
         };
         let groups = operator_core::json::items(&list["groups"]);
-        let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut versions = self.versions.lock();
         *versions = groups.iter().filter_map(version).collect();
         // Strimzi 0.49 to 0.51 prefer v1, whose schemas drop the fields that only v1beta2 has.
         let strimzi = groups.iter().find(|group| group["name"] == "core.strimzi.io");
@@ -61,7 +61,7 @@ impl Api {
     }
 
     pub(crate) fn resource(&self, kind: Kind) -> ApiResource {
-        let versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let versions = self.versions.lock();
         let preferred = versions.get(kind.group).filter(|_| kind.cached == kinds::Cached::All);
         let version = preferred.map_or(kind.version, String::as_str);
         let gvk = kube::api::GroupVersionKind::gvk(kind.group, version, kind.name);

@@ -1,6 +1,6 @@
 //! Leader election, by a Lease as Kubernetes' own controllers do it.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
@@ -8,6 +8,7 @@ use kube::api::PostParams;
 use kube::core::params::GetParams;
 use operator_core::kinds::KindInfo;
 use operator_core::{Failure, Kind, timestamp};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::api::{Api, NOT_FOUND};
@@ -44,7 +45,7 @@ impl Lease {
     }
 
     fn held(&self) -> Option<(Value, Instant)> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.held.lock().clone()
     }
 
     /// Returns when this operator holds the lease.
@@ -150,7 +151,7 @@ impl Lease {
         };
         let sent = self.env.now();
         let lease = self.api.send_now(request, timeout).await?;
-        *self.held.lock().unwrap_or_else(PoisonError::into_inner) = Some((lease, sent));
+        *self.held.lock() = Some((lease, sent));
         Ok(())
     }
 }

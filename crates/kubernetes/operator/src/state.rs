@@ -1,11 +1,11 @@
 //! The cache and the queue, which watches and passes share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use env::Env;
 use operator_core::kinds::Cached;
 use operator_core::{Dependency, Key, Object, Queue, Settings, Store};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::fetched::Fetched;
@@ -49,7 +49,7 @@ impl Shared {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn now_ms(&self) -> i64 {

@@ -1,7 +1,7 @@
 //! Mirror links beside a broker. Until the cluster has one, this only waits for its topic.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use client_core::Cluster;
@@ -9,6 +9,7 @@ use config::ServerConfig;
 use env::{Env, Task};
 use mirror::{Host, STATE_TOPIC, Service};
 use node::{BrokerView, Node};
+use parking_lot::Mutex;
 
 use crate::services::connect_beside;
 use crate::services::http_access::own_client;
@@ -42,7 +43,7 @@ async fn follow(
     let current = Arc::new(Mutex::new(Weak::<Service>::new()));
     let reported = Arc::clone(&current);
     view.add_metrics(Box::new(move |text| {
-        if let Some(service) = reported.lock().unwrap_or_else(PoisonError::into_inner).upgrade() {
+        if let Some(service) = reported.lock().upgrade() {
             service.write_metrics(text);
         }
     }));
@@ -68,7 +69,7 @@ async fn follow(
                 }
             };
             let service = Arc::new(Service::new(&cluster, host(&config, &view)));
-            *current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&service);
+            *current.lock() = Arc::downgrade(&service);
             let task = cluster.env().spawn("mirror links", async move { service.run().await });
             running = Some((id, Mirrors(task)));
         }

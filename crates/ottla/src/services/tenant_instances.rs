@@ -4,12 +4,13 @@
 //! runs on every node, and again after a restart, for as long as the tenant is active.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
 use metadata::{Image, TenantState};
 use node::BrokerView;
+use parking_lot::Mutex;
 
 use crate::services::products::Running;
 
@@ -99,7 +100,7 @@ impl<S: TenantService> TenantInstances<S> {
 
     /// Stops all instances at the same time.
     async fn stop(self: Arc<Self>) {
-        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let slots = self.slots.lock().take();
         let stop = |slot: Slot<S>| {
             let own = Arc::clone(&self);
             self.env.spawn("tenant service", async move {
@@ -114,7 +115,7 @@ impl<S: TenantService> TenantInstances<S> {
     }
 
     fn with_slots<T>(&self, look: impl FnOnce(&mut BTreeMap<String, Slot<S>>) -> T) -> Option<T> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner).as_mut().map(look)
+        self.slots.lock().as_mut().map(look)
     }
 
     fn slot(&self, tenant: &str) -> Option<Slot<S>> {

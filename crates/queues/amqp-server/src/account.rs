@@ -1,17 +1,17 @@
 //! A user's client of the brokers, and what their ACLs allow.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::{Code, names};
 use client_core::{Admin, Cluster, Str};
 use env::Instant;
+use parking_lot::Mutex;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata_request::MetadataRequestTopic;
 
 use crate::error::{OrException, Result};
-use crate::lock;
 
 /// How long a granted permission is trusted.
 pub(crate) const PERMISSION_AGE_MAX: Duration = Duration::from_secs(5);
@@ -66,7 +66,7 @@ impl Account {
     ) -> Result<()> {
         let (resource, now) = (self.name(&names::resource(vhost, name)), self.cluster.env().now());
         let allows = |operations: i32| operations & (1 << operation as u8) != 0;
-        let known = lock(&self.permissions).get(&resource).copied();
+        let known = self.permissions.lock().get(&resource).copied();
         if known.is_some_and(|(operations, until)| allows(operations) && now < until) {
             return Ok(());
         }
@@ -77,7 +77,7 @@ impl Account {
                  and {operation:?} on topic {resource}"
             )));
         }
-        let mut permissions = lock(&self.permissions);
+        let mut permissions = self.permissions.lock();
         if permissions.len() >= PERMISSIONS_MAX {
             permissions.clear();
         }

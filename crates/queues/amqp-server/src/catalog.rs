@@ -1,6 +1,6 @@
 //! This node's copy of the topology, and the topic that it is replayed from.
 
-use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use amqp_core::topology::{Change, Topology};
@@ -9,6 +9,7 @@ use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic, Str,
 };
+use parking_lot::{RwLock, RwLockReadGuard};
 use wire::Uuid;
 
 use crate::error::{OrException, Result, from_kafka};
@@ -67,7 +68,7 @@ impl Catalog {
 
     /// Replays records, and returns the queues that they are about.
     pub(crate) fn apply(&self, records: Vec<ConsumedRecord>) -> Vec<Uuid> {
-        let mut topology = self.topology.write().unwrap_or_else(PoisonError::into_inner);
+        let mut topology = self.topology.write();
         let apply = |ConsumedRecord { key, value, offset, .. }| {
             let applied = topology.apply(&Change { key: key.unwrap_or_default(), value });
             let log = |error: &_| tracing::error!("skipping offset {offset} of {TOPIC}: {error}");
@@ -77,7 +78,7 @@ impl Catalog {
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Topology> {
-        self.topology.read().unwrap_or_else(PoisonError::into_inner)
+        self.topology.read()
     }
 
     /// Waits until this node knows every change that any node has completed.

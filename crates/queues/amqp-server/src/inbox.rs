@@ -3,11 +3,12 @@
 //! If the queue may reject a message, its node sends a receipt back, and the confirm waits for it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::{Message, Schedule};
 use client_core::{ConsumedRecord, Header, Replay, StateTopic, Str};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use wire::Uuid;
 
@@ -15,7 +16,7 @@ use crate::error::{OrException, Result};
 use crate::local::{Entry, Writer};
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
-use crate::{lock, topics};
+use crate::topics;
 
 const QUEUE: &str = "amqp.queue";
 const DELAY_MS: &str = "amqp.delay.ms";
@@ -44,7 +45,7 @@ pub(crate) struct Inboxes {
 
 impl Inboxes {
     pub(crate) fn write(&self, node: &Node, to: i32, entry: Entry) {
-        let mut writers = lock(&self.writers);
+        let mut writers = self.writers.lock();
         writers.retain(|_, writer| !writer.has_ended());
         if writers.len() >= WRITERS_MAX && !writers.contains_key(&to) {
             drop(writers);
@@ -74,7 +75,7 @@ pub(crate) fn send_with_receipt(
     ticket: Ticket,
 ) {
     let (id, (sender, receipt)) = (Uuid(node.env.random().uuid()), oneshot::channel());
-    lock(&node.inboxes.receipts).insert(id, sender);
+    node.inboxes.receipts.lock().insert(id, sender);
     let (in_inbox, written) = Ticket::awaited();
     let mut entry = entry(queue, message, schedule, in_inbox);
     entry.headers.extend([id_header(RECEIPT, id), Entry::header(SENDER, node.incarnation.node)]);
@@ -89,7 +90,7 @@ pub(crate) fn send_with_receipt(
             },
             failure => failure,
         };
-        lock(&waiting.inboxes.receipts).remove(&id);
+        waiting.inboxes.receipts.lock().remove(&id);
         ticket.finish(outcome);
     };
     drop(node.env.spawn("amqp receipt", wait));
@@ -142,7 +143,7 @@ fn receive(node: &Arc<Node>, record: ConsumedRecord) -> Option<()> {
     let id_in = |name| Some(Uuid(header(name)?.try_into().ok()?));
     let Some(id) = id_in(QUEUE) else {
         let outcome = header(REJECTED).map_or(Outcome::Stored, |_| Outcome::Refused);
-        return lock(&node.inboxes.receipts).remove(&id_in(RECEIPT)?)?.send(outcome).ok();
+        return node.inboxes.receipts.lock().remove(&id_in(RECEIPT)?)?.send(outcome).ok();
     };
     let sender = header(SENDER).and_then(|text| str::from_utf8(text).ok()?.parse().ok());
     let receipt = sender.zip(id_in(RECEIPT));

@@ -4,17 +4,18 @@
 //! its ID.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::topology::{Change, Home, Incarnation, Presence, Queue};
 use client_core::{ErrorCode, Str};
+use parking_lot::Mutex;
 use wire::Uuid;
 
 use crate::error::{OrException, Result, is_code};
 use crate::local::Local;
 use crate::node::Node;
-use crate::{lock, tenants, topics};
+use crate::{tenants, topics};
 
 const TICK: Duration = Duration::from_millis(250);
 /// In ticks: how often nodes and retired groups are looked at, and how often everything else.
@@ -40,12 +41,12 @@ impl Chores {
         let is_elsewhere =
             matches!(queue.home, Home::Memory { owner, .. } if owner != node.incarnation);
         if let Some(ms) = queue.settings.expires_ms.filter(|_| !is_elsewhere) {
-            lock(&self.expiries).insert(queue.id, node.now_ms() + ms);
+            self.expiries.lock().insert(queue.id, node.now_ms() + ms);
         }
     }
 
     pub(crate) fn retire(&self, node: &Node, group: &Str) {
-        lock(&self.retired).insert(group.clone(), node.now_ms());
+        self.retired.lock().insert(group.clone(), node.now_ms());
     }
 }
 
@@ -89,12 +90,12 @@ impl Janitor {
         let (node, expiries) = (&self.node, &self.node.chores.expiries);
         let is_due = |due_ms: &i64| *due_ms <= node.now_ms();
         let due: Vec<Uuid> =
-            lock(expiries).iter().filter(|it| is_due(it.1)).map(|it| *it.0).collect();
+            expiries.lock().iter().filter(|it| is_due(it.1)).map(|it| *it.0).collect();
         for id in due {
             if let Some(local) = self.queue(id).and_then(|queue| node.local(&queue)) {
                 let _lock = node.lock_name(&local.queue().name).await;
                 node.catalog.sync().await?;
-                if !lock(expiries).get(&id).is_some_and(is_due) {
+                if !expiries.lock().get(&id).is_some_and(is_due) {
                     continue;
                 }
                 // The last consumer's departure is a use, which starts the time again.
@@ -102,7 +103,7 @@ impl Janitor {
                     node.remove_queue(&node.system, local.queue()).await?;
                 }
             }
-            if let std::collections::btree_map::Entry::Occupied(entry) = lock(expiries).entry(id)
+            if let std::collections::btree_map::Entry::Occupied(entry) = expiries.lock().entry(id)
                 && is_due(entry.get())
             {
                 entry.remove();
@@ -180,7 +181,7 @@ impl Janitor {
         let Node { catalog, chores, config, system, .. } = &*self.node;
         let (admin, now_ms) = (&system.admin, self.node.now_ms());
         let is_due = |(_, since_ms): &(Str, i64)| now_ms - since_ms >= RETIRE_AFTER_MS;
-        let due: Vec<_> = lock(&chores.retired).clone().into_iter().filter(is_due).collect();
+        let due: Vec<_> = chores.retired.lock().clone().into_iter().filter(is_due).collect();
         if due.is_empty() && self.removed.is_empty() {
             return Ok(());
         }
@@ -212,7 +213,7 @@ impl Janitor {
                     continue;
                 }
             }
-            lock(&chores.retired).retain(|name, at_ms| (name, *at_ms) != (&group, since_ms));
+            chores.retired.lock().retain(|name, at_ms| (name, *at_ms) != (&group, since_ms));
         }
         Ok(())
     }

@@ -23,11 +23,5 @@ mod tenants;
 mod ticket;
 mod topics;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use amqp_core::definitions::Definitions;
 pub use server::{Access, Config, Server};
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use amqp_core::queue::Budget;
 use amqp_core::topology::{Home, Incarnation, Queue, Route};
 use amqp_core::{Message, Schedule};
 use client_core::Cluster;
 use env::{Env, Instant};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::Uuid;
 
@@ -19,7 +20,6 @@ use crate::dead_letters::DeadLetter;
 use crate::inbox::{self, Inboxes};
 use crate::janitor::Chores;
 use crate::local::{Local, Memory, Stored};
-use crate::lock;
 use crate::server::Config;
 use crate::statistics::Statistics;
 use crate::tenants::Transits;
@@ -98,7 +98,7 @@ impl Node {
     /// Returns this node's part of a queue. `None` if the queue is deleted, or in another node's
     /// memory.
     pub(crate) fn local(self: &Arc<Self>, queue: &Arc<Queue>) -> Option<Local> {
-        let mut locals = lock(&self.locals);
+        let mut locals = self.locals.lock();
         if let Some(local) = locals.get(&queue.id) {
             return Some(local.clone());
         }
@@ -109,23 +109,23 @@ impl Node {
     }
 
     pub(crate) fn existing_local(&self, id: Uuid) -> Option<Local> {
-        lock(&self.locals).get(&id).cloned()
+        self.locals.lock().get(&id).cloned()
     }
 
     pub(crate) fn all_locals(&self) -> Vec<Local> {
-        lock(&self.locals).values().cloned().collect()
+        self.locals.lock().values().cloned().collect()
     }
 
     /// Creates a queue in memory. It must exist before other nodes learn of it.
     pub(crate) fn add_memory(self: &Arc<Self>, queue: &Arc<Queue>) -> Arc<Memory> {
         let memory = Memory::new(self, queue);
-        lock(&self.locals).insert(queue.id, Local::Memory(Arc::clone(&memory)));
+        self.locals.lock().insert(queue.id, Local::Memory(Arc::clone(&memory)));
         memory
     }
 
     /// Drops this node's part of a queue, and cancels its consumers.
     pub(crate) fn close_local(&self, id: Uuid) {
-        let local = lock(&self.locals).remove(&id);
+        let local = self.locals.lock().remove(&id);
         local.into_iter().for_each(|local| local.close());
     }
 

@@ -1,12 +1,13 @@
 //! Starts and stops the server, and accepts connections.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::Exception;
 use amqp_core::definitions::Definitions;
 use client_core::{ClientConfig, Cluster, UserLogins, Users};
 use env::{Backoff, Listener, Task};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::account::Account;
@@ -14,7 +15,7 @@ use crate::error::{OrException, Result};
 use crate::janitor::Janitor;
 use crate::local::Local;
 use crate::node::Node;
-use crate::{catalog, connection, dead_letters, import, inbox, lock, statistics, topics};
+use crate::{catalog, connection, dead_letters, import, inbox, statistics, topics};
 
 /// How long nothing is accepted after the system refused a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -111,7 +112,7 @@ impl Server {
     }
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        lock(&self.0.tasks).push(self.0.node.env.spawn(name, Box::pin(task)));
+        self.0.tasks.lock().push(self.0.node.env.spawn(name, Box::pin(task)));
     }
 
     async fn run(self) {
@@ -122,7 +123,7 @@ impl Server {
             match Box::pin(self.load(&mut janitor)).await {
                 Ok(inbox) => break inbox,
                 Err(Exception { reason, .. }) => {
-                    if lock(&self.0.start_error).replace(reason.clone()).as_ref() != Some(&reason) {
+                    if self.0.start_error.lock().replace(reason.clone()).as_ref() != Some(&reason) {
                         tracing::warn!("the AMQP server is not ready yet: {reason}");
                     }
                 }
@@ -200,7 +201,7 @@ impl Server {
             () = finished => {}
             () = node.env.sleep(STOP_TIMEOUT) => {}
         }
-        lock(tasks).drain(..).for_each(|task| task.abort());
+        tasks.lock().drain(..).for_each(|task| task.abort());
         node.transits.stop();
         node.all_locals().iter().for_each(|local| node.close_local(local.queue().id));
     }

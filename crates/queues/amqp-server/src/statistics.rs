@@ -1,15 +1,14 @@
 //! The server's metrics.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use amqp_core::Code;
 use amqp_core::dead_letter::Reason;
 use metrics::table::amqp as table;
 use metrics::{Tally, Text};
+use parking_lot::Mutex;
 
-use crate::lock;
 use crate::node::Node;
 
 #[derive(Debug, Default)]
@@ -52,7 +51,7 @@ impl Statistics {
     }
 
     pub(crate) fn error(&self, code: Code) {
-        *lock(&self.errors).entry(code).or_default() += 1;
+        *self.errors.lock().entry(code).or_default() += 1;
     }
 }
 
@@ -86,7 +85,7 @@ pub(crate) fn write(node: &Node, text: &mut Text) {
     }
     text.one(&table::TEMPORARY_BYTES, [], node.budget.used() as u64);
     let mut family = text.family(&table::ERRORS);
-    for (code, count) in lock(&all.errors).iter() {
+    for (code, count) in all.errors.lock().iter() {
         family.sample([&(*code as u16).to_string()], *count);
     }
 }

@@ -4,17 +4,17 @@
 //! tenant, and gets them through [`Account::name`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use amqp_core::topology::Queue;
 use amqp_core::{Code, names};
 use client_core::Str;
 use env::Task;
+use parking_lot::Mutex;
 
 use crate::account::Account;
 use crate::dead_letters::{read_transit, transit_topic};
 use crate::error::{OrException, Result};
-use crate::lock;
 use crate::node::Node;
 
 /// Returns the virtual host that a user gets by the name `asked`.
@@ -57,7 +57,7 @@ fn needs_transit(queue: &Queue) -> bool {
 impl Transits {
     /// Starts the reader that a queue needs, unless it runs.
     pub(crate) fn serve(&self, node: &Arc<Node>, queue: &Queue) {
-        if let Some(readers) = lock(&self.0).as_mut().filter(|_| needs_transit(queue)) {
+        if let Some(readers) = self.0.lock().as_mut().filter(|_| needs_transit(queue)) {
             readers.entry(queue.vhost.clone()).or_insert_with(|| {
                 let reading = read_transit(Arc::clone(node), transit_topic(&queue.vhost));
                 node.env.spawn("amqp transit", Box::pin(reading))
@@ -66,7 +66,7 @@ impl Transits {
     }
 
     fn stop_unused(&self, node: &Node) {
-        let Some(readers) = &mut *lock(&self.0) else { return };
+        let Some(readers) = &mut *self.0.lock() else { return };
         let topology = node.catalog.read();
         let needed: BTreeSet<&Str> =
             topology.queues().filter(|it| needs_transit(it)).map(|it| &it.vhost).collect();
@@ -74,7 +74,7 @@ impl Transits {
     }
 
     pub(crate) fn stop(&self) {
-        lock(&self.0).take().into_iter().flatten().for_each(|(_, task)| task.abort());
+        self.0.lock().take().into_iter().flatten().for_each(|(_, task)| task.abort());
     }
 }
 

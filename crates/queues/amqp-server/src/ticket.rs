@@ -1,11 +1,10 @@
 //! Tells the sender of a message when all its copies have arrived.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use amqp_core::{Code, Exception};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
-
-use crate::lock;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -34,7 +33,7 @@ struct Receipt<F: FnOnce(Outcome)> {
 
 impl<F: FnOnce(Outcome) + Send + Sync> Record for Receipt<F> {
     fn record(&self, outcome: Outcome) {
-        let mut worst = lock(&self.outcome);
+        let mut worst = self.outcome.lock();
         if !matches!(*worst, Outcome::Failed(_)) {
             *worst = outcome;
         }
@@ -43,7 +42,7 @@ impl<F: FnOnce(Outcome) + Send + Sync> Record for Receipt<F> {
 
 impl<F: FnOnce(Outcome)> Drop for Receipt<F> {
     fn drop(&mut self) {
-        let outcome = self.outcome.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let outcome = self.outcome.get_mut();
         if let Some(report) = self.report.take() {
             report(std::mem::replace(outcome, Outcome::Stored));
         }
@@ -91,14 +90,14 @@ mod tests {
     fn outcome_of(copies: &[Option<Outcome>]) -> Option<Outcome> {
         let reported = Arc::new(Mutex::new(None));
         let seen = Arc::clone(&reported);
-        let ticket = Ticket::new(move |outcome| *lock(&seen) = Some(outcome));
+        let ticket = Ticket::new(move |outcome| *seen.lock() = Some(outcome));
         for copy in copies {
             let clone = ticket.clone();
             copy.clone().into_iter().zip([clone]).for_each(|(it, ticket)| ticket.finish(it));
-            assert_eq!(*lock(&reported), None);
+            assert_eq!(*reported.lock(), None);
         }
         ticket.finish(Outcome::Stored);
-        lock(&reported).take()
+        reported.lock().take()
     }
 
     #[test]

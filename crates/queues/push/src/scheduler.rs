@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{BoxFuture, Cluster};
@@ -10,6 +10,7 @@ use config::ServerConfig;
 use env::{Env, Task};
 use metadata::{Image, ResourceType};
 use metrics::Text;
+use parking_lot::{Mutex, MutexGuard};
 use security::{Principal, Resource};
 use tls::Connector;
 use tokio::sync::{oneshot, watch};
@@ -101,7 +102,7 @@ impl Scheduler {
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<Str, Entry>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 
     fn plan(&self, image: &Image, config: &ServerConfig) -> Plan {

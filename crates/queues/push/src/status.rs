@@ -1,10 +1,11 @@
 //! The counters and the health of a subscription, for `ottla queue`, the console and metrics.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::Text;
 use metrics::table::push as table;
+use parking_lot::{Mutex, MutexGuard};
 use web::client::Unreachable;
 use wire::Str;
 
@@ -21,7 +22,7 @@ pub(crate) struct SharedStatus(Arc<Mutex<Status>>);
 
 impl SharedStatus {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Status> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

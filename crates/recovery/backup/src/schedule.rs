@@ -4,11 +4,11 @@
 //! the lowest ID takes a backup when one is due, and each other one a while later, if there still
 //! is none.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use client_core::{BoxFuture, Cluster};
 use object_storage::Store;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::brokers::Layout;
 use crate::create::{CreateOptions, create_as};
@@ -68,7 +68,7 @@ impl Schedule {
     }
 
     fn lock(&self) -> MutexGuard<'_, Status> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+        self.status.lock()
     }
 
     /// Runs until it is dropped.

@@ -1,12 +1,13 @@
 //! Follows the state topic, and writes to it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, NewTopic, Offsets, Producer,
     ProducerConfig, ProducerRecord, StateTopic, Str,
 };
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use crate::error::During as _;
@@ -22,10 +23,6 @@ struct Shared {
     state: Mutex<State>,
     /// Why the last poll failed.
     error: Mutex<Option<client_core::Error>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) struct Store {
@@ -70,8 +67,8 @@ impl Store {
             &topic,
             follow,
             Box::new(move |polled| {
-                *lock(&target.error) = polled.as_ref().err().cloned();
-                if apply(&mut lock(&target.state), &polled.unwrap_or_default()) {
+                *target.error.lock() = polled.as_ref().err().cloned();
+                if apply(&mut target.state.lock(), &polled.unwrap_or_default()) {
                     changed.send_replace(());
                 }
             }),
@@ -92,7 +89,7 @@ impl Store {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.shared.state)
+        self.shared.state.lock()
     }
 
     /// Looks at a link's records, which are empty if there is no such link.
@@ -140,7 +137,7 @@ impl Store {
             if self.follower.reach(ends, STEP).await {
                 return Ok(());
             }
-            if let Some(error) = lock(&self.shared.error).clone().filter(|it| !it.may_pass()) {
+            if let Some(error) = self.shared.error.lock().clone().filter(|it| !it.may_pass()) {
                 return Err(error).during(format!("read {STATE_TOPIC}"));
             }
         }

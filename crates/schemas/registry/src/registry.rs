@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 use std::io::ErrorKind;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use client_core::Cluster;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard};
 use web::{Answering, Handler, Request};
 use wire::Str;
@@ -104,7 +105,7 @@ impl Registry {
     /// has its own topic, group and schema ids.
     #[must_use]
     pub fn of_tenant(&self, tenant: &Str) -> Self {
-        let mut known = self.inner.of_tenants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.inner.of_tenants.lock();
         let registry = known.entry(tenant.clone()).or_insert_with(|| {
             let settings = Settings {
                 topic: config::tenant::schemas_topic(tenant),

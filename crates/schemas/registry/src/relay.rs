@@ -8,7 +8,7 @@
 //! the `sr` group protocol stay exactly those of Confluent Schema Registry.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +17,7 @@ use client_core::{
     Producer, ProducerConfig, ProducerRecord,
 };
 use env::Task;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, oneshot};
 use wire::{ErrorCode, Str, Uuid};
@@ -212,7 +213,7 @@ impl Relay {
 
 impl Inbox {
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Reads from the start of the topic: a request may be there before its leader begins to read.

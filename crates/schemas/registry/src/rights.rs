@@ -2,11 +2,12 @@
 //! the topic `orders`, and what concerns the whole registry is as open as the cluster's settings.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::Cluster;
 use env::Instant;
+use parking_lot::Mutex;
 use wire::Str;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata_request::MetadataRequestTopic;
@@ -80,7 +81,7 @@ impl Rights {
         let mut unknown = Vec::new();
         {
             let now = self.cluster.env().now();
-            let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+            let known = self.known.lock();
             for topic in topics {
                 match known.get(topic) {
                     Some((bits, when)) if now.saturating_duration_since(*when) < AGE_MAX => {
@@ -119,7 +120,7 @@ impl Rights {
         });
         let told: Vec<(String, i32)> = told.collect();
         let now = self.cluster.env().now();
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if known.len() + told.len() > CACHE_ENTRIES_MAX {
             known.clear();
         }

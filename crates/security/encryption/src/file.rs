@@ -14,9 +14,10 @@
 //! sector, so after a power loss it is whole, or nothing of the file was ever synced.
 
 use std::io::{self, IoSlice};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use env::{File, FileLayer, Random};
+use parking_lot::{Mutex, MutexGuard};
 use records::crc32c;
 
 use crate::key::{ID_BYTES, KeyStream, SALT_BYTES, Secret};
@@ -94,7 +95,7 @@ impl FileCipher {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// `None` if the header never reached the disk.

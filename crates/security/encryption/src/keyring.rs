@@ -1,10 +1,11 @@
 //! The data keys that a broker holds in memory, so that no request waits for the key store.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{DataKey, KeyError, KeyStore, WrappedKey};
 
@@ -191,6 +192,6 @@ impl Keyring {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

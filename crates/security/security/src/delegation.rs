@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use authentication::{ITERATIONS_MIN, ScramCredential, ScramHash};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use metadata::DelegationTokensImage;
+use parking_lot::Mutex;
 use wire::{Bytes, Str};
 
 /// The most credentials that are kept; hashing one takes a millisecond.
@@ -47,7 +48,7 @@ impl TokenSecrets {
 
     /// The id of the token with this secret. The first call after a change derives what is new.
     pub fn find(&self, tokens: &Arc<DelegationTokensImage>, secret: &[u8]) -> Option<Str> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if !known.tokens.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, tokens)) {
             let Known { secrets, ids, .. } = &mut *known;
             secrets.retain(|id, secret| {
@@ -76,7 +77,7 @@ impl TokenSecrets {
     /// What checks a login by a token, whose secret in base64 is the password.
     pub fn credential(&self, hash: ScramHash, id: &str) -> ScramCredential {
         let key = (hash.code(), Str::copy_from(id));
-        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.known.lock();
         if let Some(credential) = known().credentials.get(&key) {
             return credential.clone();
         }

@@ -2,10 +2,11 @@
 //! queries on streams. They need no consumer group and no internal topics.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use sql_syntax::{Query, SelectItem, SourceKind};
 use sql_types::{SqlType, Value};
 use streams_core::{
@@ -99,7 +100,7 @@ impl Results {
 }
 
 fn lock(results: &Mutex<Results>) -> MutexGuard<'_, Results> {
-    results.lock().unwrap_or_else(PoisonError::into_inner)
+    results.lock()
 }
 
 impl LocalPlan {

@@ -3,16 +3,16 @@
 //! The query runs as the server, since the author's password is stored nowhere. So the server asks
 //! its host what the ACLs say of the author, and stops the query while they deny it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client_core::BoxFuture;
+use parking_lot::Mutex;
 use security::Operation;
 use sql::PersistentQuery;
 
 use crate::commands::Origin;
-use crate::lock;
 use crate::queries::written_topics;
 use crate::server::Server;
 
@@ -62,13 +62,13 @@ impl AuthorCheck {
         let answer = ask(is_denied, user, query).await;
         let has_warned = self.has_warned.swap(answer.is_err(), Ordering::Relaxed);
         match answer {
-            Ok(denial) => *lock(&self.denial) = denial,
+            Ok(denial) => *self.denial.lock() = denial,
             Err(_) if has_warned => {}
             Err(error) => {
                 tracing::warn!("cannot check the ACLs of the author of query {}: {error}", query.id)
             }
         }
-        lock(&self.denial).clone().map_or(Ok(()), Err)
+        self.denial.lock().clone().map_or(Ok(()), Err)
     }
 
     /// Returns when the author has lost a permission that the query needs.

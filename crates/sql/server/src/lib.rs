@@ -27,15 +27,8 @@ mod tests;
 mod topic_watch;
 mod user;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use authors::IsDenied;
 pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
 pub use server::{Endpoint, MakeRegistry, Options, SqlServer};
 pub use tenancy::{TenantNames, TenantRouter};
-
-/// No lock here guards an invariant that a panic could break.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

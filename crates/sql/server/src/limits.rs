@@ -1,16 +1,16 @@
 //! The limits on the rate, concurrency and bandwidth of one server's queries and commands.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
 use metrics::Counter;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::config::{self, Config, Setting};
 use crate::error::{ApiError, Code, Result};
-use crate::lock;
 
 /// Bandwidth is summed over this time, in steps of [`STEP`].
 const WINDOW: Duration = Duration::from_hours(1);
@@ -115,7 +115,7 @@ struct TokenBucket {
 
 impl TokenBucket {
     fn take(&self, now: Instant) -> bool {
-        let (tokens, counted) = &mut *lock(&self.tokens);
+        let (tokens, counted) = &mut *self.tokens.lock();
         let added = now.saturating_duration_since(*counted).as_secs_f64() * self.rate;
         (*tokens, *counted) = ((*tokens + added).min(self.rate.max(1.0)), now.max(*counted));
         let has_token = *tokens >= 1.0;
@@ -133,7 +133,7 @@ struct Bandwidth {
 
 impl Bandwidth {
     fn add(&self, bytes: u64) {
-        let (now, mut steps) = (self.env.now(), lock(&self.steps));
+        let (now, mut steps) = (self.env.now(), self.steps.lock());
         match steps.back_mut() {
             Some((start, sum)) if now < *start + STEP => *sum += bytes,
             _ => {
@@ -144,7 +144,7 @@ impl Bandwidth {
     }
 
     fn is_used_up(&self) -> bool {
-        let (now, steps) = (self.env.now(), lock(&self.steps));
+        let (now, steps) = (self.env.now(), self.steps.lock());
         let recent = steps.iter().filter(|(start, _)| now < *start + WINDOW);
         recent.map(|(_, bytes)| bytes).sum::<u64>() >= self.bytes_max
     }

@@ -2,17 +2,17 @@
 //! server checks the permissions again.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Env, Instant};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use web::client::{Client, ClientRequest};
 use web::{HeaderMap, Method, header};
 
 use crate::error::{ApiError, Code, Result};
-use crate::lock;
 use crate::user::User;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,7 +66,7 @@ impl Peers {
     }
 
     pub(crate) fn is_suspect(&self, address: &Address) -> bool {
-        let failed = lock(&self.known).get(address).and_then(|peer| peer.failed);
+        let failed = self.known.lock().get(address).and_then(|peer| peer.failed);
         failed.is_some_and(|at| self.env.now().saturating_duration_since(at) < SUSPICION)
     }
 
@@ -77,11 +77,11 @@ impl Peers {
         user: &User,
         body: Bytes,
     ) -> Result<T> {
-        if self.trusted.as_ref().is_some_and(|it| !lock(it).contains(&address_text(address))) {
+        if self.trusted.as_ref().is_some_and(|it| !it.lock().contains(&address_text(address))) {
             let message = format!("{} is not a server of this cluster", address_text(address));
             return Err(ApiError::new(Code::NotReady, message));
         }
-        let idle = lock(&self.known).get_mut(address).and_then(|peer| peer.idle.pop());
+        let idle = self.known.lock().get_mut(address).and_then(|peer| peer.idle.pop());
         let mut client = idle.unwrap_or_else(|| {
             let tls = self.tls.as_deref().cloned();
             Client::new(self.env.clone(), &address.0, address.1, tls, TIMEOUT).direct()
@@ -92,7 +92,7 @@ impl Peers {
             ClientRequest { method: Method::POST, target: path.to_owned(), headers, body };
         let response = client.send(&request).await;
         {
-            let mut known = lock(&self.known);
+            let mut known = self.known.lock();
             let peer = known.entry(address.clone()).or_default();
             peer.failed = response.is_err().then(|| self.env.now());
             if response.is_ok() && peer.idle.len() < IDLE_MAX {

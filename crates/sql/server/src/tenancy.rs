@@ -4,16 +4,16 @@
 //! command topic is outside, where no user of the tenant can forge the author of a query.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use client_core::{BoxFuture, ClientConfig, Cluster};
 use env::Env;
+use parking_lot::Mutex;
 use security::Operation;
 use sql::PersistentQuery;
 
 use crate::authors::IsDenied;
 use crate::error::{ApiError, Code, Result};
-use crate::lock;
 use crate::server::{Server, SqlServer};
 use crate::user::{User, allows, topic_metadata};
 
@@ -36,7 +36,7 @@ pub(crate) fn is_denied(env: &Env, node: &ClientConfig) -> IsDenied {
     let (env, node) = (env.clone(), node.clone());
     let authors = Mutex::new(HashMap::new());
     Arc::new(move |user, operation, topic| {
-        let mut authors = lock(&authors);
+        let mut authors = authors.lock();
         if authors.len() >= AUTHORS_MAX {
             authors.clear();
         }

@@ -1,11 +1,12 @@
 //! Who sends a statement, and what the brokers allow them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client_core::{Cluster, Producer, ProducerConfig, UserLogin, check};
 use env::Instant;
+use parking_lot::Mutex;
 use security::Operation;
 use web::Authorization;
 use wire::messages::metadata_request::MetadataRequestTopic;
@@ -13,7 +14,6 @@ use wire::messages::{DescribeClusterRequest, MetadataRequest};
 use wire::{ErrorCode, Str};
 
 use crate::error::{ApiError, Code, Result};
-use crate::lock;
 use crate::queries::SchemaCache;
 
 /// How long the brokers' permission for a topic is relied on.
@@ -105,12 +105,12 @@ impl User {
         }
         let now = self.cluster.env().now();
         let is_recent = |at: &Instant| now.saturating_duration_since(*at) < GRANT_AGE_MAX;
-        let known = lock(&self.grants).get(topic).copied();
+        let known = self.grants.lock().get(topic).copied();
         if known.is_some_and(|(operations, at)| is_recent(&at) && allows(operations, operation)) {
             return Ok(());
         }
         let operations = self.operations_on(topic).await?;
-        let mut grants = lock(&self.grants);
+        let mut grants = self.grants.lock();
         if grants.len() >= GRANTS_MAX {
             grants.retain(|_, (_, at)| is_recent(at));
         }

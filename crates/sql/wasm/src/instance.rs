@@ -3,8 +3,7 @@
 //! An instance is used again until a call fails. That call is then repeated in a new one, so a module
 //! never has to free memory: it is replaced when it is full.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use sql_expr::{EvalError, from_json, to_json};
 use sql_types::time::DAY_MS;
 use sql_types::{SqlType, Value};
@@ -37,7 +36,7 @@ impl Pool {
         if arguments.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
-        let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let idle = || self.idle.lock();
         let run = |mut instance: Instance| {
             let value = instance.call(signature, arguments)?;
             idle().push(instance);

@@ -1,16 +1,16 @@
 //! The handle of a running application.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 use client_core::Cluster;
 use env::Env;
+use parking_lot::Mutex;
 use streams_core::{Data, Topology};
 
 use crate::instance::Instance;
 use crate::lifecycle::Lifecycle;
 use crate::query::StoreQuery;
-use crate::sync::lock;
 use crate::{
     KeyQueryMetadata, LocalState, Metrics, PartitionLag, QueryError, State, StorePartition,
     StreamsConfig, StreamsError, StreamsMetadata, TaskMetadata, TaskRole, UncaughtErrorResponse,
@@ -256,11 +256,11 @@ impl KafkaStreams {
     }
 
     pub fn metrics(&self) -> Metrics {
-        let mut metrics = lock(&self.0.metrics).clone();
+        let mut metrics = self.0.metrics.lock().clone();
         let mut stores = Vec::new();
         let lag =
             |all: &[PartitionLag]| all.iter().filter_map(PartitionLag::lag).sum::<i64>() as u64;
-        for task in lock(&self.0.tasks).values() {
+        for task in self.0.tasks.lock().values() {
             metrics.active_tasks += u64::from(task.metadata.role == TaskRole::Active);
             metrics.restoring_tasks += u64::from(task.metadata.role == TaskRole::Restoring);
             metrics.standby_tasks += u64::from(task.metadata.role == TaskRole::Standby);
@@ -275,12 +275,12 @@ impl KafkaStreams {
 
     /// Returns the tasks of this instance, with their lag.
     pub fn local_tasks(&self) -> Vec<TaskMetadata> {
-        lock(&self.0.tasks).values().map(|task| task.metadata.clone()).collect()
+        self.0.tasks.lock().values().map(|task| task.metadata.clone()).collect()
     }
 
     /// Returns the instances that have an `application.server`, by the last heartbeat.
     pub fn instances(&self) -> Vec<StreamsMetadata> {
-        lock(&self.0.hosts).clone()
+        self.0.hosts.lock().clone()
     }
 
     /// Returns the number of partitions of a store; 1 for a global store.

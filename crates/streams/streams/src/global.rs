@@ -11,7 +11,6 @@ use crate::error::Fault;
 use crate::offsets::{self, Offsets};
 use crate::state::Account;
 use crate::supervisor::{Session, fail};
-use crate::sync::lock;
 use crate::task::{TaskStores, raw_record};
 use crate::thread::IDLE_MAX;
 use crate::topics::Layout;
@@ -126,14 +125,14 @@ impl GlobalThread {
             fail(&instance, error);
         }
         // Stream threads read the stores until they have stopped.
-        while lock(&instance.tasks).len() > self.tasks.len() {
+        while instance.tasks.lock().len() > self.tasks.len() {
             instance.env().sleep(Duration::from_millis(2)).await;
         }
         self.tasks.into_iter().for_each(|global| drop(global.task.close()));
     }
 
     fn add_new_partitions(&mut self) {
-        let layout = lock(&self.session.instance.layout).clone().unwrap_or_default();
+        let layout = self.session.instance.layout.lock().clone().unwrap_or_default();
         for GlobalTask { partitions, .. } in &mut self.tasks {
             let Some((topic, last)) = partitions.last().cloned() else { continue };
             for added in (last + 1..layout.partitions(&topic)).map(|at| (topic.clone(), at)) {

@@ -1,17 +1,17 @@
 //! What the handle of an application and its threads share.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client_core::Cluster;
 use env::Env;
+use parking_lot::Mutex;
 use streams_core::{Subtopology, TaskId, TopologyMetadata};
 
 use crate::lifecycle::Lifecycle;
 use crate::state::{LocalState, LocalStore};
-use crate::sync::lock;
 use crate::thread::OutputTopic;
 use crate::topics::Layout;
 use crate::{Metrics, Mode, State, StreamsConfig, StreamsMetadata, TaskMetadata};
@@ -65,7 +65,7 @@ impl Instance {
     }
 
     pub(crate) fn count(&self, update: impl FnOnce(&mut Metrics)) {
-        update(&mut lock(&self.metrics));
+        update(&mut self.metrics.lock());
     }
 
     /// Runs `work` unless a shutdown begins first.

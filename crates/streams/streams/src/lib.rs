@@ -18,7 +18,6 @@ mod query;
 pub mod registry;
 mod state;
 mod supervisor;
-mod sync;
 mod task;
 mod thread;
 mod topics;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use env::watch;
+use parking_lot::Mutex;
 
 use crate::StreamsError;
-use crate::sync::lock;
 
 /// The state of a [`KafkaStreams`](crate::KafkaStreams), as in Kafka Streams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,15 +122,15 @@ impl Lifecycle {
     }
 
     pub(crate) fn error(&self) -> Option<StreamsError> {
-        lock(&self.inner).error.clone()
+        self.inner.lock().error.clone()
     }
 
     pub(crate) fn transient_error(&self) -> Option<StreamsError> {
-        lock(&self.inner).transient.values().next().cloned()
+        self.inner.lock().transient.values().next().cloned()
     }
 
     pub(crate) fn set_transient_error(&self, thread: usize, error: Option<StreamsError>) {
-        let transient = &mut lock(&self.inner).transient;
+        let transient = &mut self.inner.lock().transient;
         match error {
             Some(error) => _ = transient.insert(thread, error),
             None => _ = transient.remove(&thread),
@@ -150,15 +150,15 @@ impl Lifecycle {
     }
 
     pub(crate) fn set_listener(&self, listener: Listener) {
-        lock(&self.inner).listener = Some(listener);
+        self.inner.lock().listener = Some(listener);
     }
 
     pub(crate) fn set_handler(&self, handler: UncaughtHandler) {
-        lock(&self.inner).handler = Some(handler);
+        self.inner.lock().handler = Some(handler);
     }
 
     pub(crate) fn response_to(&self, error: &StreamsError) -> UncaughtErrorResponse {
-        let handler = lock(&self.inner).handler.clone();
+        let handler = self.inner.lock().handler.clone();
         let response = handler.and_then(|ask| catch_unwind(AssertUnwindSafe(|| ask(error))).ok());
         response.unwrap_or(UncaughtErrorResponse::ShutdownClient)
     }
@@ -208,7 +208,7 @@ impl Lifecycle {
     /// Returns the old state. The listener is called in order and without a lock, so it may call
     /// back.
     fn change(&self, decide: impl FnOnce(&mut Inner, State) -> State) -> State {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         let old = self.control().state;
         let new = decide(&mut inner, old);
         if self.control.send_if_modified(|now| std::mem::replace(&mut now.state, new) != new) {
@@ -220,7 +220,7 @@ impl Lifecycle {
                 drop(inner);
                 // The panic hook has reported it.
                 _ = catch_unwind(AssertUnwindSafe(|| listener(new, old)));
-                inner = lock(&self.inner);
+                inner = self.inner.lock();
             }
             inner.is_reporting = false;
         }

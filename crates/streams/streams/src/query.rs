@@ -8,7 +8,6 @@ use streams_core::{StateStore, StoreDescriptor, Subtopology, TaskId};
 
 use crate::instance::Instance;
 use crate::state::LocalStore;
-use crate::sync::lock;
 use crate::topics::Layout;
 use crate::{State, TaskRole};
 
@@ -132,7 +131,7 @@ impl<'a> StoreQuery<'a> {
         if State::is_stopping(instance.lifecycle.control().state) {
             return Err(QueryError::Closed);
         }
-        let layout = lock(&instance.layout).clone().ok_or(QueryError::NotStarted)?;
+        let layout = instance.layout.lock().clone().ok_or(QueryError::NotStarted)?;
         Ok(Self { instance, layout, subtopology, index })
     }
 
@@ -160,7 +159,7 @@ impl<'a> StoreQuery<'a> {
         self.check(partition)?;
         let descriptor = self.descriptor();
         let store = descriptor.name.to_string();
-        let tasks = lock(&self.instance.tasks);
+        let tasks = self.instance.tasks.lock();
         let task = tasks.get(&TaskId { subtopology: self.subtopology.id, partition });
         let Some((task, local)) = task.and_then(|task| Some((task, task.stores.get(self.index)?)))
         else {
@@ -188,7 +187,7 @@ impl<'a> StoreQuery<'a> {
             let mut topics = partitions.iter().filter(|(_, own)| *own == partition);
             topics.any(|(topic, _)| sources.iter().any(|source| *source.topic == **topic))
         };
-        let hosts = lock(&self.instance.hosts).clone();
+        let hosts = self.instance.hosts.lock().clone();
         let active = match self.local(partition, false) {
             Ok(_) => self.instance.config.endpoint.clone(),
             Err(_) => hosts.iter().find(|host| has(&host.active)).map(|host| host.host.clone()),

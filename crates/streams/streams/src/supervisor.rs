@@ -12,7 +12,6 @@ use crate::error::Fault;
 use crate::global::GlobalThread;
 use crate::instance::Instance;
 use crate::state::ApplicationState;
-use crate::sync::lock;
 use crate::thread::StreamThread;
 use crate::{State, StreamsError, group, topics};
 
@@ -160,7 +159,7 @@ async fn delete_unused_state(session: &Session) {
         let swept = instance.env().blocking(move || {
             let mut stored = state.stored_tasks()?;
             // While this is held, no thread can open a task.
-            let open = lock(&owner.tasks);
+            let open = owner.tasks.lock();
             open.keys().for_each(|task| _ = stored.remove(&task.to_string()));
             state.delete_tasks(&|task| stored.contains(task) && before.contains(task))?;
             Ok::<_, StreamsError>(stored)

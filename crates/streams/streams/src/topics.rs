@@ -11,7 +11,6 @@ use streams_core::{InternalTopic, Subtopology, TaskId};
 use crate::StreamsError;
 use crate::error::Fault;
 use crate::instance::Instance;
-use crate::sync::lock;
 
 /// How long a topic may be missing, since it may just have been created.
 const PROPAGATION_MAX: Duration = Duration::from_secs(2);
@@ -108,7 +107,7 @@ pub(crate) async fn resolve(instance: &Instance, creates: bool) -> Result<Arc<La
             let missing = missing_internal(instance, &layout)?;
             let Some(first) = missing.first().map(|topic| topic.name.clone()) else {
                 let layout = Arc::new(layout);
-                let before = lock(&instance.layout).replace(Arc::clone(&layout));
+                let before = instance.layout.lock().replace(Arc::clone(&layout));
                 if before.is_some_and(|before| before.partitions != layout.partitions) {
                     instance.lifecycle.announce_layout();
                 }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -14,6 +14,7 @@ use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use env::{Files, Random, SimNode, SimWrite, WriteObserver};
+use parking_lot::Mutex;
 
 use crate::history::{Event, History};
 use crate::plan::Plan;
@@ -95,14 +96,11 @@ impl Writes {
     }
 
     fn violation(&self) -> Option<(&'static str, String)> {
-        self.violation.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.violation.lock().take()
     }
 
     fn violated(&self, invariant: &'static str, what: String) {
-        self.violation
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get_or_insert((invariant, what));
+        self.violation.lock().get_or_insert((invariant, what));
     }
 }
 
@@ -120,7 +118,7 @@ impl WriteObserver for Writes {
         let Some(salt) = head.get(SALT).filter(|_| head.starts_with(MAGIC)) else {
             return self.violated(NOTHING_CLEAR, format!("{name} has no encryption header"));
         };
-        let mut streams = self.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut streams = self.streams.lock();
         let stream = streams.entry(salt.to_vec()).or_default();
         stream.resize(stream.len().max(end), None);
         let differs =

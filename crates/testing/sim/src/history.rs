@@ -1,11 +1,12 @@
 //! The history of a run: the actions and results of all clients, ordered by time.
 
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::Acks;
 use env::{Clock, Instant};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::queues::{Place, QueueEvent};
 use crate::rot::Rotten;
@@ -323,7 +324,7 @@ impl History {
 
     /// Locks the history and returns its content.
     pub(crate) fn state(&self) -> MutexGuard<'_, Recorded> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn take(&self) -> Recorded {

@@ -4,11 +4,12 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use env::{Env, Instant};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell};
 
 use crate::alerts::{Alerts, Part, Shared};
@@ -122,7 +123,7 @@ impl Keeper {
 
     pub(crate) async fn with_metrics<T>(&self, work: impl FnOnce(&mut Metrics) -> T) -> T {
         let kept = self.kept().await;
-        work(&mut kept.metrics.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut kept.metrics.lock())
     }
 
     /// Brings the next sample forward, because a chart is open.

@@ -4,7 +4,8 @@ use std::collections::HashSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// Above this number of resolved addresses, all are forgotten and have to be resolved again.
 const RESOLVED_MAX: usize = 4_096;
@@ -111,7 +112,7 @@ impl Restriction {
                 self.check_name(&address.ip().to_string(), address.port())?;
             }
         }
-        let mut resolved = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut resolved = self.resolved.lock();
         if resolved.len() >= RESOLVED_MAX {
             resolved.clear();
         }
@@ -120,7 +121,7 @@ impl Restriction {
     }
 
     pub(super) fn check_address(&self, address: SocketAddr) -> io::Result<()> {
-        let resolved = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
+        let resolved = self.resolved.lock();
         resolved.contains(&address).then_some(()).ok_or_else(|| self.denied(address))
     }
 }

@@ -2,10 +2,11 @@
 
 use std::fmt;
 use std::io::{self, IoSlice};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::socket::{SocketReader, SocketWriter};
 
@@ -52,7 +53,7 @@ pub(super) struct Shared(Arc<Mutex<Box<dyn Layer>>>);
 
 impl Shared {
     pub(super) fn lock(&self) -> MutexGuard<'_, Box<dyn Layer>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

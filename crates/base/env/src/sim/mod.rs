@@ -5,8 +5,9 @@ mod node;
 mod pause;
 mod process;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 
 pub use node::SimNode;
@@ -51,7 +52,7 @@ impl Sim {
     #[must_use]
     pub fn node(&self, name: &str) -> SimNode {
         let node = SimNode::new(Arc::clone(&self.core), name);
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner).push(node.clone());
+        self.nodes.lock().push(node.clone());
         node
     }
 
@@ -111,7 +112,7 @@ impl SimCore {
 
 impl Drop for Sim {
     fn drop(&mut self) {
-        for node in self.nodes.get_mut().unwrap_or_else(PoisonError::into_inner) {
+        for node in self.nodes.get_mut() {
             node.kill();
         }
         // The tasks hold references to the simulation. Unless it runs once more to drop them, it

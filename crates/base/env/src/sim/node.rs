@@ -2,8 +2,10 @@
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::process::BlockingDelay;
 use super::{SimCore, SimProcess};
@@ -111,6 +113,6 @@ impl SimNode {
     }
 
     fn process(&self) -> MutexGuard<'_, Option<Arc<SimProcess>>> {
-        self.0.process.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.process.lock()
     }
 }

@@ -1,8 +1,10 @@
 //! Stops all tasks of a simulated process, as SIGSTOP does.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+
+use parking_lot::{Mutex, MutexGuard};
 
 /// While the process is paused, this holds the wakers of the tasks that wanted to run.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +32,7 @@ impl Pause {
     }
 
     fn wakers(&self) -> MutexGuard<'_, Option<Vec<Waker>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,8 +1,9 @@
 //! One process on a simulated node, from start to end.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -27,11 +28,11 @@ pub(super) struct BlockingDelay(Mutex<(Duration, Duration)>);
 
 impl BlockingDelay {
     pub(super) fn set(&self, shortest: Duration, longest: Duration) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (shortest, longest.max(shortest));
+        *self.0.lock() = (shortest, longest.max(shortest));
     }
 
     fn draw(&self, random: &Random) -> Duration {
-        let (shortest, longest) = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (shortest, longest) = *self.0.lock();
         if longest.is_zero() {
             return Duration::ZERO;
         }
@@ -118,6 +119,6 @@ impl SimProcess {
     }
 
     fn tasks(&self) -> MutexGuard<'_, Tasks> {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tasks.lock()
     }
 }

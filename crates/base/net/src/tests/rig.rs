@@ -3,12 +3,13 @@
 use std::any::Any;
 use std::collections::HashSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use env::{Env, Executor, File, OpenOptions, OsOptions, SocketReader, SocketWriter, TempDir};
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use wire::{Frame, Piece};
 
@@ -72,9 +73,9 @@ impl Handler for TestHandler {
         assert_eq!(connection.state::<SocketAddr>(), Some(&connection.peer_address()));
         let op = i16::from_be_bytes(frame[..2].try_into().unwrap());
         let body = frame.slice(4..);
-        self.seen.lock().unwrap().push(Bytes::copy_from_slice(&body));
+        self.seen.lock().push(Bytes::copy_from_slice(&body));
         if self.needs_login.load(Ordering::SeqCst) {
-            self.known.lock().unwrap().insert(connection.id());
+            self.known.lock().insert(connection.id());
         }
         let number = || String::from_utf8_lossy(&body).parse::<usize>().unwrap();
         let gate = Arc::clone(&self.gate);
@@ -134,8 +135,7 @@ impl Handler for TestHandler {
     }
 
     fn is_known(&self, connection: &Connection) -> bool {
-        !self.needs_login.load(Ordering::SeqCst)
-            || self.known.lock().unwrap().contains(&connection.id())
+        !self.needs_login.load(Ordering::SeqCst) || self.known.lock().contains(&connection.id())
     }
 
     fn request_bytes_max(&self, _: &Connection, api_key: i16) -> usize {
@@ -239,7 +239,7 @@ impl Rig {
     }
 
     pub(crate) fn seen(&self) -> usize {
-        self.handler.seen.lock().unwrap().len()
+        self.handler.seen.lock().len()
     }
 
     pub(crate) fn open_gate(&self, count: usize) {

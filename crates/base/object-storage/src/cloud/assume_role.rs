@@ -1,12 +1,13 @@
 //! Temporary credentials of an IAM role, from STS's `AssumeRole`, which `object_store` lacks.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use env::Env;
 use object_store::CredentialProvider;
 use object_store::aws::{AwsCredential, AwsCredentialProvider};
 use object_store::client::{HttpError, HttpService as _};
+use parking_lot::Mutex;
 use web::url::encode;
 
 use super::failure::{Failure, element};
@@ -75,7 +76,7 @@ impl CredentialProvider for AssumeRole {
     type Credential = AwsCredential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
-        let cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let cached = self.cached.lock().clone();
         if let Some((credential, expiry)) = cached
             && self.env.clock().wall_ms() + MARGIN_MS < expiry
         {
@@ -85,7 +86,7 @@ impl CredentialProvider for AssumeRole {
             |error| object_store::Error::Generic { store: "STS", source: Box::new(error) };
         let (credential, expiry) = self.fetch().await.map_err(generic)?;
         let renewed = Some((Arc::clone(&credential), expiry));
-        *self.cached.lock().unwrap_or_else(PoisonError::into_inner) = renewed;
+        *self.cached.lock() = renewed;
         Ok(credential)
     }
 }

@@ -1,6 +1,6 @@
 //! Builds a store from where a bucket is and how to authenticate. It knows no setting names.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
@@ -11,6 +11,7 @@ use object_store::list::PaginatedListStore;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{BackoffConfig, ObjectStore, RetryConfig, StaticCredentialProvider};
+use parking_lot::Mutex;
 use web::Proxy;
 
 use super::assume_role::{AssumeRole, Role};

@@ -3,7 +3,7 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -15,6 +15,7 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
     HttpResponse, HttpService,
 };
+use parking_lot::{Mutex, MutexGuard};
 use web::Proxy;
 use web::client::{Client, ClientRequest, Target, Unreachable};
 
@@ -45,7 +46,7 @@ impl Transport {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<(Target, Client)>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 
     fn client(&self, server: &Target) -> Client {

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
 use env::Instant;
+use parking_lot::{Mutex, MutexGuard};
 use wire::messages::MetadataResponse;
 
 use crate::connection::{Connection, Dialing, within};
@@ -42,7 +42,7 @@ struct PoolState {
 
 impl Pool {
     fn lock(&self) -> MutexGuard<'_, PoolState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns an empty pool that prefers the same server.
@@ -126,13 +126,13 @@ impl Servers {
     }
 
     fn avoided(&self) -> MutexGuard<'_, BTreeMap<Address, Instant>> {
-        let mut avoided = self.avoided.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut avoided = self.avoided.lock();
         avoided.retain(|_, until| *until > self.dialing.env.now());
         avoided
     }
 
     fn brokers(&self) -> MutexGuard<'_, Option<BTreeMap<i32, Address>>> {
-        self.brokers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.brokers.lock()
     }
 
     /// `None` before the first Metadata response.

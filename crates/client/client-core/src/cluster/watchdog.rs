@@ -6,10 +6,11 @@
 //! on their word. The watchdog has no task and sends nothing while responses come in time.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use wire::Str;
 use wire::messages::MetadataResponse;
@@ -149,7 +150,7 @@ impl Watchdog {
     }
 
     fn added(&self) -> MutexGuard<'_, Option<Vec<Wait>>> {
-        self.added.lock().unwrap_or_else(PoisonError::into_inner)
+        self.added.lock()
     }
 
     fn add(self: &Arc<Self>, wait: Wait) {

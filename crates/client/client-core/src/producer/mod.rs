@@ -16,10 +16,11 @@ mod transaction_offsets;
 mod writer;
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use records::{Header, Record, layout};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use wire::Str;
@@ -81,11 +82,11 @@ impl Shared {
     }
 
     fn failure(&self) -> MutexGuard<'_, Option<Error>> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failure.lock()
     }
 
     fn retried(&self) -> MutexGuard<'_, Option<Error>> {
-        self.retried.lock().unwrap_or_else(PoisonError::into_inner)
+        self.retried.lock()
     }
 
     fn check_size(&self, size: usize) -> Result<(), Error> {
@@ -115,7 +116,7 @@ impl Shared {
             (None, Some(key)) => Ok(partition_of_key(key, count)),
             (None, None) => {
                 let random = self.cluster.env().random();
-                let mut sticky = self.sticky.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut sticky = self.sticky.lock();
                 Ok(sticky.choose(topic, (size, self.config.batch_size), random))
             }
         }

@@ -4,9 +4,10 @@
 //! at most one batch of a partition, and their order stays.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ProduceRequest, ProduceResponse};
@@ -51,7 +52,7 @@ pub(super) struct Sent {
 
 impl Outbox {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, Vec<Waiting>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Sends a batch, together with those that other partitions hand in meanwhile.

@@ -2,10 +2,11 @@
 //! time, and their order stays the same after retries.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use env::Instant;
+use parking_lot::{Mutex, MutexGuard};
 use records::{BatchBuilder, Record};
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use wire::Str;
@@ -84,7 +85,7 @@ impl PartitionQueue {
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 
     /// Sends the waiting batches without lingering.

@@ -1,10 +1,11 @@
 //! The partition queues of a producer, and their tasks.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use env::Task;
+use parking_lot::{Mutex, MutexGuard};
 use wire::Str;
 
 use super::Shared;
@@ -20,7 +21,7 @@ pub(super) struct Queues {
 
 impl Queues {
     fn lock(&self) -> MutexGuard<'_, ByPartition> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queues.lock()
     }
 
     pub(super) fn len(&self) -> usize {

@@ -1,10 +1,11 @@
 //! The producer's knowledge of topics: their partitions and leaders.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
+use parking_lot::{Mutex, MutexGuard};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::cluster::Cluster;
@@ -54,7 +55,7 @@ impl Topics {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Str, Arc<Topic>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     /// Makes the next batch of a topic look up its leader.

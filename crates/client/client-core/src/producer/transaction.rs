@@ -1,8 +1,8 @@
 //! Transactions of a producer, and the requests to their coordinator.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use wire::messages::{AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest};
 use wire::{ApiKey, Str};
@@ -52,7 +52,7 @@ impl Transaction {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the producer id and epoch.

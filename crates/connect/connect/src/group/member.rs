@@ -1,13 +1,13 @@
 //! This worker as a member of its group: it joins, runs what it is given, and decides if it leads.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client_core::{
     Cluster, Error, GroupChange, GroupConfig, GroupProtocol, JoinedMembers, Membership,
 };
+use parking_lot::{Mutex, MutexGuard};
 use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};
@@ -124,7 +124,7 @@ enum After {
 
 impl Protocol {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Stops everything, as somebody who is no member.

@@ -1,10 +1,11 @@
 //! The settings of connectors and tasks, and which of them are to run.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::JsonObject;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -327,5 +328,5 @@ fn target_record(name: &str, target: Target) -> (Bytes, Option<Bytes>) {
 }
 
 fn lock(state: &Mutex<ConfigState>) -> MutexGuard<'_, ConfigState> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
+    state.lock()
 }

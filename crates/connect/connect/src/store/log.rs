@@ -1,12 +1,13 @@
 //! A compacted log of keys and values.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use client_core::Cluster;
 use env::Env;
+use parking_lot::Mutex;
 
 use super::java_file;
 use super::topic::{Claim, Producers, TopicLog};
@@ -123,7 +124,7 @@ impl Log {
                 let (content, changes) = (Arc::clone(content), records.clone());
                 // Tasks store their offsets at the same time: only one may write the file.
                 let written = env.blocking(move || {
-                    let mut content = content.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut content = content.lock();
                     for (key, value) in changes {
                         match value {
                             Some(value) => _ = content.insert(key, value),

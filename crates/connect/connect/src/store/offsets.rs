@@ -1,10 +1,11 @@
 //! Where sources stand.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::{JsonObject, SourceOffsets};
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::{Apply, Entry, Log};
@@ -36,7 +37,7 @@ impl OffsetStore {
         let table = Arc::new(Mutex::new(Table::new()));
         let applied = Arc::clone(&table);
         let log = open(Box::new(move |entry| {
-            apply(&mut applied.lock().unwrap_or_else(PoisonError::into_inner), entry);
+            apply(&mut applied.lock(), entry);
         }))
         .await?;
         Ok(OffsetStore { table, log: Arc::new(log) })
@@ -56,7 +57,7 @@ impl OffsetStore {
     }
 
     fn known(&self, connector: &str) -> SourceOffsets {
-        let table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let table = self.table.lock();
         let own = table.values().filter(|stored| stored.connector == connector);
         let own = own.map(|stored| (stored.partition.clone(), stored.offset.clone()));
         SourceOffsets::new(own.collect())
@@ -86,7 +87,7 @@ impl OffsetStore {
 
     /// The key that the partition has already, or the one that Kafka Connect would give it.
     fn key(&self, connector: &str, partition: JsonObject) -> Bytes {
-        let table = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        let table = self.table.lock();
         let mut known = table.iter();
         let known = known.find(|(_, s)| s.connector == connector && s.partition == partition);
         match known {

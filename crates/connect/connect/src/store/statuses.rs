@@ -1,9 +1,10 @@
 //! The states of connectors and tasks, and the topics that connectors use.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::{Apply, Entry, Log, TaskId};
@@ -212,5 +213,5 @@ pub(super) fn json(value: &impl Serialize) -> Bytes {
 }
 
 fn lock(table: &Mutex<Table>) -> MutexGuard<'_, Table> {
-    table.lock().unwrap_or_else(PoisonError::into_inner)
+    table.lock()
 }

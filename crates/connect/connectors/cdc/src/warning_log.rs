@@ -1,7 +1,9 @@
 //! The warnings of a running task about data that it exposes, distorts or skips.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::columns::ColumnRules;
 
@@ -18,7 +20,7 @@ struct State {
 
 impl WarningLog {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn once(&self, warning: String) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use connector::{
     Data, Error, Errors, Original, Plugin, Record, Refused, Settings, Sink, SinkRecord, Source,
@@ -12,12 +12,13 @@ use connector::{
 };
 use connector_exec::{EXAMPLES, Programs};
 use env::{Env, OsOptions, TempDir};
+use parking_lot::{Mutex, MutexGuard};
 
 /// A folder for programs. One test runs at a time: a program cannot start while another process, just
 /// forked, still has its file open.
 fn begin() -> (MutexGuard<'static, ()>, Env, TempDir) {
     static ALONE: Mutex<()> = Mutex::new(());
-    let alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
+    let alone = ALONE.lock();
     (
         alone,
         Env::os(&OsOptions::default()).expect("threads start"),
@@ -67,7 +68,7 @@ struct Letters(Mutex<Vec<String>>);
 #[async_trait::async_trait]
 impl Errors for Letters {
     async fn report(&self, record: &SinkRecord, reason: Refused) -> Result<(), Error> {
-        self.0.lock().expect("no panic").push(format!("{}: {reason}", record.offset));
+        self.0.lock().push(format!("{}: {reason}", record.offset));
         Ok(())
     }
 }
@@ -123,7 +124,7 @@ fn the_sink_in_node_writes_and_refuses() {
         task.stop().await;
     });
     assert_eq!(fs::read_to_string(target).expect("it wrote"), "{\"a\":1}\n");
-    assert_eq!(*letters.0.lock().unwrap(), ["8: it is empty"]);
+    assert_eq!(*letters.0.lock(), ["8: it is empty"]);
 }
 
 const BEGIN: &str = "#!/bin/sh\nread line\ncase \"$line\" in *describe*) echo ";

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use coordination::Status;
 use env::{Env, Instant};
 use metrics::Level;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use txn::ListTransactions;
 use wire::extensions::{HoldRequest, HoldResponse};
@@ -43,7 +43,7 @@ struct Until {
 
 impl Holds {
     fn by_id(&self) -> MutexGuard<'_, BTreeMap<Uuid, Until>> {
-        self.by_id.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_id.lock()
     }
 
     /// To be called before any marker of a commit is written.

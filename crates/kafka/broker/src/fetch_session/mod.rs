@@ -11,8 +11,9 @@ mod session;
 pub(crate) use cache::FetchSessions;
 pub(crate) use session::{Answer, FetchKey, Interest, Session, TopicRef};
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use replication::{Changes, Partition};
 use wire::ErrorCode;
 
@@ -142,8 +143,8 @@ impl FetchContext {
 }
 
 /// Locks a session. A session stays valid if a thread that holds it panics.
-fn lock(session: &Mutex<Session>) -> std::sync::MutexGuard<'_, Session> {
-    session.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+fn lock(session: &Mutex<Session>) -> parking_lot::MutexGuard<'_, Session> {
+    session.lock()
 }
 
 #[cfg(test)]

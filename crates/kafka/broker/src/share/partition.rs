@@ -7,12 +7,13 @@
 //!
 //! **Invariant:** nothing under its lock awaits.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ::coordinator::Call;
 use env::Env;
 use group::{ListStates, Partitions, StatesBegun};
+use parking_lot::{Mutex, MutexGuard};
 use replication::{ListAsk, OffsetSpec, Parked, Partition, Visibility};
 use share::coordinator::{self, Read, ReadState, Write};
 use share::partition::{AckError, Acknowledgement, Settings, SharePartition, StateWrite, WriteId};
@@ -244,23 +245,23 @@ impl SharedPartition {
 
     /// Registers a fetch, which is woken by the next change.
     pub(super) fn await_change(&self, parked: &Arc<Parked>) {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(parked));
+        self.waiting.lock().push(Arc::clone(parked));
     }
 
     /// Removes a fetch that was registered.
     pub(super) fn forget(&self, parked: &Arc<Parked>) {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         waiting.retain(|other| !Arc::ptr_eq(other, parked));
     }
 
     /// Wakes all fetches that wait here.
     pub(super) fn wake(&self) {
-        let waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = self.waiting.lock();
         waiting.iter().for_each(|parked| parked.wake());
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// The task of a share partition. It ends when the share partition is fenced. While it waits it

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use config::ServerConfig;
 use env::{Env, Instant};
 use metadata::{Image, ResourceType, Update};
+use parking_lot::{Mutex, MutexGuard};
 use share::ShareKey;
 use share::session::{SessionKey, Sessions, TopicIdPartition};
 use tokio::sync::Notify;
@@ -49,11 +50,11 @@ impl Shares {
     }
 
     pub(crate) fn sessions(&self) -> MutexGuard<'_, Sessions> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sessions.lock()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ShareKey, Arc<SharedPartition>>> {
-        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.partitions.lock()
     }
 
     pub(super) fn get(&self, key: &ShareKey) -> Option<Arc<SharedPartition>> {
@@ -71,7 +72,7 @@ impl Shares {
     }
 
     pub(super) fn waiting(&self) -> MutexGuard<'_, HashMap<SessionKey, Arc<Notify>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Ends the wait of a session's fetch, because the member has sent another request. Otherwise

@@ -2,11 +2,12 @@
 
 mod receiver;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use config::{ClientMetricsConfig, DynamicSettings, RequestError};
 use env::{Env, Instant};
 use metadata::{Image, ResourceType, Update};
+use parking_lot::{Mutex, MutexGuard};
 use telemetry::{
     Client, ClientMetrics, INSTANCES_MAX, Pattern, Push, Refusal, Subscribed, Subscription,
 };
@@ -102,7 +103,7 @@ impl Telemetry {
     }
 
     fn clients(&self) -> MutexGuard<'_, ClientMetrics> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clients.lock()
     }
 
     fn now_ms(&self) -> i64 {
@@ -214,6 +215,6 @@ impl Session {
     }
 
     fn state(&self) -> MutexGuard<'_, SessionState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -4,10 +4,11 @@
 use std::io;
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, File, Files, Instant, OpenOptions};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// A file that is larger is renamed, and a new one is created.
@@ -99,7 +100,7 @@ impl Receiver {
     }
 
     fn lines(&self) -> MutexGuard<'_, Lines> {
-        self.waiting.lines.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lines.lock()
     }
 }
 

@@ -4,10 +4,10 @@
 //! record, and until the last one is gone.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use encryption::Keyring;
 use env::Random;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::format::checkpoint::OffsetCheckpoint;
 use crate::format::encryption_metadata::ENCRYPTION_METADATA_FILE;
@@ -50,11 +50,11 @@ impl Encryption {
     }
 
     pub(crate) fn is_marked(&self) -> MutexGuard<'_, bool> {
-        self.is_marked.lock().unwrap_or_else(PoisonError::into_inner)
+        self.is_marked.lock()
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Checkpointed>> {
-        self.locked.lock().unwrap_or_else(PoisonError::into_inner)
+        self.locked.lock()
     }
 }
 

@@ -2,11 +2,12 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwapOption;
 use encryption::{DataKey, FileCipher, HEADER_BYTES, Undecryptable};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::dir::LogDir;
 use crate::{Error, SegmentFile};
@@ -47,7 +48,7 @@ impl Home {
     }
 
     pub(crate) fn path(&self) -> PathBuf {
-        let name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
+        let name = self.name.lock();
         self.dir.path().join(&**name)
     }
 
@@ -77,12 +78,12 @@ impl Home {
     }
 
     pub(crate) fn written(&self) -> MutexGuard<'_, Written> {
-        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+        self.written.lock()
     }
 
     /// Replaces a file in the directory, which is not renamed meanwhile. Waits for the disk.
     pub(crate) fn write_atomically(&self, file: &str, bytes: &[u8]) -> Result<(), Error> {
-        let name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
+        let name = self.name.lock();
         let path = self.dir.path().join(&**name).join(file);
         let written = self.dir.files().write_atomically(&path, bytes);
         drop(name);
@@ -91,7 +92,7 @@ impl Home {
 
     /// Renames the directory.
     pub(crate) fn rename(&self, to: &str) -> Result<(), Error> {
-        let mut name = self.name.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut name = self.name.lock();
         let (from, target) = (self.dir.path().join(&**name), self.dir.path().join(to));
         self.dir.checked(&from, self.dir.files().rename(&from, &target))?;
         *name = to.into();

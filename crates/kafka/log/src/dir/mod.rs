@@ -10,9 +10,10 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use env::{FileLock, Files};
+use parking_lot::{Mutex, MutexGuard};
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -281,7 +282,7 @@ impl LogDir {
         let mut offsets: Vec<_> = offsets.inspect(|(name, _)| _ = locked.remove(name)).collect();
         offsets.extend(locked.iter().filter_map(|(name, it)| Some((name, it.offset(checkpoint)?))));
         let offsets = offsets.into_iter();
-        let mut cut = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cut = self.0.cut.lock();
         if checkpoint == OffsetCheckpoint::LogStartOffset {
             return self.write_log_starts(offsets);
         }
@@ -305,7 +306,7 @@ impl LogDir {
         change: impl FnOnce(&mut HashMap<TopicPartition, i64>) -> bool,
     ) -> Result<(), Error> {
         self.check_online()?;
-        let _writing = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.0.cut.lock();
         let mut offsets = self.read_offsets(checkpoint)?;
         if !change(&mut offsets) {
             return Ok(());
@@ -325,7 +326,7 @@ impl LogDir {
         &self,
         offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, i64)>,
     ) -> Result<(), Error> {
-        let mut kept = self.0.kept_starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.kept_starts.lock();
         let mut starts: BTreeMap<&TopicPartition, i64> = offsets.collect();
         for (topic_partition, kept) in &*kept {
             let start = starts.entry(topic_partition).or_insert(*kept);
@@ -350,7 +351,7 @@ impl LogDir {
     }
 
     fn unserved_starts(&self) -> MutexGuard<'_, HashMap<TopicPartition, i64>> {
-        self.0.unserved_starts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.unserved_starts.lock()
     }
 
     /// Writes the starts of logs into the checkpoint now, before they are moved there: what is
@@ -360,7 +361,7 @@ impl LogDir {
     /// The checkpoint cannot be read or written.
     pub fn keep_log_starts(&self, kept: &[(TopicPartition, i64)]) -> Result<(), Error> {
         self.check_online()?;
-        let _one_at_a_time = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.0.cut.lock();
         let mut starts = self.read_offsets(OffsetCheckpoint::LogStartOffset)?;
         let mut changed = false;
         for (topic_partition, offset) in kept {
@@ -371,7 +372,7 @@ impl LogDir {
         if changed {
             self.replace_log_starts(&starts)?;
         }
-        let mut since = self.0.kept_starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.0.kept_starts.lock();
         for (topic_partition, offset) in kept {
             let start = since.entry(topic_partition.clone()).or_insert(*offset);
             *start = (*start).max(*offset);
@@ -385,8 +386,8 @@ impl LogDir {
     /// # Errors
     /// The checkpoint cannot be read or written.
     pub fn forget_log_start(&self, topic_partition: &TopicPartition) -> Result<(), Error> {
-        let _one_at_a_time = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut kept = self.0.kept_starts.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.0.cut.lock();
+        let mut kept = self.0.kept_starts.lock();
         kept.remove(topic_partition);
         self.unserved_starts().remove(topic_partition);
         let mut starts = self.read_offsets(OffsetCheckpoint::LogStartOffset)?;
@@ -408,7 +409,7 @@ impl LogDir {
         topic_partition: &TopicPartition,
         offset: i64,
     ) -> Result<(), Error> {
-        let mut cut = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cut = self.0.cut.lock();
         let lowest = cut.entry(topic_partition.clone()).or_insert(offset);
         *lowest = offset.min(*lowest);
         let mut offsets = self.read_offsets(OffsetCheckpoint::RecoveryPoint)?;
@@ -423,7 +424,7 @@ impl LogDir {
     /// Takes a partition out of the checkpoints of this directory, where they tell of it: what they
     /// say was true of a replica that is gone. Waits for the disk.
     pub(crate) fn forget(&self, topic_partition: &TopicPartition) -> Result<(), Error> {
-        let _no_other_writer = self.0.cut.lock().unwrap_or_else(PoisonError::into_inner);
+        let _no_other_writer = self.0.cut.lock();
         for checkpoint in [
             OffsetCheckpoint::RecoveryPoint,
             OffsetCheckpoint::LogStartOffset,
@@ -483,13 +484,13 @@ impl LogDir {
 
     /// Has `path` removed at or after `due_ms`.
     pub(crate) fn remove_later(&self, path: PathBuf, due_ms: i64) {
-        let mut removals = self.0.removals.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut removals = self.0.removals.lock();
         removals.push(Removal { path, due_ms });
     }
 
     /// Whether there are files or directories whose time to be removed has come.
     pub fn has_deleted(&self, now_ms: i64) -> bool {
-        let removals = self.0.removals.lock().unwrap_or_else(PoisonError::into_inner);
+        let removals = self.0.removals.lock();
         removals.iter().any(|removal| removal.due_ms <= now_ms)
     }
 
@@ -497,7 +498,7 @@ impl LogDir {
     /// long. What cannot be removed is logged and left to the next start.
     pub fn remove_deleted(&self, now_ms: i64) {
         let due: Vec<Removal> = {
-            let mut removals = self.0.removals.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut removals = self.0.removals.lock();
             removals.extract_if(.., |removal| removal.due_ms <= now_ms).collect()
         };
         for Removal { path, .. } in due {

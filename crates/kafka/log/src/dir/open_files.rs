@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use arc_swap::{ArcSwapOption, Guard};
 use env::File;
+use parking_lot::Mutex;
 
 use crate::SegmentFile;
 
@@ -91,7 +92,7 @@ impl OpenFiles {
     /// Notes that `file` of `owner` was opened, and closes the file unused for longest if there
     /// are too many. A file that is in use by someone closes when that use ends.
     pub(crate) fn opened(&self, owner: Weak<dyn HasFiles>, file: SegmentFile) {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         // Second chance: whoever was used since last time goes to the back once.
         let mut looks = 2 * queue.len();
         while queue.len() >= self.max && looks > 0 {
@@ -106,7 +107,7 @@ impl OpenFiles {
 
     /// Closes the files that were not used since the last call.
     pub(crate) fn close_unused(&self) {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         queue.retain(|entry| !entry.close_if_unused());
         let room = 2 * queue.len() + 16;
         queue.shrink_to(room);
@@ -114,6 +115,6 @@ impl OpenFiles {
 
     /// How many files are open at most.
     pub(crate) fn len(&self) -> usize {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner).len()
+        self.queue.lock().len()
     }
 }

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use encryption::{Keyring, Wanted};
+use parking_lot::Mutex;
 use wire::Uuid;
 
 use super::{Found, Loaded, LoadedLog, LogDirs};
@@ -114,7 +115,7 @@ impl LogDirs {
             let left = Arc::clone(&left);
             self.env.blocking(move || {
                 let mut loaded = Loaded::default();
-                let next = || left.lock().unwrap_or_else(PoisonError::into_inner).pop();
+                let next = || left.lock().pop();
                 std::iter::from_fn(next).for_each(|locked| locked.found.load(&mut loaded));
                 loaded
             })

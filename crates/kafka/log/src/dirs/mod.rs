@@ -9,10 +9,11 @@ pub(crate) mod stray;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use encryption::{Keyring, Wanted};
 use env::Env;
+use parking_lot::Mutex;
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -484,7 +485,7 @@ impl Work {
 /// Loads until nothing is left to do.
 fn load_all(work: &Mutex<Work>) -> Loaded {
     let mut loaded = Loaded::default();
-    let next = || work.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let next = || work.lock().next();
     std::iter::from_fn(next).for_each(|found| found.load(&mut loaded));
     loaded
 }

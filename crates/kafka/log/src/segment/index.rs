@@ -11,10 +11,11 @@
 //! ```
 
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 
 use crate::Error;
 use crate::dir::open_files::Handle;
@@ -165,7 +166,7 @@ impl<E: IndexEntry> Index<E> {
 
     /// Brings all entries into the file (not: onto the disk).
     pub(crate) fn write_out(&self, io: SegmentIo<'_>) -> Result<(), Error> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         self.gathers.store(false, Ordering::Relaxed);
         let Some(tail) = self.tail.load_full() else { return Ok(()) };
         let (from, to) = (self.in_file.load(Ordering::Acquire), tail.end());

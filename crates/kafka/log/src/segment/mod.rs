@@ -16,12 +16,13 @@ pub(crate) mod unshare;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::{fmt, io};
 
 use arc_swap::ArcSwapOption;
 use encryption::FileCipher;
 use env::{File, OpenOptions};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::dir::home::Home;
 use crate::dir::open_files::{Handle, HasFiles};
@@ -425,7 +426,7 @@ impl Segment {
     }
 
     fn stage(&self) -> MutexGuard<'_, SegmentFileStage> {
-        self.stage.lock().unwrap_or_else(PoisonError::into_inner)
+        self.stage.lock()
     }
 
     /// Where one of its files is now.

@@ -1,8 +1,9 @@
 //! Bit rot: stretches of closed segments that are not what was written. Reads end before them.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{Mutex, MutexGuard};
 use records::BatchView;
 
 use crate::segment::Segment;
@@ -67,7 +68,7 @@ impl Clone for Rot {
 }
 
 fn lock(known: &Mutex<Vec<Stretch>>) -> MutexGuard<'_, Vec<Stretch>> {
-    known.lock().unwrap_or_else(PoisonError::into_inner)
+    known.lock()
 }
 
 /// A batch that was found to be rotten.

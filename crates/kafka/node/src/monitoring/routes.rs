@@ -79,7 +79,8 @@ async fn write(
         quorum::write(&sources, &mut page.text);
         sources.parts.broker.identity.write_metrics(&mut page.text);
         backup::write(&sources, &mut page.text);
-        if let Ok(services) = sources.parts.broker.service_metrics.lock() {
+        {
+            let services = sources.parts.broker.service_metrics.lock();
             services.iter().for_each(|write| write(&mut page.text));
         }
         cluster::write(&sources, &mut page).await;

@@ -1,12 +1,13 @@
 //! What is looked at.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::Broker;
 use env::{Env, Executor};
 use metrics::{Distribution, Tally};
 use net::{Meter, RequestTimes};
+use parking_lot::{Mutex, MutexGuard};
 use quorum_node::Status;
 use regex_automata::nfa::thompson;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
@@ -79,7 +80,7 @@ impl Sources {
     }
 
     pub(crate) fn earlier(&self) -> MutexGuard<'_, Earlier> {
-        self.earlier.lock().unwrap_or_else(PoisonError::into_inner)
+        self.earlier.lock()
     }
 }
 

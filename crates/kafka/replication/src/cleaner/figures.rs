@@ -1,10 +1,10 @@
 //! What compaction has done, for those who watch it.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use log::{CleaningSummary, Survey};
 use metrics::Tally;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::partition::Partition;
@@ -112,7 +112,7 @@ impl Done {
     }
 
     fn last(&self) -> MutexGuard<'_, Last> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last.lock()
     }
 }
 

@@ -3,11 +3,12 @@
 use std::collections::HashSet;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Worker, panic_message};
 use log::{CleanError, Cleanable, Cleaning, CleaningOptions, CleaningSummary, Pace, Step, Survey};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use wire::Str;
@@ -275,7 +276,7 @@ impl Cleaner {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -1,10 +1,10 @@
 //! Which leaders followers here have lost.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use env::Instant;
 use metadata::{Image, Update};
+use parking_lot::{Mutex, MutexGuard};
 
 /// The brokers whose answers to fetches fail, with the time of the first failure.
 #[derive(Debug, Default)]
@@ -37,6 +37,6 @@ impl LeaderLosses {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

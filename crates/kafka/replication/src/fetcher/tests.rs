@@ -1,9 +1,9 @@
 //! Replicas on three hosts, over a network that delays and loses requests and answers.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use env::Sim;
+use parking_lot::Mutex;
 use records::{BatchBuilder, StampedBatch, ValidBatch, batches};
 use replica::{Assignment, Verified};
 use wire::messages::fetch_request::FetchPartition;
@@ -81,7 +81,7 @@ impl Network {
     /// Takes note of what a fetch changes in its session.
     fn begin(&self, leader: i32, asked: &FetchRequest) -> FetchResponse {
         let follower = asked.replica_state.replica_id;
-        let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = self.sessions.lock();
         let known = sessions.entry((leader, follower)).or_default();
         if asked.session_epoch == 0 {
             *known = Known::default();
@@ -103,7 +103,7 @@ impl Network {
     }
 
     fn read_all(&self, leader: i32, asked: &FetchRequest) -> Vec<FetchableTopicResponse> {
-        let sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let sessions = self.sessions.lock();
         let known = sessions[&(leader, asked.replica_state.replica_id)].partitions.iter();
         let read = |(key, wanted): (&Key, &FetchPartition)| FetchableTopicResponse {
             topic_id: key.0,
@@ -347,7 +347,7 @@ struct Away {
 impl ToLeaders for Away {
     fn send(&self, _: FetcherId, request: Request, timeout: Duration) -> LeaderAnswer {
         if let Request::Fetch(request) = request {
-            let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut asked = self.asked.lock();
             asked.push((self.env.now(), request, timeout));
         }
         Box::pin(async { Err(NoAnswer("nobody is there".to_owned())) })
@@ -390,7 +390,7 @@ fn a_follower_asks_as_much_and_as_often_as_the_node_says() {
         };
         world.partition.assign(&assignment, &[]);
         world.env.sleep(Duration::from_secs(10)).await;
-        let asked = leader.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let asked = leader.asked.lock();
         let (_, request, timeout) = &asked[0];
         assert_eq!((request.max_wait_ms, request.min_bytes, request.max_bytes), (70, 7, 7_000));
         assert_eq!(request.topics[0].partitions[0].partition_max_bytes, 700);

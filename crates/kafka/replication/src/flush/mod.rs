@@ -9,13 +9,14 @@
 
 mod new_logs;
 
+use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use env::Env;
 use log::{FlushJob, Log};
 use metrics::{Distribution, Histogram};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::partition::{Partition, State};
 pub(crate) use new_logs::{ONE_BY_ONE, flush_together};
@@ -281,7 +282,7 @@ impl Flusher {
     }
 
     fn lock_times(&self) -> MutexGuard<'_, Histogram> {
-        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+        self.times.lock()
     }
 }
 

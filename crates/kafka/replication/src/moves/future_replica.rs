@@ -1,10 +1,11 @@
 //! The copy of a replica that is to take its place, as it hangs on the partition.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use log::{Log, LogDir, LogReader};
+use parking_lot::{Mutex, MutexGuard};
 use wire::Uuid;
 
 /// The place for a copy; empty unless the replica is on its way to another directory.
@@ -64,7 +65,7 @@ impl FutureReplica {
 
     /// The copy; waits for the end of a step.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Box<Copy>>> {
-        self.copy.lock().unwrap_or_else(PoisonError::into_inner)
+        self.copy.lock()
     }
 
     /// The copy in figures, beside a log that ends at `log_end_offset`.

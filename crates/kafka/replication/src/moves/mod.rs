@@ -24,10 +24,11 @@ pub(crate) mod throttle;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use log::LogDir;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use wire::{Str, Uuid};
@@ -122,16 +123,16 @@ impl Moves {
     }
 
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<(Str, i32, u64), Move>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     fn throttle(&self) -> MutexGuard<'_, Throttle> {
-        self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.throttle.lock()
     }
 
     /// Milliseconds since the first time somebody asked.
     fn elapsed_ms(&self, now: Instant) -> u64 {
-        let mut began = self.began.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut began = self.began.lock();
         let began = *began.get_or_insert(now);
         u64::try_from(now.saturating_duration_since(began).as_millis()).unwrap_or(u64::MAX)
     }

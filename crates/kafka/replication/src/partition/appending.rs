@@ -1,7 +1,6 @@
 //! What a leader appends: batches of clients and coordinators, and the ends of transactions.
 
-use std::sync::MutexGuard;
-
+use parking_lot::MutexGuard;
 use records::{StampedBatch, ValidBatch};
 use replica::{AppendOrigin, ProducerCheck, Refusal, TransactionEnd, VerificationGuard, Verified};
 use tier::METADATA_TOPIC;

@@ -4,9 +4,10 @@
 //! Each of its [`Subscription`]s stays with a partition, which notes its changes there; so a fetch
 //! costs what has changed, not what exists.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// The partitions of one reader that have changed.
@@ -44,7 +45,7 @@ impl Changes {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Arc<Subscription>>> {
-        self.changed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.changed.lock()
     }
 }
 

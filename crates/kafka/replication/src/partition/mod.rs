@@ -24,11 +24,12 @@ mod waiters;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::ArcSwap;
 use env::Env;
 use log::LogDir;
+use parking_lot::{Mutex, MutexGuard};
 use records::ProduceRules;
 use replica::{ActiveProducer, Refusal};
 use tokio::time::Instant;
@@ -307,7 +308,7 @@ impl Partition {
 
     /// The state; a panic of another holder was inside the log, which keeps itself consistent.
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

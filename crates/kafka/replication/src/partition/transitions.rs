@@ -1,8 +1,9 @@
 //! What follows when a replica gets another role or other settings, or its log changes on the disk.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 
+use parking_lot::MutexGuard;
 use replica::{Assignment, ReplicationRules, Transition};
 
 use super::{Following, Partition, State};

@@ -7,9 +7,10 @@
 //! **Invariant:** a partition that nobody waits for takes no lock here when it is appended to.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering, fence};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
 use tokio::sync::Notify;
 
@@ -296,7 +297,7 @@ impl Waiters {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Box<Lists>>> {
-        self.lists.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lists.lock()
     }
 }
 

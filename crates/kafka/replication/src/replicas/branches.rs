@@ -5,12 +5,13 @@
 //! start. So a replica that was not staged, or has restarted since, just fetches the records.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
 use log::{Log, StagedBranch, TopicPartition};
 use metadata::Topic;
+use parking_lot::{Mutex, MutexGuard};
 use replica::Refusal;
 
 use super::Replicas;
@@ -41,7 +42,7 @@ impl Replicas {
     pub const STAGED_LIFETIME: Duration = Duration::from_secs(60);
 
     fn staged(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, (i32, StagedBranch)>> {
-        self.branches.staged.lock().unwrap_or_else(PoisonError::into_inner)
+        self.branches.staged.lock()
     }
 
     /// Prepares a replica of the topic `branch` with the records of `parent` below `end_offset`.
@@ -106,13 +107,12 @@ impl Replicas {
 
     /// Lets no compaction begin before `until`. One that is running only uses older records.
     pub fn hold_compaction(&self, until: Option<Instant>) {
-        *self.branches.compaction_held_until.lock().unwrap_or_else(PoisonError::into_inner) = until;
+        *self.branches.compaction_held_until.lock() = until;
     }
 
     /// Whether a backup or a branch is reading compacted topics up to offsets that it has chosen. A
     /// record above those must not replace one below.
     pub fn is_compaction_held(&self) -> bool {
-        let until = self.branches.compaction_held_until.lock();
-        until.unwrap_or_else(PoisonError::into_inner).is_some_and(|until| self.env.now() < until)
+        self.branches.compaction_held_until.lock().is_some_and(|until| self.env.now() < until)
     }
 }

@@ -5,12 +5,13 @@
 //! the key is back or the metadata no longer has the replica here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use encryption::{KeyringFigures, Wanted};
 use log::{LockedLog, Log, ReplicaKind, TopicPartition};
 use metadata::Image;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use wire::Str;
 
@@ -41,7 +42,7 @@ pub struct KeyFigures {
 
 impl Replicas {
     fn locked(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Vec<LockedLog>>> {
-        self.keys.locked.lock().unwrap_or_else(PoisonError::into_inner)
+        self.keys.locked.lock()
     }
 
     /// Fetches the keys that replicas wait for, and checks those in use every `interval`.

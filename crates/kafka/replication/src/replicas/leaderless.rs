@@ -1,9 +1,9 @@
 //! The replicas whose partitions have no leader, for the controller's unclean recovery.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use metadata::{LOG_REPORTS_MAX, LogEnd, LogReport, Topic};
+use parking_lot::{Mutex, MutexGuard};
 use wire::Uuid;
 
 use super::Replicas;
@@ -14,7 +14,7 @@ pub(crate) struct Leaderless(Mutex<BTreeMap<(Uuid, i32), i32>>);
 
 impl Leaderless {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(Uuid, i32), i32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Records the state that a replica has just been given.

@@ -10,12 +10,13 @@ mod strays;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use env::{Env, Instant, watch};
 use log::{Loaded, Log, LogDirs, TopicPartition};
 use metadata::{Image, LocalReplica, ResourceType, Topic, Update};
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use replica::{Assignment, LogOffsets, ReplicaState, ReplicationRules};
 use tokio::sync::mpsc;
 use wire::Str;
@@ -210,7 +211,7 @@ impl Replicas {
     }
 
     fn compacted_topics(&self) -> MutexGuard<'_, BTreeSet<Str>> {
-        self.compacted.lock().unwrap_or_else(PoisonError::into_inner)
+        self.compacted.lock()
     }
 
     fn note_cleanup(&self, topic: &Str, settings: &TopicSettings) {
@@ -268,7 +269,7 @@ impl Replicas {
     }
 
     pub(crate) fn change(&self) -> MutexGuard<'_, ()> {
-        self.change.lock().unwrap_or_else(PoisonError::into_inner)
+        self.change.lock()
     }
 
     /// The broker has been registered: leaders name this epoch in what they propose.
@@ -479,15 +480,15 @@ impl Replicas {
     }
 
     pub(crate) fn retired(&self) -> MutexGuard<'_, Retired> {
-        self.retired.lock().unwrap_or_else(PoisonError::into_inner)
+        self.retired.lock()
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, HashMap<Str, Slots>> {
-        self.topics.read().unwrap_or_else(PoisonError::into_inner)
+        self.topics.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, HashMap<Str, Slots>> {
-        self.topics.write().unwrap_or_else(PoisonError::into_inner)
+        self.topics.write()
     }
 }
 

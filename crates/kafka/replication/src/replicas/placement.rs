@@ -5,10 +5,11 @@
 //! is back, or `lost.log.dirs` says that it will not come back.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use log::{LogDir, TopicPartition};
 use metadata::{Image, Topic, directory};
+use parking_lot::{Mutex, MutexGuard};
 use wire::{Str, Uuid};
 
 use super::{Replicas, Slot};
@@ -37,11 +38,11 @@ pub(crate) struct Placement {
 
 impl Placement {
     pub(crate) fn preferred(&self) -> MutexGuard<'_, HashMap<TopicPartition, Uuid>> {
-        self.preferred.lock().unwrap_or_else(PoisonError::into_inner)
+        self.preferred.lock()
     }
 
     fn unmade(&self) -> MutexGuard<'_, HashMap<(Str, i32), Unmade>> {
-        self.unmade.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unmade.lock()
     }
 
     /// The name of the key of each replica that waits for one.
@@ -58,7 +59,7 @@ impl Placement {
     }
 
     fn missing(&self) -> MutexGuard<'_, BTreeSet<Uuid>> {
-        self.missing.lock().unwrap_or_else(PoisonError::into_inner)
+        self.missing.lock()
     }
 }
 

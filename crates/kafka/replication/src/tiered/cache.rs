@@ -4,13 +4,14 @@
 //! been sent, and a crash leaves nothing behind.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::{File, Instant, OpenOptions};
 use log::{producer_snapshot, txn_index};
+use parking_lot::Mutex;
 use replica::AbortedTransaction;
 use tier::{BatchTable, ChunkIndex, CompressedChunks, ObjectKind, RemoteSegment};
 use tokio::sync::OnceCell;
@@ -18,7 +19,7 @@ use wire::Uuid;
 
 use super::aborted::Decided;
 use super::cipher::{ObjectCipher, ephemeral};
-use super::{Failure, Tiering, locked};
+use super::{Failure, Tiering};
 
 /// The name that each temporary file has for a moment.
 const TEMPORARY_FILE: &str = "remote-log-cache.tmp";
@@ -102,19 +103,19 @@ pub(super) struct Cache {
 
 impl Cache {
     pub(super) fn index(&self, id: Uuid, now: Instant) -> Option<Arc<SegmentIndex>> {
-        let mut indexes = locked(&self.indexes);
+        let mut indexes = self.indexes.lock();
         let (index, used) = indexes.get_mut(&id)?;
         *used = now;
         index.get().cloned()
     }
 
     pub(super) fn chunk(&self, id: ChunkId) -> Option<Arc<Chunk>> {
-        locked(&self.chunks).get(&id)?.chunk.get().cloned()
+        self.chunks.lock().get(&id)?.chunk.get().cloned()
     }
 
     /// Notes a read. The first one of a chunk returns the depth of its read-ahead.
     pub(super) fn note_read(&self, id: ChunkId, now: Instant) -> Option<usize> {
-        let mut chunks = locked(&self.chunks);
+        let mut chunks = self.chunks.lock();
         let slot = chunks.get_mut(&id)?;
         slot.used = now;
         (!std::mem::replace(&mut slot.is_read, true)).then_some(slot.depth)
@@ -122,23 +123,23 @@ impl Cache {
 
     /// Makes a chunk part of a read-ahead; returns whether it is cached or being downloaded.
     pub(super) fn note_ahead(&self, id: ChunkId, depth: usize, now: Instant) -> bool {
-        let mut chunks = locked(&self.chunks);
+        let mut chunks = self.chunks.lock();
         let Some(slot) = chunks.get_mut(&id) else { return false };
         // Readers in the queue wait for chunks to become evictable.
-        if locked(&self.queue).iter().all(|queued| now > queued.asked + QUEUE_GRACE) {
+        if self.queue.lock().iter().all(|queued| now > queued.asked + QUEUE_GRACE) {
             (slot.depth, slot.used, slot.is_read) = (slot.depth.max(depth), now, false);
         }
         true
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        locked(&self.chunks).values().map(|slot| slot.bytes).sum()
+        self.chunks.lock().values().map(|slot| slot.bytes).sum()
     }
 
     /// After a verification has failed, the index may be what was damaged.
     pub(super) fn forget(&self, segment: Uuid) {
-        locked(&self.indexes).remove(&segment);
-        locked(&self.chunks).retain(|(id, _), _| *id != segment);
+        self.indexes.lock().remove(&segment);
+        self.chunks.lock().retain(|(id, _), _| *id != segment);
     }
 
     /// Drops all that is known of segments whose keys were destroyed.
@@ -146,7 +147,7 @@ impl Cache {
         let is_destroyed = |index: &Shared<SegmentIndex>| {
             index.get().and_then(|it| it.cipher.as_ref()).is_some_and(|it| it.key.is_destroyed())
         };
-        let mut indexes = locked(&self.indexes);
+        let mut indexes = self.indexes.lock();
         let gone = indexes.extract_if(.., |_, (index, _)| is_destroyed(index));
         let gone: Vec<Uuid> = gone.map(|(id, _)| id).collect();
         drop(indexes);
@@ -167,7 +168,7 @@ impl Cache {
     ) -> Result<Shared<Chunk>, Failure> {
         // Declared first, so that the files are closed after the lock is released.
         let mut evicted = Vec::new();
-        let mut chunks = locked(&self.chunks);
+        let mut chunks = self.chunks.lock();
         if let Some(slot) = chunks.get(&id) {
             return Ok(Arc::clone(&slot.chunk));
         }
@@ -175,7 +176,7 @@ impl Cache {
             slot.chunk.initialized() && (slot.is_read || now > slot.used + UNREAD_GRACE)
         };
         let pinned = chunks.values().filter(|slot| !is_evictable(slot));
-        let mut queue = locked(&self.queue);
+        let mut queue = self.queue.lock();
         queue.retain(|queued| now <= queued.asked + QUEUE_GRACE);
         let place = queue.iter().position(|queued| queued.id == id);
         let ahead = queue.iter().take(place.unwrap_or(usize::MAX));
@@ -210,7 +211,7 @@ impl Cache {
     }
 
     fn trim_indexes(&self) {
-        let mut indexes = locked(&self.indexes);
+        let mut indexes = self.indexes.lock();
         let memory = |index: &OnceCell<Arc<SegmentIndex>>| index.get().map_or(0, |it| it.memory());
         let mut total: usize = indexes.values().map(|(index, _)| memory(index)).sum();
         if total <= INDEX_BYTES_MAX {
@@ -238,7 +239,7 @@ impl Tiering {
         segment: &RemoteSegment,
     ) -> Result<Arc<SegmentIndex>, Failure> {
         let cell = {
-            let mut indexes = locked(&self.cache.indexes);
+            let mut indexes = self.cache.indexes.lock();
             let entry =
                 indexes.entry(segment.id).or_insert_with(|| (Arc::default(), self.env.now()));
             entry.1 = self.env.now();
@@ -251,7 +252,7 @@ impl Tiering {
         let result = cell.get_or_try_init(download).await.cloned();
         match result {
             Ok(_) => self.cache.trim_indexes(),
-            Err(_) => drop(locked(&self.cache.indexes).remove(&segment.id)),
+            Err(_) => drop(self.cache.indexes.lock().remove(&segment.id)),
         }
         result
     }
@@ -371,7 +372,7 @@ impl Tiering {
             Ok::<_, Failure>(Arc::new(Chunk { file, batches, decided: Mutex::default() }))
         };
         let result = cell.get_or_try_init(fill).await.map(drop);
-        let mut chunks = locked(&self.cache.chunks);
+        let mut chunks = self.cache.chunks.lock();
         if let Some(slot) = chunks.get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.chunk, &cell)) {
             slot.used = self.env.now();
             if !cell.initialized() {
@@ -393,7 +394,7 @@ impl Tiering {
         let random = self.env.random().clone();
         Ok(move || {
             dir.admit(bytes)?;
-            let (path, _one_at_a_time) = (dir.path().join(TEMPORARY_FILE), locked(&naming));
+            let (path, _one_at_a_time) = (dir.path().join(TEMPORARY_FILE), naming.lock());
             // One that a failure has left may still be open elsewhere.
             _ = files.remove_file(&path);
             let file = files.open(&path, OpenOptions::create_new())?;

@@ -1,14 +1,14 @@
 //! What metrics show of tiered storage.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use metadata::Image;
 use metrics::Tally;
+use parking_lot::Mutex;
 use tier::SegmentState;
 use wire::Str;
 
-use super::{Tiering, id_of, locked};
+use super::{Tiering, id_of};
 use crate::partition::Partition;
 
 /// Totals since the start.
@@ -62,19 +62,19 @@ pub(super) struct Counters {
 
 impl Counters {
     pub(super) fn add(&self, topic: &Str, count: impl Fn(&mut RemoteCounts)) {
-        let mut by_topic = locked(&self.by_topic);
+        let mut by_topic = self.by_topic.lock();
         count(by_topic.entry(Str::new()).or_default());
         count(by_topic.entry(topic.clone()).or_default());
     }
 
     pub(super) fn forget_deleted(&self, image: &Image) {
-        locked(&self.by_topic).retain(|name, _| name.is_empty() || image.topics.id(name).is_some());
+        self.by_topic.lock().retain(|name, _| name.is_empty() || image.topics.id(name).is_some());
     }
 }
 
 impl Tiering {
     pub fn figures(&self) -> TieringFigures {
-        let mut counts = locked(&self.counters.by_topic).clone();
+        let mut counts = self.counters.by_topic.lock().clone();
         counts.entry(Str::new()).or_default();
         let requests = self.bucket.store.requests();
         TieringFigures {
@@ -111,7 +111,7 @@ impl Partition {
             self.view.with_reader(|reader| Ok(reader.closed_above(uncopied))).ok()?;
         if tiered.copies && count > 0 {
             let since_ms =
-                locked(&tiering.partitions).get(&id_of(self)).and_then(|it| it.uncopied_since_ms);
+                tiering.partitions.lock().get(&id_of(self)).and_then(|it| it.uncopied_since_ms);
             let waited_ms =
                 since_ms.map_or(0, |since_ms| tiering.now_ms().saturating_sub(since_ms));
             figures.copy_lag_ms = u64::try_from(waited_ms).unwrap_or(0);

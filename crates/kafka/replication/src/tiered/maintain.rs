@@ -8,7 +8,7 @@ use tier::retention::{self, Bounds, Limits, LocalPlan, Span};
 use tier::{Piece, RemoteLog, RemoteSegment, Segments, compaction};
 use tokio::sync::SemaphorePermit;
 
-use super::{Failure, Tiering, id_of, locked};
+use super::{Failure, Tiering, id_of};
 use crate::delete_records::delete_records;
 use crate::error::AppendError;
 use crate::partition::{Partition, State};
@@ -32,7 +32,7 @@ impl Term {
     pub(super) fn lock(
         self,
         partition: &Partition,
-    ) -> Result<std::sync::MutexGuard<'_, State>, Failure> {
+    ) -> Result<parking_lot::MutexGuard<'_, State>, Failure> {
         let state = partition.lock();
         state.log.check_online()?;
         match Self::of(partition, &state) == self && state.log.settings().tiered {
@@ -218,7 +218,7 @@ impl Tiering {
         })?;
         let lag = partition.settings().tiered.map(|tiered| tiered.copy_lag);
         let Some(lag) = lag.filter(|lag| lag.ms != 0 && lag.bytes != 0) else {
-            let mut partitions = locked(&self.partitions);
+            let mut partitions = self.partitions.lock();
             partitions.entry(id_of(partition)).or_default().uncopied_since_ms = since_ms;
             return Ok(());
         };
@@ -228,7 +228,7 @@ impl Tiering {
         let spans = spans(&local, |segment| segment.timestamp_ms);
         let uncopied = &spans[spans.partition_point(|span| span.end_offset <= offset)..];
         let is_due = since_ms.is_some() && retention::is_copy_due(uncopied, lag, now_ms);
-        let mut partitions = locked(&self.partitions);
+        let mut partitions = self.partitions.lock();
         let known = &mut partitions.entry(id_of(partition)).or_default().uncopied_since_ms;
         *known = is_due.then(|| known.unwrap_or(now_ms));
         Ok(())
@@ -320,7 +320,7 @@ fn restore_epochs(
     Ok(())
 }
 
-fn flush_rolled(partition: &Partition, mut state: std::sync::MutexGuard<'_, State>) {
+fn flush_rolled(partition: &Partition, mut state: parking_lot::MutexGuard<'_, State>) {
     state.flushing.want_rolled();
     let wanted = state.next_flush(partition.context.wall_ms());
     partition.on_log_bounds(state, wanted);

@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Task, watch};
+use parking_lot::Mutex;
 use records::{BatchBuilder, BatchView, batches};
 use tier::owner::Claim;
 use tier::{Catalog, Event, METADATA_TOPIC, PartitionId, Position, Segments};
@@ -19,7 +20,7 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use wire::{ErrorCode, Records, Request, Response, Str, Uuid};
 
-use super::{Failure, Tiering, locked};
+use super::{Failure, Tiering};
 use crate::fetcher::FetcherId;
 
 const SNAPSHOT_FILE: &str = "remote-log-metadata.snapshot";
@@ -57,18 +58,15 @@ impl Default for MetadataTopic {
 impl MetadataTopic {
     /// As far as the topic has been read.
     pub(super) fn segments(&self, partition: PartitionId) -> Arc<Segments> {
-        Arc::clone(locked(&self.catalog).segments(partition).unwrap_or(&self.no_segments))
+        Arc::clone(self.catalog.lock().segments(partition).unwrap_or(&self.no_segments))
     }
 
     pub(super) fn binding(&self) -> Option<Claim> {
-        locked(&self.catalog).binding().cloned()
+        self.catalog.lock().binding().cloned()
     }
 
     pub(super) fn all(&self) -> Vec<(PartitionId, Arc<Segments>)> {
-        locked(&self.catalog)
-            .partitions()
-            .map(|(id, segments)| (id, Arc::clone(segments)))
-            .collect()
+        self.catalog.lock().partitions().map(|(id, segments)| (id, Arc::clone(segments))).collect()
     }
 }
 
@@ -236,7 +234,7 @@ impl Tiering {
         loop {
             applied.borrow_and_update();
             {
-                let catalog = locked(&self.metadata.catalog);
+                let catalog = self.metadata.catalog.lock();
                 if catalog.topic_id() == source.topic_id
                     && catalog.position(source.index).offset >= end_offset
                 {
@@ -261,9 +259,9 @@ impl Tiering {
         loop {
             let sources = self.sources();
             if let Some(Source { topic_id, .. }) = sources.first()
-                && locked(&self.metadata.catalog).topic_id() != *topic_id
+                && self.metadata.catalog.lock().topic_id() != *topic_id
             {
-                *locked(&self.metadata.catalog) = Catalog::new(*topic_id);
+                *self.metadata.catalog.lock() = Catalog::new(*topic_id);
                 self.metadata.applied.send_if_modified(|_| true);
                 self.due.notify_one();
             }
@@ -314,7 +312,7 @@ impl Tiering {
 
     /// Empty if the catalog is that of another topic.
     fn positions(&self, sources: &[Source]) -> Vec<(Source, Position)> {
-        let catalog = locked(&self.metadata.catalog);
+        let catalog = self.metadata.catalog.lock();
         let sources = sources.iter().filter(|source| source.topic_id == catalog.topic_id());
         sources.map(|source| (*source, catalog.position(source.index))).collect()
     }
@@ -328,7 +326,7 @@ impl Tiering {
             true => self.offset_of(source, EARLIEST).await.ok(),
             false => None,
         };
-        let mut catalog = locked(&self.metadata.catalog);
+        let mut catalog = self.metadata.catalog.lock();
         if catalog.topic_id() != source.topic_id || catalog.position(source.index) != asked {
             return true;
         }
@@ -370,7 +368,7 @@ impl Tiering {
             decoded.inspect_err(|error| tracing::warn!("ignoring {}: {error}", path.display())).ok()
         };
         if let Some(catalog) = self.env.blocking(load).await {
-            *locked(&self.metadata.catalog) = catalog;
+            *self.metadata.catalog.lock() = catalog;
             self.metadata.applied.send_if_modified(|_| true);
         }
     }
@@ -379,7 +377,7 @@ impl Tiering {
     async fn save_snapshot(&self) -> u64 {
         let Ok(dir) = self.dir() else { return 0 };
         let (files, path) = (self.env.files().clone(), dir.path().join(SNAPSHOT_FILE));
-        let catalog = locked(&self.metadata.catalog).clone();
+        let catalog = self.metadata.catalog.lock().clone();
         let save = move || {
             let bytes = catalog.encode().map_err(std::io::Error::other);
             let saved =

@@ -39,7 +39,7 @@ mod sweep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::metadata::Image;
@@ -47,6 +47,7 @@ use arc_swap::ArcSwap;
 use config::ServerConfig;
 use env::{Env, Task, watch};
 use log::LogDir;
+use parking_lot::Mutex;
 use tier::{PartitionId, RemoteLog, Segments};
 use tokio::sync::{Notify, Semaphore};
 
@@ -185,7 +186,7 @@ impl Tiering {
             tiered.retain(|partition| partition.is_tiered());
             tiered.sort_by_key(|partition| id_of(partition));
             let is_known = |id: &_| tiered.binary_search_by_key(id, |it| id_of(it)).is_ok();
-            locked(&self.partitions).retain(|id, _| is_known(id));
+            self.partitions.lock().retain(|id, _| is_known(id));
             self.counters.forget_deleted(&self.image.load());
             if self.image.load().topics.by_name(tier::METADATA_TOPIC).is_some() {
                 self.purge_dropped(&replicas);
@@ -210,13 +211,13 @@ impl Tiering {
         id: PartitionId,
         task: impl Future<Output = ()> + Send + 'static,
     ) {
-        if !locked(&self.busy).insert(id) {
+        if !self.busy.lock().insert(id) {
             return;
         }
         let (tiering, task) = (Arc::clone(self), Box::pin(task));
         self.spawn("remote log task", async move {
             task.await;
-            locked(&tiering.busy).remove(&id);
+            tiering.busy.lock().remove(&id);
         });
     }
 
@@ -243,7 +244,7 @@ impl Tiering {
 
     fn remote_log_of(&self, partition: &Partition, segments: &Arc<Segments>) -> Arc<RemoteLog> {
         let history = partition.lock().log.leader_epochs().entries().to_vec();
-        let known = locked(&self.partitions).get(&id_of(partition)).and_then(|it| it.log.clone());
+        let known = self.partitions.lock().get(&id_of(partition)).and_then(|it| it.log.clone());
         if let Some((source, log)) = known
             && Arc::ptr_eq(&source, segments)
             && log.history() == history
@@ -252,7 +253,7 @@ impl Tiering {
         }
         let log = Arc::new(RemoteLog::new(segments, &history));
         let known = Some((Arc::clone(segments), Arc::clone(&log)));
-        locked(&self.partitions).entry(id_of(partition)).or_default().log = known;
+        self.partitions.lock().entry(id_of(partition)).or_default().log = known;
         log
     }
 
@@ -283,8 +284,4 @@ fn id_of(partition: &Partition) -> PartitionId {
 
 fn milliseconds(ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,19 +1,20 @@
 //! Establishes and checks that the store is this cluster's, as `tier::owner` decides.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::Instant;
 use object_storage::ErrorKind;
+use parking_lot::Mutex;
 use tier::owner::{
     self, CHECK_INTERVAL_MAX, Candidate, Claim, Marker, Refusal, Standing, Step, Verdict,
 };
 use tier::{Event, ObjectKind, PartitionId};
 use wire::Uuid;
 
-use super::{Failure, Tiering, locked};
+use super::{Failure, Tiering};
 
 /// Claims are in the partition of the metadata topic that this one would have.
 pub(super) const CLAIMS: PartitionId = (Uuid::ZERO, 0);
@@ -50,19 +51,19 @@ struct Observed {
 impl Ownership {
     /// Whether it is not known yet whose the store is.
     pub(super) fn is_pending(&self) -> bool {
-        matches!(*locked(&self.standing), Standing::Starting | Standing::Challenging(..))
+        matches!(*self.standing.lock(), Standing::Starting | Standing::Challenging(..))
     }
 
     /// As of the last check.
     pub(super) fn is_owner(&self) -> bool {
-        *locked(&self.standing) == Standing::Owner
+        *self.standing.lock() == Standing::Owner
     }
 }
 
 impl Tiering {
     /// Why this broker neither changes the store nor deletes local segments, and what to do.
     pub fn refusal(&self) -> Option<String> {
-        locked(&self.ownership.refusal).clone()
+        self.ownership.refusal.lock().clone()
     }
 
     /// Must precede all that changes the store or relies on it. The marker is read after this call
@@ -106,14 +107,14 @@ impl Tiering {
                 match problem {
                     Some(Failure::Refused { .. }) => {
                         tracing::error!("{text}");
-                        *locked(&self.ownership.refusal) = Some(text.clone());
+                        *self.ownership.refusal.lock() = Some(text.clone());
                     }
                     _ => tracing::warn!("cannot check the owner of {}: {text}", self.bucket.store),
                 }
                 logged = Some((text.clone(), now));
             }
-            if !locked(&self.ownership.standing).is_refused() {
-                *locked(&self.ownership.refusal) = None;
+            if !self.ownership.standing.lock().is_refused() {
+                *self.ownership.refusal.lock() = None;
             }
             logged = logged.filter(|_| text.is_some());
             previous = text;
@@ -141,7 +142,7 @@ impl Tiering {
         let [marker_key, challenge_key] = &keys;
         let challenge = self.read_small(challenge_key, true).await?;
         let challenge = challenge.and_then(|bytes| str::from_utf8(&bytes).ok()?.parse().ok());
-        let (standing, now) = (*locked(&self.ownership.standing), self.env.now() - origin);
+        let (standing, now) = (*self.ownership.standing.lock(), self.env.now() - origin);
         let has_changed = self.ownership.has_changed.load(Ordering::Relaxed);
         let broker = Candidate { has_changed, is_copy };
         let step = match verdict {
@@ -166,7 +167,7 @@ impl Tiering {
                 let own = Uuid(self.env.random().uuid());
                 self.bucket.quick().put(challenge_key, own.to_string().into()).await?;
                 let since = self.env.now() - origin;
-                *locked(&self.ownership.standing) = Standing::Challenging(own, since);
+                *self.ownership.standing.lock() = Standing::Challenging(own, since);
                 return Ok(());
             }
             Ok(Step::Wait) => return Ok(()),
@@ -179,14 +180,14 @@ impl Tiering {
         }
         if is_copy {
             self.record_dirs().await;
-            *locked(&self.ownership.is_copy) = Some(false);
+            *self.ownership.is_copy.lock() = Some(false);
         }
-        *locked(&self.ownership.standing) = Standing::Owner;
+        *self.ownership.standing.lock() = Standing::Owner;
         Ok(())
     }
 
     fn refuse(&self, standing: Standing, refusal: Refusal, adoption_code: &str) -> Failure {
-        *locked(&self.ownership.standing) = standing;
+        *self.ownership.standing.lock() = standing;
         let prefix = &self.config.load().remote_log.storage_manager_impl_prefix;
         let setting = format!("{prefix}adopt={adoption_code}");
         Failure::Refused { location: self.bucket.location(), refusal, setting }
@@ -194,14 +195,14 @@ impl Tiering {
 
     /// The first call records directories that are not copies, so that their copies will be known.
     async fn is_copy(&self) -> Result<bool, Failure> {
-        if let Some(is_copy) = *locked(&self.ownership.is_copy) {
+        if let Some(is_copy) = *self.ownership.is_copy.lock() {
             return Ok(is_copy);
         }
         let is_copy = self.runs_on_copy().await?;
         if !is_copy {
             self.record_dirs().await;
         }
-        *locked(&self.ownership.is_copy) = Some(is_copy);
+        *self.ownership.is_copy.lock() = Some(is_copy);
         Ok(is_copy)
     }
 
@@ -232,7 +233,7 @@ impl Tiering {
     async fn has_claim(&self, marker: &Marker) -> Result<bool, Failure> {
         let source = self.source_of(CLAIMS)?;
         let wanted = Some((source.topic_id, marker.offset, marker.token));
-        if *locked(&self.ownership.known) == wanted {
+        if *self.ownership.known.lock() == wanted {
             return Ok(true);
         }
         let mut is_found = false;
@@ -241,7 +242,7 @@ impl Tiering {
         };
         self.read_events(source, marker.offset..marker.offset + 1, &mut look).await?;
         if is_found {
-            *locked(&self.ownership.known) = wanted;
+            *self.ownership.known.lock() = wanted;
         }
         Ok(is_found)
     }

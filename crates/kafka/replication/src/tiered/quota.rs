@@ -1,11 +1,11 @@
 //! The broker's limits on bytes per second to and from remote storage (KIP-956).
 
-use std::sync::Mutex;
 use std::time::Duration;
 
 use env::{Env, Instant};
+use parking_lot::Mutex;
 
-use super::{Tiering, locked};
+use super::Tiering;
 use crate::moves::throttle::{Throttle, Window};
 
 pub(super) struct Quota {
@@ -30,10 +30,10 @@ impl Quota {
             let now_ms = env.now().saturating_duration_since(self.began).as_millis() as u64;
             let pause_ms = match rate {
                 i64::MAX => return,
-                rate => locked(&self.throttle).pause_ms(rate.unsigned_abs(), now_ms, window),
+                rate => self.throttle.lock().pause_ms(rate.unsigned_abs(), now_ms, window),
             };
             if pause_ms == 0 {
-                return locked(&self.throttle).record(bytes, now_ms, window);
+                return self.throttle.lock().record(bytes, now_ms, window);
             }
             env.sleep(Duration::from_millis(pause_ms)).await;
         }

@@ -6,10 +6,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use log::ReadRequest;
+use parking_lot::Mutex;
 use replica::AbortedTransaction;
 use tier::{PartitionId, Piece, RemoteLog, RemoteSegment};
 use tokio::sync::Semaphore;
@@ -17,7 +18,7 @@ use wire::FileRange;
 
 use super::aborted::{Decided, overlaps};
 use super::cache::Chunk;
-use super::{Failure, RemoteError, Tiering, id_of, locked};
+use super::{Failure, RemoteError, Tiering, id_of};
 use crate::partition::Partition;
 
 /// The read-ahead doubles with each chunk that is read in sequence, up to this many chunks. It
@@ -52,7 +53,7 @@ impl Default for Loads {
 
 impl Loads {
     pub(super) fn count(&self) -> usize {
-        locked(&self.running).len()
+        self.running.lock().len()
     }
 }
 
@@ -166,7 +167,7 @@ impl Tiering {
         is_committed: bool,
     ) -> Result<RemoteRead, RemoteError> {
         let id = (id_of(partition), offset, is_committed);
-        let mut running = locked(&self.loads.running);
+        let mut running = self.loads.running.lock();
         if let Some(failed) = running.get(&id) {
             return failed.clone().map_or(Ok(RemoteRead::Loading), Err);
         }
@@ -185,12 +186,12 @@ impl Tiering {
                     "read offset {offset} of {partition:?} from remote storage"
                 ));
                 if !failure.is_transient() {
-                    locked(&tiering.loads.running).insert(id, Some(failure.for_client()));
+                    tiering.loads.running.lock().insert(id, Some(failure.for_client()));
                     partition.waiters.wake_all();
                 }
                 tiering.env.sleep(if failure.is_expected() { BACKOFF / 50 } else { BACKOFF }).await;
             }
-            locked(&tiering.loads.running).remove(&id);
+            tiering.loads.running.lock().remove(&id);
             partition.waiters.wake_all();
         });
         Ok(RemoteRead::Loading)
@@ -221,7 +222,7 @@ impl Tiering {
                     let offsets = first.min(offsets.start)..end;
                     let aborted = self.aborted_in(partition, &log, offsets.clone()).await;
                     let decided = aborted.map(|aborted| Decided { offsets, generation, aborted });
-                    decided.map(|decided| *locked(&chunk.decided) = Some(Arc::new(decided)))
+                    decided.map(|decided| *chunk.decided.lock() = Some(Arc::new(decided)))
                 }
                 Located::NotCached(segment, None) => self.segment_index(segment).await.map(drop),
                 Located::NotCached(segment, Some(number)) => {
@@ -279,7 +280,7 @@ impl Tiering {
 
 /// The aborted transactions of a chunk, if they are known for the batch at `offset`.
 fn decided_at(chunk: &Chunk, partition: &Partition, offset: i64) -> Option<Arc<Decided>> {
-    locked(&chunk.decided).clone().filter(|decided| {
+    chunk.decided.lock().clone().filter(|decided| {
         decided.generation == partition.generation()
             && decided.offsets.start <= offset
             && chunk.batches.slice(offset..decided.offsets.end, 0).is_some()

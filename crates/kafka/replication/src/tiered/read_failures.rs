@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use env::Instant;
 
-use super::{Failure, Tiering, id_of, locked};
+use super::{Failure, Tiering, id_of};
 use crate::partition::Partition;
 
 /// How long loads of an offset fail before a command is told to give up: if an object is missing,
@@ -35,7 +35,7 @@ impl Tiering {
         began: Instant,
         failure: Option<&Failure>,
     ) {
-        let mut partitions = locked(&self.partitions);
+        let mut partitions = self.partitions.lock();
         let failures = &mut partitions.entry(id_of(partition)).or_default().read_failures;
         failures.retain(|_, earlier| began < earlier.during.end + EXPIRY);
         let earlier = failures.remove(&offset);
@@ -58,7 +58,7 @@ impl Partition {
     /// Why the remote records at `offset` cannot be read, if waiting for them is in vain.
     pub fn remote_read_failure(&self, offset: i64) -> Option<String> {
         let tiering = self.context.tiering.get().filter(|_| offset >= self.log_start_offset())?;
-        let partitions = locked(&tiering.partitions);
+        let partitions = tiering.partitions.lock();
         let failure = partitions.get(&id_of(self))?.read_failures.get(&offset)?;
         failure.message.clone().filter(|_| tiering.env.now() < failure.during.end + EXPIRY)
     }

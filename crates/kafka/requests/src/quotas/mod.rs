@@ -8,19 +8,20 @@ mod mutations;
 mod states;
 
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use env::{Clock, Instant};
 use metadata::{ClientQuotasImage, Image, TenantLimits};
+use parking_lot::Mutex;
 use security::quota::{QuotaKind, QuotaRules, QuotaWindow, Sharers};
 use wire::Str;
 
 pub(crate) use metered::Metered;
 use mutations::Bucket;
 pub use mutations::MutationQuota;
-use states::{States, Usage, lock};
+use states::{States, Usage};
 
 use crate::tenant::TenantConnections;
 
@@ -102,7 +103,7 @@ impl Quotas {
             let own = rules.rules.find_in(tenant, kind, user, client_id);
             let limits = own.into_iter().chain(of_tenant).map(|(sharers, bound)| {
                 let (now_ms, window) = (self.now_ms(), self.0.window);
-                let usages = &mut lock(&self.0.usages);
+                let usages = &mut self.0.usages.lock();
                 let usage = usages.of(kind, sharers, |usage| usage.is_idle(now_ms, window));
                 Limit { bound, usage }
             });
@@ -119,9 +120,9 @@ impl Quotas {
     /// What clients with quotas take at present; at most `max` groups of them.
     pub fn usages(&self, max: usize) -> Vec<QuotaUse> {
         let (now_ms, window) = (self.now_ms(), self.0.window);
-        let usages = lock(&self.0.usages).first(max);
+        let usages = self.0.usages.lock().first(max);
         let usages = usages.into_iter().map(|((kind, sharers), usage)| {
-            let (rate, throttle_time_ms) = lock(&usage).figures(now_ms, window);
+            let (rate, throttle_time_ms) = usage.lock().figures(now_ms, window);
             QuotaUse { kind, sharers, rate, throttle_time_ms }
         });
         usages.collect()
@@ -203,10 +204,10 @@ impl ClientLimits {
         let (now_ms, window) = (self.quotas.now_ms(), self.quotas.0.window);
         let mut wait_ms = 0;
         for (at, Limit { bound, usage }) in limits.iter().enumerate() {
-            let of_limit = lock(usage).take(value, *bound, is_refused_above, now_ms, window);
+            let of_limit = usage.lock().take(value, *bound, is_refused_above, now_ms, window);
             wait_ms = wait_ms.max(of_limit);
             if is_refused_above && wait_ms > 0 {
-                limits[..at].iter().for_each(|it| lock(&it.usage).give_back(value, now_ms, window));
+                limits[..at].iter().for_each(|it| it.usage.lock().give_back(value, now_ms, window));
                 break;
             }
         }

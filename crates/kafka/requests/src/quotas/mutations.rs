@@ -1,15 +1,15 @@
 //! The quota for creating and deleting partitions (KIP-599).
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use metadata::Image;
 use metadata::controller::{Error, Reason};
+use parking_lot::Mutex;
 use security::quota::{QuotaKind, QuotaWindow, TokenBucket};
 
 use super::Quotas;
-use super::states::lock;
 use crate::context::RequestContext;
 
 /// The tokens of those who share a quota, and the quota that they last had.
@@ -58,10 +58,10 @@ impl Quotas {
         MutationQuota(found.map(|(sharers, bound)| {
             let (now_ms, window) = (self.now_ms(), self.0.window);
             let bucket =
-                lock(&self.0.buckets).of(QuotaKind::ControllerMutation, sharers, |bucket| {
+                self.0.buckets.lock().of(QuotaKind::ControllerMutation, sharers, |bucket| {
                     bucket.is_idle(now_ms, window)
                 });
-            lock(&bucket).bound = bound;
+            bucket.lock().bound = bound;
             Arc::new(Counted {
                 quotas: self.clone(),
                 bucket,
@@ -82,7 +82,7 @@ impl MutationQuota {
         let Some(counted) = &self.0 else { return Ok(()) };
         let Counted { quotas, bucket, bound, is_strict, until_ms } = &**counted;
         let (now_ms, window) = (quotas.now_ms(), quotas.0.window);
-        let tokens = &mut lock(bucket).tokens;
+        let tokens = &mut bucket.lock().tokens;
         let hold_up = |tokens: &TokenBucket| {
             let wait_ms = tokens.wait_ms(*bound, now_ms, window);
             until_ms.fetch_max(now_ms.saturating_add(wait_ms), Ordering::Relaxed);

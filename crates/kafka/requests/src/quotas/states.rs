@@ -1,8 +1,9 @@
 //! What clients have taken of their quotas.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use security::quota::{QuotaKind, QuotaWindow, Rate, Sharers};
 
 /// So many states are kept before idle ones are looked for.
@@ -35,7 +36,7 @@ impl<T: Default> States<T> {
     ) -> Arc<Mutex<T>> {
         if self.states.len() >= self.purge_at {
             let is_used =
-                |state: &Arc<Mutex<T>>| Arc::strong_count(state) > 1 || !is_idle(&mut lock(state));
+                |state: &Arc<Mutex<T>>| Arc::strong_count(state) > 1 || !is_idle(&mut state.lock());
             self.states.retain(|_, state| is_used(state));
             // Looking through all of them is paid for by as many new ones.
             self.purge_at = KEPT.max(self.states.len() * 2);
@@ -98,9 +99,4 @@ impl Usage {
         let average_ms = if waits > 0.0 { waits_ms / waits } else { 0.0 };
         (self.rate.per_second(now_ms, window), average_ms)
     }
-}
-
-/// States stay valid if a thread that holds one panics.
-pub(super) fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

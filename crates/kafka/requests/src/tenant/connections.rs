@@ -1,9 +1,10 @@
 //! Admits the connections of tenants, and counts them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use metadata::{Image, Tenant, TenantsImage};
+use parking_lot::Mutex;
 use security::Principal;
 use wire::Str;
 
@@ -16,12 +17,12 @@ pub(crate) struct TenantConnections(Mutex<HashMap<Str, Arc<()>>>);
 
 impl TenantConnections {
     pub(crate) fn count(&self, tenant: &str) -> usize {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         all.get(tenant).map_or(0, |counter| Arc::strong_count(counter) - 1)
     }
 
     fn admit(&self, tenant: &Tenant) -> Option<Arc<()>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let counter = all.entry(tenant.name.clone()).or_default();
         let has_room = |limit| Arc::strong_count(counter) as u64 <= limit;
         tenant.limits.connections.is_none_or(has_room).then(|| Arc::clone(counter))

@@ -9,7 +9,7 @@ mod topics;
 mod users;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Admin, ClientConfig, Cluster};
@@ -18,6 +18,7 @@ use futures_util::future::BoxFuture;
 use operator_core::cluster::ClusterRef;
 use operator_core::pki::Identity;
 use operator_core::{Failure, Key, kinds};
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::state::Shared;
@@ -126,7 +127,7 @@ impl Io {
     /// Returns an admin client that is a super user of the cluster.
     fn admin(&self, cluster: &ClusterRef) -> Result<Admin, Failure> {
         let state = self.shared.lock();
-        let mut admins = self.admins.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut admins = self.admins.lock();
         admins.retain(|key, (version, _)| {
             state.store.get(key).is_some_and(|secret| secret.resource_version() == version)
         });

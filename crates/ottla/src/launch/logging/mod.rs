@@ -4,11 +4,12 @@ pub(crate) mod names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use broker::{LogLevel, LogLevels, LogOutput, Loggers};
 use names::CRATES;
 use node::StartError;
+use parking_lot::{Mutex, MutexGuard};
 use tracing::subscriber::Interest;
 use tracing::{Metadata, Subscriber};
 use tracing_subscriber::layer::SubscriberExt;
@@ -210,7 +211,7 @@ struct Seen(Arc<Mutex<BTreeSet<&'static str>>>);
 
 impl Seen {
     fn lock(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -14,7 +14,6 @@ use web::{Authorization, Credentials};
 use super::Ending;
 use super::socket::{Input, Output};
 use crate::account::Account;
-use crate::lock;
 use crate::queues::Client;
 use crate::server::{Accounts, Frontend, Phase};
 
@@ -206,7 +205,7 @@ impl Handshake<'_> {
             _ = phase.wait_for(|phase| *phase != Phase::Starting) => return Ok(()),
             () = self.frontend.node.env.sleep(START_TIMEOUT) => {}
         }
-        let reason = lock(&self.frontend.start_error).clone();
+        let reason = self.frontend.start_error.lock().clone();
         let reason = reason.as_deref().unwrap_or("it is waiting for the brokers");
         Err(Code::InternalError.because(format!("the server is not ready: {reason}")))
     }

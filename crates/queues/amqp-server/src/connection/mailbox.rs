@@ -1,13 +1,13 @@
 //! How queues, writers and the server reach a connection's task.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
 use amqp_core::Exception;
 use amqp_core::queue::{ConsumerId, Item, Sink};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::lock;
 use crate::ticket::Outcome;
 
 /// Queues stop delivering to a connection that has this much to send.
@@ -43,7 +43,7 @@ pub(super) struct Mailbox {
 
 impl Mailbox {
     fn post(&self, channel: u16, consumer: ConsumerId, event: Event) {
-        let mut events = lock(&self.events);
+        let mut events = self.events.lock();
         events.push((channel, consumer, event));
         if events.len() == 1 {
             self.wake.notify_one();
@@ -59,7 +59,7 @@ impl Mailbox {
 
     /// Also returns whether the events may have held queues back.
     pub(super) fn take_events(&self) -> (Vec<(u16, ConsumerId, Event)>, bool) {
-        let mut events = lock(&self.events);
+        let mut events = self.events.lock();
         let was_filling = self.room() < DELIVERIES_MAX / 2;
         self.deliveries.store(0, Relaxed);
         self.delivery_bytes.store(0, Relaxed);
@@ -67,7 +67,7 @@ impl Mailbox {
     }
 
     pub(super) fn report(&self, token: Token, outcome: Outcome) {
-        let mut outcomes = lock(&self.outcomes);
+        let mut outcomes = self.outcomes.lock();
         outcomes.push((token, outcome));
         if outcomes.len() == 1 {
             self.wake.notify_one();
@@ -75,7 +75,7 @@ impl Mailbox {
     }
 
     pub(super) fn take_outcomes(&self) -> Vec<(Token, Outcome)> {
-        std::mem::take(&mut lock(&self.outcomes))
+        std::mem::take(&mut self.outcomes.lock())
     }
 }
 

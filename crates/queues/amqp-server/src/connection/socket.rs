@@ -1,8 +1,8 @@
 //! Reads frames from a socket, and writes to it from a task that also sends heartbeats.
 
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use amqp_codec::{Frame, Method, put_content, put_heartbeat, put_method};
 use amqp_core::Message;
 use bytes::BytesMut;
 use env::{Env, Instant, SocketReader, SocketWriter, Task};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::mailbox::Mailbox;
 use crate::error::Result;
-use crate::lock;
 
 /// The buffer follows the size of the last read, so that idle connections hold little.
 const READ_BYTES_MIN: usize = 4 << 10;
@@ -129,7 +129,7 @@ impl Output {
 
     /// Sends a heartbeat whenever nothing else was sent for `interval`.
     pub(super) fn send_heartbeats(&self, interval: Duration) {
-        *lock(&self.shared.heartbeat) = Some(interval);
+        *self.shared.heartbeat.lock() = Some(interval);
         self.shared.wake.notify_one();
     }
 
@@ -151,7 +151,7 @@ impl Output {
             return;
         }
         self.shared.unsent.fetch_add(self.frames.len(), Relaxed);
-        let mut pending = lock(&self.shared.pending);
+        let mut pending = self.shared.pending.lock();
         match pending.is_empty() {
             true => std::mem::swap(&mut *pending, &mut self.frames),
             false => pending.extend_from_slice(&std::mem::take(&mut self.frames)),
@@ -177,12 +177,12 @@ async fn write(env: Env, mut writer: SocketWriter, shared: Arc<Shared>, mailbox:
     let mut timer = Box::pin(env.sleep_until(last_write));
     let mut bytes = Vec::new();
     loop {
-        std::mem::swap(&mut bytes, &mut lock(&shared.pending));
+        std::mem::swap(&mut bytes, &mut shared.pending.lock());
         if bytes.is_empty() {
             if shared.is_closing.load(Relaxed) {
                 return drop(writer.shutdown().await);
             }
-            let interval = *lock(&shared.heartbeat);
+            let interval = *shared.heartbeat.lock();
             tokio::select! {
                 biased;
                 () = shared.wake.notified() => continue,

@@ -1,16 +1,16 @@
 //! Drives a queue in memory: its timer and its dead letters.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use amqp_core::queue::{Consumer, ConsumerId, Consumers, Item, MemoryQueue, Refusal, Verdict};
 use amqp_core::topology::Queue;
 use amqp_core::{Message, Schedule};
 use env::Task;
+use parking_lot::Mutex;
 
 use super::Roster;
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
-use crate::lock;
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
 
@@ -53,7 +53,7 @@ impl Memory {
     }
 
     fn with<T: Default>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        lock(&self.state).as_mut().map(change).unwrap_or_default()
+        self.state.lock().as_mut().map(change).unwrap_or_default()
     }
 
     pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
@@ -61,7 +61,7 @@ impl Memory {
     }
 
     pub(super) fn add(&self, consumer: Consumer<Outlet>) {
-        match &mut *lock(&self.state) {
+        match &mut *self.state.lock() {
             Some(state) => state.machine.consumers.add(consumer),
             None => consumer.sink.cancel(None),
         }
@@ -135,7 +135,7 @@ impl Memory {
     }
 
     pub(super) fn close(&self) {
-        let Some(mut state) = lock(&self.state).take() else { return };
+        let Some(mut state) = self.state.lock().take() else { return };
         state.machine.consumers.take_all().iter().for_each(|outlet| outlet.cancel(None));
     }
 }

@@ -7,10 +7,11 @@ mod sizes;
 mod stored;
 mod writer;
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use amqp_core::queue::{Consumer, ConsumerId, Item, Verdict};
 use amqp_core::topology::{Presence, Queue};
+use parking_lot::{Mutex, MutexGuard};
 
 pub(crate) use memory::Memory;
 pub(crate) use reader::stream_config;
@@ -20,7 +21,6 @@ pub(crate) use writer::{Entry, Writer};
 use crate::account::Account;
 use crate::connection::Outlet;
 use crate::error::Result;
-use crate::lock;
 use crate::node::Node;
 use reader::Reader;
 
@@ -62,7 +62,7 @@ impl Local {
     }
 
     pub(crate) fn roster(&self) -> MutexGuard<'_, Roster> {
-        lock(self.parts().1)
+        self.parts().1.lock()
     }
 
     /// The number of its consumers on all nodes.

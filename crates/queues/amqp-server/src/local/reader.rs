@@ -1,7 +1,7 @@
 //! A user's member of a queue's share group, which serves all their consumers on this node.
 
 use std::cmp::Reverse;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::dead_letter::Reason;
@@ -14,6 +14,7 @@ use client_core::{
     AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
     ShareStream, Str,
 };
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::writer::is_set;
@@ -22,7 +23,6 @@ use crate::account::Account;
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result, from_kafka};
-use crate::lock;
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
 
@@ -96,7 +96,7 @@ impl Reader {
         let mut storing: Option<(u64, BoxFuture<'static, ()>)> = None;
         loop {
             let (requeues, deadline_ms) = {
-                let window = &lock(&self.state).window;
+                let window = &self.state.lock().window;
                 (window.pending_requeues(), window.deadline_ms())
             };
             if storing.is_none() {
@@ -120,7 +120,7 @@ impl Reader {
                     Err(error) => return self.end(Some(from_kafka(&error))),
                 },
                 Some(token) = stored => {
-                    lock(&self.state).window.requeues_stored(token);
+                    self.state.lock().window.requeues_stored(token);
                     storing = None;
                 }
                 () = wake.notified() => {}
@@ -157,7 +157,7 @@ impl Reader {
     }
 
     fn take_event(&self, event: ShareEvent) {
-        let (window, now_ms) = (&mut lock(&self.state).window, self.node.now_ms());
+        let (window, now_ms) = (&mut self.state.lock().window, self.node.now_ms());
         match event {
             ShareEvent::Records(records) => {
                 records.into_iter().for_each(|record| window.arrived(self.item(record), now_ms));
@@ -169,23 +169,23 @@ impl Reader {
     }
 
     pub(super) fn is_open(&self) -> bool {
-        lock(&self.state).end.is_none()
+        self.state.lock().end.is_none()
     }
 
     /// Cancels the consumers. With an error, their channels are closed.
     pub(super) fn end(&self, error: Option<Exception>) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.window.lost_all();
         state.window.consumers.take_all().iter().for_each(|outlet| outlet.cancel(error.clone()));
         state.end.get_or_insert(error);
     }
 
     pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
-        change(&mut lock(&self.state).window.consumers);
+        change(&mut self.state.lock().window.consumers);
     }
 
     pub(super) fn add(&self, consumer: Consumer<Outlet>) {
-        let state = &mut *lock(&self.state);
+        let state = &mut *self.state.lock();
         match &state.end {
             None => state.window.consumers.add(consumer),
             Some(error) => consumer.sink.cancel(error.clone()),
@@ -199,10 +199,10 @@ impl Reader {
             if records.is_empty() {
                 // If the stream has failed, this lets the task see why.
                 tokio::task::yield_now().await;
-                return lock(&self.state).end.clone().flatten().map_or(Ok(Vec::new()), Err);
+                return self.state.lock().end.clone().flatten().map_or(Ok(Vec::new()), Err);
             }
             let mut items: Vec<Item> = records.into_iter().map(|it| self.item(it)).collect();
-            items.retain(|item| lock(&self.state).window.hold(item.position));
+            items.retain(|item| self.state.lock().window.hold(item.position));
             self.advance();
             if !items.is_empty() {
                 return Ok(items);
@@ -216,7 +216,7 @@ impl Reader {
         item: Item,
         verdict: Verdict,
     ) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.window.credit(consumer);
         if verdict == Verdict::Reject && self.queue.settings.dead_letter_exchange.is_some() {
             drop(state);
@@ -231,7 +231,7 @@ impl Reader {
         let ticket = Ticket::new(move |outcome| {
             let has_failed = matches!(outcome, Outcome::Failed(_));
             let verdict = if has_failed { Verdict::Requeue } else { Verdict::Accept };
-            lock(&reader.state).window.settle(position, verdict);
+            reader.state.lock().window.settle(position, verdict);
             reader.advance();
         });
         let queue = Arc::clone(&self.queue);
@@ -239,12 +239,12 @@ impl Reader {
     }
 
     pub(super) fn put_back(&self) {
-        lock(&self.state).window.put_back();
+        self.state.lock().window.put_back();
         self.advance();
     }
 
     pub(super) fn advance(&self) {
-        let state = &mut *lock(&self.state);
+        let state = &mut *self.state.lock();
         for (Position { level: Reverse(level), offset }, kind) in
             state.window.advance(self.node.now_ms())
         {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use amqp_core::dead_letter::Reason;
@@ -11,6 +11,7 @@ use amqp_core::queue::Verdict;
 use amqp_core::topology::Queue;
 use amqp_core::{Code, Message, Schedule};
 use client_core::Str;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::queue::header;
 
@@ -20,7 +21,6 @@ use super::reader::Reader;
 use super::writer::{Entry, Writer};
 use crate::account::Account;
 use crate::error::{OrException, Result, not_found};
-use crate::lock;
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
 use crate::topics::TTL_MS_MIN;
@@ -80,7 +80,7 @@ impl Stored {
     }
 
     fn write(self: &Arc<Self>, account: &Account, entry: Entry) {
-        let mut writers = lock(&self.writers);
+        let mut writers = self.writers.lock();
         if writers.get(&account.id).is_none_or(Writer::has_ended) {
             let (topic, deleted) = (account.name(&self.topic), Some(self.deleted.subscribe()));
             let limits = Limits::of(self, account);
@@ -102,7 +102,7 @@ impl Stored {
     }
 
     pub(super) fn reader(&self, account: &Arc<Account>) -> Result<Arc<Reader>> {
-        let mut readers = lock(&self.readers);
+        let mut readers = self.readers.lock();
         let known = readers.get(&account.id).and_then(Weak::upgrade);
         if let Some(reader) = known.filter(|reader| reader.is_open()) {
             return Ok(reader);
@@ -116,7 +116,7 @@ impl Stored {
     /// Waits until the brokers have all messages and acknowledgements that this node has been given.
     pub(crate) async fn flush(&self) {
         let (ticket, written) = Ticket::awaited();
-        for writer in lock(&self.writers).values() {
+        for writer in self.writers.lock().values() {
             writer.send(Entry::barrier(ticket.clone()));
         }
         ticket.finish(Outcome::Stored);
@@ -125,7 +125,7 @@ impl Stored {
     }
 
     pub(super) async fn flush_readers(&self) {
-        let readers: Vec<_> = lock(&self.readers).values().filter_map(Weak::upgrade).collect();
+        let readers: Vec<_> = self.readers.lock().values().filter_map(Weak::upgrade).collect();
         for reader in readers {
             reader.put_back();
             reader.flush().await;
@@ -209,7 +209,7 @@ impl Stored {
     pub(super) fn close(&self) {
         self.deleted.send_replace(true);
         // Consumers learn of it before the client that deleted the queue does.
-        let readers = std::mem::take(&mut *lock(&self.readers));
+        let readers = std::mem::take(&mut *self.readers.lock());
         readers.values().filter_map(Weak::upgrade).for_each(|reader| reader.end(None));
     }
 }

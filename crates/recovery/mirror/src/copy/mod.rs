@@ -7,11 +7,12 @@ mod target;
 mod throttle;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::Cluster;
 use env::Instant;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use wire::{Str, Uuid};
 
@@ -64,7 +65,7 @@ struct Shared {
 
 impl Shared {
     fn report(&self, broker: i32, error: Option<String>) {
-        let mut errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut errors = self.errors.lock();
         let since =
             errors.remove(&broker).map_or_else(|| self.context.env().now(), |(since, _)| since);
         errors.extend(error.map(|error| (broker, (since, error))));
@@ -72,8 +73,7 @@ impl Shared {
 
     /// The errors that have lasted, and whether there are any at all.
     fn errors(&self) -> (Vec<String>, bool) {
-        let (errors, now) =
-            (self.errors.lock().unwrap_or_else(PoisonError::into_inner), self.context.env().now());
+        let (errors, now) = (self.errors.lock(), self.context.env().now());
         let lasting = errors.values().filter(|(since, _)| now - *since >= REPORT_AFTER);
         (lasting.map(|(_, text)| text.clone()).collect(), !errors.is_empty())
     }

@@ -1,9 +1,9 @@
 //! Limits the bytes per second that a broker copies for a link.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use env::Instant;
+use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug, Default)]
 pub(super) struct Throttle(Mutex<Budget>);
@@ -17,7 +17,7 @@ struct Budget {
 
 impl Throttle {
     fn lock(&self) -> MutexGuard<'_, Budget> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn set_rate(&self, rate: Option<u64>) {

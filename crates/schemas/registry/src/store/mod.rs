@@ -3,7 +3,7 @@
 mod recent;
 mod topic;
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use client_core::{
     ProducerRecord, StateTopic,
 };
 use env::{Env, Instant};
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::{Mutex, watch};
 use wire::Str;
 
@@ -56,7 +57,7 @@ struct Shared {
 
 impl Shared {
     fn read(&self) -> RwLockReadGuard<'_, State> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read()
     }
 }
 
@@ -330,7 +331,7 @@ impl Reader {
     }
 
     fn apply(&self, records: Vec<ConsumedRecord>) {
-        let mut state = self.state.state.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.state.write();
         let mut next = *self.applied.borrow();
         for record in records {
             if record.offset < next {

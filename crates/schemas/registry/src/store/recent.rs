@@ -1,9 +1,8 @@
 //! The records that were applied since the writer began to decide. They tell it what became of a
 //! write that has failed, and whether another registry has written meanwhile.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 
 /// The key and the value of a record.
 pub(super) type Encoded = (Bytes, Option<Bytes>);
@@ -17,7 +16,7 @@ pub(super) struct Recording<'a>(&'a Recent);
 
 impl Recent {
     fn lock(&self) -> MutexGuard<'_, Option<Vec<Encoded>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn record(&self) -> Recording<'_> {

@@ -4,9 +4,10 @@
 //! JavaScript's syntax, so an expression that is invalid in Java is read as JavaScript's.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use java_compat::Regex;
+use parking_lot::Mutex;
 
 use crate::Error;
 
@@ -23,7 +24,7 @@ impl Patterns {
     /// # Errors
     /// The expression is invalid, or needs too much backtracking.
     pub(super) fn finds(&self, pattern: &str, text: &str) -> Result<bool, Error> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.0.lock();
         let known = lock().get(pattern).cloned();
         let compiled = known.unwrap_or_else(|| {
             let compiled = Arc::new(compile(pattern));

@@ -13,9 +13,10 @@ pub(crate) mod tables;
 pub(crate) mod times;
 pub(crate) mod urls;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 pub(crate) use encodings::decode_base64;
+use parking_lot::Mutex;
 use sql_types::SmolStr;
 
 use crate::EvalError;
@@ -50,7 +51,7 @@ impl<T> Prepared<T> {
         if let Some(constant) = &self.constant {
             return run(constant.as_ref().map_err(Clone::clone)?);
         }
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         last.take_if(|(known, _)| known != text);
         let (_, prepared) =
             last.get_or_insert_with(|| (text.into(), (self.prepare)(text).map(Arc::new)));

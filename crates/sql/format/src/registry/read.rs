@@ -1,11 +1,12 @@
 //! Reads records by the schema that they were written with, and converts them to the columns.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::{Kind, Schema, Value as Data, logical};
 use convert::Payload;
+use parking_lot::RwLock;
 use schema::framing::{Frame, SchemaId};
 use sql_types::{Decimal, Field, SqlType, Value, time, write_double};
 
@@ -57,14 +58,14 @@ impl RegistryReader {
             _ => (Vec::new(), frame.payload()),
         };
         let key = (frame.id, message);
-        let found = known.read().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
+        let found = known.read().get(&key).cloned();
         let decoder = found.unwrap_or_else(|| {
             let made = schemas.by_id(key.0).and_then(|schema| {
                 schema.check_type(layout.format.kind.schema_type().unwrap_or_default())?;
                 Decoder::new(layout, &schema, &key.1).map(Arc::new)
             });
             if !matches!(made, Err(Error::Unavailable(_))) {
-                let mut known = known.write().unwrap_or_else(PoisonError::into_inner);
+                let mut known = known.write();
                 if known.len() >= KEPT_MAX {
                     known.clear();
                 }

@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroU16;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, NewTopic, Offsets, StateTopic,
 };
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 use wire::Str;
 
 use super::{Entry, Snapshot};
 use crate::config::Config;
 use crate::error::{ApiError, Code, Result};
-use crate::lock;
 use crate::peers::Servers;
 use crate::topic_watch::{TopicState, TopicWatch};
 
@@ -66,12 +66,12 @@ impl State {
     fn receive(&self, records: Result<Vec<ConsumedRecord>, client_core::Error>) {
         let records = records.inspect_err(|error| tracing::debug!("{}: {error}", self.topic));
         for record in records.unwrap_or_default() {
-            if lock(&self.fault).is_some() {
+            if self.fault.lock().is_some() {
                 return;
             }
             let key = record.key.as_deref().unwrap_or_default();
             if let Some(address) = key.strip_prefix(SERVER_KEY.as_bytes()) {
-                lock(&self.servers).insert(String::from_utf8_lossy(address).into_owned());
+                self.servers.lock().insert(String::from_utf8_lossy(address).into_owned());
                 continue;
             }
             let entry = Entry::parse(record.value.as_deref().unwrap_or_default());
@@ -81,7 +81,7 @@ impl State {
                     record.offset, self.topic
                 );
                 tracing::warn!("the SQL server accepts no commands: {fault}");
-                *lock(&self.fault) = Some(fault);
+                *self.fault.lock() = Some(fault);
             }
         }
     }
@@ -97,7 +97,7 @@ impl State {
         let (next, message, query_id) = current
             .after(entry, offset, (&self.defaults, &self.host))
             .map_err(|error| format!("cannot be applied: {error}"))?;
-        let mut history = lock(&self.history);
+        let mut history = self.history.lock();
         if history.len() == HISTORY_MAX {
             history.pop_front();
         }
@@ -141,7 +141,7 @@ impl CommandLog {
 
     /// Adds an address to those, once the topic is replayed.
     pub(crate) async fn announce(&self, address: &str) -> Result<(), client_core::Error> {
-        let is_known = lock(&self.state.servers).contains(address);
+        let is_known = self.state.servers.lock().contains(address);
         let Some(topic) = self.topic.as_ref().filter(|_| !is_known) else { return Ok(()) };
         topic.append(format!("{SERVER_KEY}{address}").into(), None, TIMEOUT).await.map(drop)
     }
@@ -162,7 +162,7 @@ impl CommandLog {
 
     pub(crate) fn fault(&self) -> Option<String> {
         let missing = || self.is_missing.load(Ordering::Relaxed).then(|| self.deleted());
-        lock(&self.state.fault).clone().or_else(missing)
+        self.state.fault.lock().clone().or_else(missing)
     }
 
     fn deleted(&self) -> String {
@@ -182,7 +182,7 @@ impl CommandLog {
             Some(TopicState::Present { .. }) => self.is_missing.store(false, Ordering::Relaxed),
             Some(TopicState::Missing) => self.is_missing.store(true, Ordering::Relaxed),
             Some(TopicState::Recreated) => {
-                _ = lock(&self.state.fault).get_or_insert_with(|| self.deleted())
+                _ = self.state.fault.lock().get_or_insert_with(|| self.deleted())
             }
             Some(TopicState::Unknown) | None => {}
         }
@@ -195,7 +195,7 @@ impl CommandLog {
 
     /// The last command of each ID.
     pub(crate) fn statuses(&self) -> BTreeMap<String, Accepted> {
-        lock(&self.state.history).iter().map(|it| (it.id.clone(), it.clone())).collect()
+        self.state.history.lock().iter().map(|it| (it.id.clone(), it.clone())).collect()
     }
 
     /// Returns a state with every command that any server has confirmed. Creates nothing.
@@ -282,7 +282,7 @@ impl CommandLog {
                 self.check()?;
             }
         }
-        Ok(lock(&self.state.history).iter().rfind(|it| it.nonce == entry.nonce).cloned())
+        Ok(self.state.history.lock().iter().rfind(|it| it.nonce == entry.nonce).cloned())
     }
 
     /// Fails if this server cannot accept commands.

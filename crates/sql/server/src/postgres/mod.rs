@@ -17,15 +17,15 @@ mod types;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{ListenOptions, Listener, Task};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::config::POSTGRES_LISTENER;
 use crate::error::StartError;
-use crate::lock;
 use crate::server::{Server, SqlServer};
 
 /// How long nothing is accepted after the system refused a connection.
@@ -51,7 +51,7 @@ struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        lock(&self.frontend.sessions).remove(&self.key);
+        self.frontend.sessions.lock().remove(&self.key);
     }
 }
 

@@ -19,7 +19,6 @@ use super::error::{
 use super::socket::Wire;
 use super::{Frontend, Registration, driver};
 use crate::error::Code;
-use crate::lock;
 use crate::session::Session;
 
 /// Answers requests for encryption. Returns the connection, and whether it has TLS.
@@ -55,7 +54,7 @@ pub(super) async fn open(
         In::CancelRequest(request) => {
             if let SecretKey::I32(secret) = request.secret_key {
                 let key = (u64::from(request.pid as u32) << 32) | u64::from(secret as u32);
-                lock(&frontend.sessions).get(&key).inspect(|cancelled| cancelled.notify_waiters());
+                frontend.sessions.lock().get(&key).inspect(|cancelled| cancelled.notify_waiters());
             }
             return Ok(None);
         }
@@ -124,7 +123,7 @@ async fn log_in(frontend: &Frontend, wire: &mut Wire, startup: &Startup) -> Resu
 }
 
 fn register(frontend: &Arc<Frontend>) -> Result<Registration> {
-    let (server, mut sessions) = (&frontend.server, lock(&frontend.sessions));
+    let (server, mut sessions) = (&frontend.server, frontend.sessions.lock());
     let limit = server.config.postgres_connections_max;
     if sessions.len() >= limit as usize {
         return Err(PgError::new(

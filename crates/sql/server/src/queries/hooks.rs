@@ -1,17 +1,18 @@
 //! What the language needs from outside while a query runs: clock, randomness and schemas.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use env::Env;
+use parking_lot::Mutex;
 use sql::{Hooks, Host};
 use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
 
+use crate::facts;
 use crate::processing_log::QueryLog;
 use crate::server::Server;
 use crate::user::User;
-use crate::{facts, lock};
 
 /// How long a query's thread waits for Schema Registry. Then the query fails and restarts.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,7 +50,7 @@ struct WriterSchemas {
 
 impl Schemas for WriterSchemas {
     fn by_id(&self, id: SchemaId) -> Result<RegistrySchema, Error> {
-        if let Some(schema) = lock(&self.user.schemas).get(&id) {
+        if let Some(schema) = self.user.schemas.lock().get(&id) {
             return Ok(schema.clone());
         }
         let (user, (sender, fetched)) = (Arc::clone(&self.user), mpsc::sync_channel(1));
@@ -68,7 +69,7 @@ async fn fetch(user: &User, id: SchemaId) -> Result<RegistrySchema, Error> {
     let found = facts::with_references(registry, registry.schema(id, None).await).await;
     let missing = || Error::Invalid(format!("Schema {id} is not in Schema Registry"));
     let schema = found.map_err(unavailable)?.ok_or_else(missing)?;
-    let mut cache = lock(&user.schemas);
+    let mut cache = user.schemas.lock();
     if cache.len() >= CACHED_MAX {
         cache.clear();
     }

@@ -14,8 +14,10 @@ mod topics;
 mod transient;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 pub(crate) use feed::sample;
 pub(crate) use hooks::{SchemaCache, host};
@@ -27,7 +29,6 @@ pub(crate) use topics::written_topics;
 pub(crate) use transient::{Transient, Transients, is_transient_id};
 
 use crate::config::Config;
-use crate::lock;
 use crate::server::Server;
 
 /// How long the queries may take to close when the server stops.
@@ -53,16 +54,16 @@ impl Queries {
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Running>> {
-        lock(&self.persistent).running.get(id).cloned()
+        self.persistent.lock().running.get(id).cloned()
     }
 
     pub(crate) fn all(&self) -> Vec<Arc<Running>> {
-        lock(&self.persistent).running.values().cloned().collect()
+        self.persistent.lock().running.values().cloned().collect()
     }
 
     /// Tells every persistent query what the catalog says of it.
     pub(crate) fn reconcile(&self, server: &Arc<Server>) {
-        let Persistent { running, ending } = &mut *lock(&self.persistent);
+        let Persistent { running, ending } = &mut *self.persistent.lock();
         // Taken under the lock, so that no caller applies an older one later.
         let snapshot = server.commands.snapshot();
         ending.retain(|query| !query.has_ended());
@@ -91,7 +92,7 @@ impl Queries {
 
     /// Waits until terminated queries are gone, and the query `id` runs or has failed.
     pub(crate) async fn settled(&self, id: Option<&str>, timeout: Duration) {
-        let mut awaited = lock(&self.persistent).ending.clone();
+        let mut awaited = self.persistent.lock().ending.clone();
         awaited.extend(id.and_then(|id| self.get(id)));
         let settled = async {
             for query in awaited {
@@ -104,7 +105,7 @@ impl Queries {
     pub(crate) async fn shut_down(&self) {
         self.transient.close_all();
         {
-            let Persistent { running, ending } = &mut *lock(&self.persistent);
+            let Persistent { running, ending } = &mut *self.persistent.lock();
             running.values().for_each(|query| query.shut_down());
             ending.extend(std::mem::take(running).into_values());
         }

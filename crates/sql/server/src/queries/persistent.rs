@@ -1,11 +1,12 @@
 //! One persistent query on this server: a Streams application, and the task that keeps it running.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::Counter;
 use ottla_streams::{Embedding, ErrorResponse, KafkaStreams, LocalState, Mode, StreamsConfig};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sql::PersistentQuery;
 use tokio::sync::watch;
@@ -15,7 +16,6 @@ use super::hooks::hooks;
 use super::topics::Dependencies;
 use crate::authors::AuthorCheck;
 use crate::commands::Origin;
-use crate::lock;
 use crate::peers::address_text;
 use crate::processing_log::QueryLog;
 use crate::server::Server;
@@ -118,7 +118,7 @@ impl Running {
         if !matches!(&*self.desired.borrow(), Desired::Run(old, _) if Arc::ptr_eq(old, query)) {
             self.request(Desired::Run(Arc::clone(query), Arc::clone(origin)));
         }
-        let mut status = lock(&self.status);
+        let mut status = self.status.lock();
         if std::mem::replace(&mut status.is_paused, is_paused) != is_paused
             && let Some(application) = &status.application
         {
@@ -152,12 +152,12 @@ impl Running {
     }
 
     pub(super) fn last_error(&self) -> Option<String> {
-        lock(&self.status).errors.back().map(|error| error.error_message.clone())
+        self.status.lock().errors.back().map(|error| error.error_message.clone())
     }
 
     /// The application, unless it has failed.
     pub(super) fn application(&self) -> Option<Arc<KafkaStreams>> {
-        let status = lock(&self.status);
+        let status = self.status.lock();
         status.application.clone().filter(|_| !status.has_failed)
     }
 
@@ -166,7 +166,7 @@ impl Running {
         let mut backoff = server.config.backoff_initial;
         loop {
             let wanted = desired.borrow_and_update().clone();
-            let last = lock(&self.status).application.clone();
+            let last = self.status.lock().application.clone();
             if let Some(last) = last {
                 self.close(&last, matches!(wanted, Desired::Terminate)).await;
             }
@@ -213,7 +213,7 @@ impl Running {
         tracing::error!("query {} failed: {message}", self.id);
         self.log.failed(&message);
         {
-            let mut status = lock(&self.status);
+            let mut status = self.status.lock();
             status.has_failed = true;
             status.errors.push_back(QueryError::new(server, message));
             if status.errors.len() > server.config.errors_max.max(1) {
@@ -242,7 +242,7 @@ impl Running {
         if in_memory {
             application = self.install(self.build(server, query, true).await?);
         }
-        lock(&self.status).has_failed = false;
+        self.status.lock().has_failed = false;
         let running = async {
             application.start()?;
             application.running().await?;
@@ -262,7 +262,7 @@ impl Running {
     }
 
     fn install(&self, application: KafkaStreams) -> Arc<KafkaStreams> {
-        let mut status = lock(&self.status);
+        let mut status = self.status.lock();
         if status.is_paused {
             application.pause();
         }

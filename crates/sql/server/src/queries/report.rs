@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use super::Running;
 use super::persistent::QueryError;
 use crate::http::REPORT_PATH;
-use crate::lock;
 use crate::peers::{Address, address_text};
 use crate::server::Server;
 use crate::session::Session;
@@ -96,7 +95,7 @@ impl Running {
             });
             report.tasks = tasks.collect();
         }
-        let status = lock(&self.status);
+        let status = self.status.lock();
         let has_failed = status.has_failed || retried.is_some();
         report.errors = status.errors.iter().cloned().chain(retried).collect();
         report.state = match (has_failed, status.is_paused) {

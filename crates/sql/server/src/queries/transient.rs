@@ -1,15 +1,15 @@
 //! The queries that read topics for a client: their number, their IDs, and closing them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::json;
 use sql::ResultColumn;
 use tokio::sync::Notify;
 
 use crate::error::{ApiError, Code, Result};
 use crate::http::CLOSE_LOCAL_PATH;
-use crate::lock;
 use crate::server::Server;
 use crate::user::User;
 
@@ -45,7 +45,7 @@ pub(super) struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        lock(&self.all.open).remove(&self.query.id.to_uppercase());
+        self.all.open.lock().remove(&self.query.id.to_uppercase());
     }
 }
 
@@ -55,7 +55,7 @@ impl Transients {
     }
 
     pub(super) fn register(self: &Arc<Self>, query: Transient) -> Result<Registration> {
-        let mut open = lock(&self.open);
+        let mut open = self.open.lock();
         if open.len() >= self.count_max as usize {
             let message = format!(
                 "Not executing statement(s) as it would cause the number of active, push queries to \
@@ -71,11 +71,12 @@ impl Transients {
     }
 
     pub(crate) fn count(&self) -> usize {
-        lock(&self.open).len()
+        self.open.lock().len()
     }
 
     pub(crate) fn of(&self, user: &User) -> Vec<Arc<Transient>> {
-        lock(&self.open)
+        self.open
+            .lock()
             .values()
             .filter(|query| query.user.as_deref() == user.name())
             .cloned()
@@ -87,14 +88,14 @@ impl Transients {
     }
 
     pub(super) fn close_all(&self) {
-        lock(&self.open).values().for_each(|query| query.closed.notify_one());
+        self.open.lock().values().for_each(|query| query.closed.notify_one());
     }
 }
 
 impl Server {
     /// Ends a push query, which may run on another server if `anywhere`.
     pub(crate) async fn close_query(&self, user: &User, id: &str, anywhere: bool) -> Result<()> {
-        let query = lock(&self.queries.transient.open).get(&id.to_uppercase()).cloned();
+        let query = self.queries.transient.open.lock().get(&id.to_uppercase()).cloned();
         if let Some(query) = query {
             if query.user.as_deref() != user.name() {
                 user.require_administrator("Closing another user's query").await?;

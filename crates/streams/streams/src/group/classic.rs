@@ -4,7 +4,7 @@
 //! messages are Ottla's own, so no instance of Kafka Streams for Java can be in the same group.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use client_core::{
@@ -12,6 +12,7 @@ use client_core::{
     JoinedMembers, Membership, Str, TopicPartition,
 };
 use env::{Instant, Task};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::assignor::{self, Seat};
@@ -19,7 +20,6 @@ use super::{Event, admin, streams};
 use crate::error::Fault;
 use crate::instance::Instance;
 use crate::supervisor::Session;
-use crate::sync::lock;
 use crate::{StreamsMetadata, topics};
 
 /// The protocol type, and the name of its only protocol.
@@ -71,7 +71,7 @@ impl ClassicMember {
     }
 
     pub(super) fn poll(&mut self) -> Result<Option<Event>, Fault> {
-        let mut mailbox = lock(&self.shared.mailbox);
+        let mut mailbox = self.shared.mailbox.lock();
         mailbox.polled = self.shared.instance.env().now();
         let event = mailbox.event.take().transpose();
         if let Ok(Some(Event::Assigned(_))) = event {
@@ -109,7 +109,7 @@ impl ClassicMember {
 
     pub(super) async fn leave(self) -> Result<(), client_core::Error> {
         self.task.abort();
-        let GroupMetadata { group_id, member_id, .. } = lock(&self.shared.mailbox).identity.clone();
+        let GroupMetadata { group_id, member_id, .. } = self.shared.mailbox.lock().identity.clone();
         if member_id.is_empty() {
             return Ok(());
         }
@@ -126,7 +126,7 @@ impl Drop for ClassicMember {
 
 impl Shared {
     fn tell(&self, event: Result<Event, client_core::Error>) {
-        lock(&self.mailbox).event = Some(event);
+        self.mailbox.lock().event = Some(event);
         self.has_news.notify_one();
     }
 
@@ -172,7 +172,7 @@ impl Shared {
                     Some(GroupChange::Lost | GroupChange::Fenced) => break Event::Lost,
                     // The group rebalances when its leader joins again.
                     _ if layout_epoch() != epoch => break Event::Revoked,
-                    _ => membership.polled(lock(&self.mailbox).polled),
+                    _ => membership.polled(self.mailbox.lock().polled),
                 }
             };
             self.tell(Ok(event));
@@ -186,7 +186,7 @@ impl Shared {
         let seats = text.split('\n').map(Seat::decode).collect::<Option<Vec<_>>>();
         let (own, all) =
             seats.as_ref().and_then(|seats| seats.split_first()).ok_or_else(malformed)?;
-        let layout = lock(&self.instance.layout).clone().unwrap_or_default();
+        let layout = self.instance.layout.lock().clone().unwrap_or_default();
         let partitions = |tasks: &std::collections::BTreeSet<streams_core::TaskId>| {
             let sources = tasks.iter().flat_map(|id| {
                 let part = self.instance.subtopology(id.subtopology).into_iter();
@@ -200,9 +200,9 @@ impl Shared {
                 (partitions(&seat.tasks.active), partitions(&seat.tasks.standby));
             Some(StreamsMetadata { host: seat.host.clone()?, active, standby })
         };
-        *lock(&self.instance.hosts) = streams::by_instance(all.iter().filter_map(host).collect());
+        *self.instance.hosts.lock() = streams::by_instance(all.iter().filter_map(host).collect());
         {
-            let mut mailbox = lock(&self.mailbox);
+            let mut mailbox = self.mailbox.lock();
             mailbox.seat.tasks = own.tasks.clone();
             mailbox.identity.member_id = membership.member_id().clone();
             mailbox.identity.epoch = membership.generation_id();
@@ -244,7 +244,7 @@ impl client_core::GroupProtocol for Shared {
         let hash =
             client_core::partition_of_key(String::from_iter(all).as_bytes(), i32::MAX as usize);
         let name = Str::from(format!("{PROTOCOL}-{hash:x}"));
-        Ok(vec![(name, lock(&self.mailbox).seat.encode().into())])
+        Ok(vec![(name, self.mailbox.lock().seat.encode().into())])
     }
 
     async fn assign(

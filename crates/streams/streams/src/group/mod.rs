@@ -16,7 +16,6 @@ pub(crate) use admin::{delete, instance_note, prepare, transactional_id};
 use crate::config::GroupProtocol;
 use crate::error::Fault;
 use crate::supervisor::Session;
-use crate::sync::lock;
 use classic::ClassicMember;
 use streams::StreamsGroupMember;
 
@@ -74,7 +73,7 @@ impl Member {
             }
             Some(GroupProtocol::Classic) => Self::Classic(ClassicMember::join(session)),
             None => {
-                let layout = lock(&instance.layout).clone().unwrap_or_default();
+                let layout = instance.layout.lock().clone().unwrap_or_default();
                 let all =
                     instance.topology.subtopologies.iter().flat_map(|part| layout.tasks(part));
                 Self::Standalone(Some(TaskSets { active: all.collect(), ..TaskSets::default() }))

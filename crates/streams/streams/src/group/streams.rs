@@ -14,7 +14,6 @@ use super::{Event, TaskSets, admin};
 use crate::error::Fault;
 use crate::instance::Instance;
 use crate::supervisor::Session;
-use crate::sync::lock;
 use crate::{HostInfo, StreamsError, StreamsMetadata, topics};
 
 pub(crate) struct StreamsGroupMember {
@@ -137,7 +136,7 @@ impl StreamsGroupMember {
         }
         if self.publishes_hosts {
             let threads = assignment.endpoints.into_iter().map(host).collect();
-            *lock(&self.instance.hosts) = by_instance(threads);
+            *self.instance.hosts.lock() = by_instance(threads);
         }
         let waiting_since = self.missing.take().map(|(due, _)| due);
         let mut is_delayed = false;

@@ -1,9 +1,10 @@
 //! Blocking access to the schemas of a registry.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use env::Env;
+use parking_lot::Mutex;
 use schema_client::{Client, Error, NewSchema, ParsedSchema, Registry, SchemaId};
 use streams_core::BoxError;
 
@@ -47,7 +48,8 @@ impl Schemas {
     ) -> Result<Arc<ParsedSchema>, BoxError> {
         let found = match self {
             Self::InMemory(all) => {
-                let found = lock(all)
+                let found = all
+                    .lock()
                     .iter()
                     .map(|it| Arc::clone(&it.2))
                     .find(|it| SchemaId::Id(it.id) == id);
@@ -73,7 +75,7 @@ impl Schemas {
         let (env, clients, registers) = match self {
             Self::Remote { env, clients, registers } => (env, clients, *registers),
             Self::InMemory(all) => {
-                let mut all = lock(all);
+                let mut all = all.lock();
                 let known = all.iter().find(|it| it.1 == *schema).map(|it| it.2.id);
                 let mut parsed = ParsedSchema::unregistered(schema.schema_type, &schema.text)?;
                 parsed.id =
@@ -103,7 +105,7 @@ impl Schemas {
         let name = subject.to_owned();
         let found = match self {
             Self::InMemory(all) => {
-                lock(all).iter().rfind(|it| it.0 == name).map(|it| Arc::clone(&it.2))
+                all.lock().iter().rfind(|it| it.0 == name).map(|it| Arc::clone(&it.2))
             }
             Self::Remote { env, clients, .. } => wait(env, clients, move |clients| {
                 let subject = name.clone();
@@ -112,10 +114,6 @@ impl Schemas {
         };
         found.ok_or_else(|| format!("subject {subject} does not exist").into())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// An error that no handler may skip, because the next record would have it, too.

@@ -1,10 +1,11 @@
 //! The serde of one schema.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
+use parking_lot::RwLock;
 use schema_client::{Format, Frame, ParsedSchema, Part, SchemaId, Style};
 use streams_core::{BoxError, Headers, Serde};
 
@@ -96,11 +97,11 @@ impl RegistrySerde {
     }
 
     fn known<T>(&self, topic: &str, get: impl FnOnce(&TopicSchemas) -> Option<T>) -> Option<T> {
-        self.topics.read().unwrap_or_else(PoisonError::into_inner).get(topic).and_then(get)
+        self.topics.read().get(topic).and_then(get)
     }
 
     fn remember(&self, topic: &str, add: impl FnOnce(&mut TopicSchemas)) {
-        let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+        let mut topics = self.topics.write();
         if topics.len() >= TOPICS_MAX {
             topics.clear();
         }

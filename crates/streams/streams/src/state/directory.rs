@@ -7,15 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use env::{FileLock, Files, LockError, OpenOptions};
+use parking_lot::Mutex;
 
 use super::budget::Budget;
 use super::database::{Database, Table};
 use super::keyspace::Keyspaces;
 use crate::StreamsError;
-use crate::sync::lock;
 
 /// The maximum number of processes that share a state directory.
 const SUBDIRECTORIES_MAX: usize = 64;
@@ -45,7 +45,7 @@ pub(super) struct Claim {
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        lock(&self.directory.running).remove(&self.application_id);
+        self.directory.running.lock().remove(&self.application_id);
     }
 }
 
@@ -70,7 +70,7 @@ pub(super) fn claim(
     let used_before = existing.filter(|path| exists(&instance_path(path, application_id)));
     for path in used_before.chain(paths()) {
         if let Some(directory) = Directory::lock(files, path, budget)?
-            && lock(&directory.running).insert(application_id.to_owned())
+            && directory.running.lock().insert(application_id.to_owned())
         {
             return Ok(Claim { directory, application_id: application_id.to_owned() });
         }
@@ -86,7 +86,7 @@ impl Directory {
         path: PathBuf,
         budget: &Arc<Budget>,
     ) -> Result<Option<Arc<Self>>, StreamsError> {
-        let mut locked = lock(&LOCKED);
+        let mut locked = LOCKED.lock();
         if let Some(directory) = locked.get(&path).and_then(Weak::upgrade) {
             return Ok(Some(directory));
         }
@@ -115,7 +115,7 @@ impl Directory {
 
     /// Opens the database, or creates it.
     fn open(&self) -> Result<Keyspaces, StreamsError> {
-        let mut open = lock(&self.keyspaces);
+        let mut open = self.keyspaces.lock();
         if let Some(keyspaces) = &*open {
             return Ok(keyspaces.clone());
         }
@@ -188,7 +188,7 @@ impl Database for Directory {
     fn delete_if_corrupt(&self) -> Result<(), StreamsError> {
         match self.open_existing() {
             Err(StreamsError::CorruptState { .. }) => {
-                let _closed = lock(&self.keyspaces);
+                let _closed = self.keyspaces.lock();
                 self.remove_all(&self.database_path())
             }
             other => other.map(drop),

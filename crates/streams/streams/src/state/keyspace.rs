@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::{Bytes, BytesMut};
 use fjall::compaction::Leveled;
@@ -16,12 +16,12 @@ use fjall::config::{
     BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry, PartitioningPolicy, PinningPolicy,
 };
 use fjall::{AbstractTree, KeyspaceCreateOptions, PersistMode, Slice};
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::budget::Budget;
 use super::database::{Batch, Entries, Table};
 use crate::StreamsError;
-use crate::sync::lock;
 
 const DATA: u8 = 0;
 const CHECKPOINT: &[u8] = &[1];
@@ -103,7 +103,7 @@ impl Keyspaces {
     }
 
     pub(super) fn delete(&self, name: &str) -> Result<(), StreamsError> {
-        lock(&self.floors).remove(name);
+        self.floors.lock().remove(name);
         if !self.exists(name) {
             return Ok(());
         }
@@ -215,9 +215,10 @@ impl Table for Keyspace {
 
     fn scan(&self, from: &[u8], to: &[u8], reverse: bool) -> Entries<'_> {
         let range = self.keyspace.range(data_key(from)..data_key(to));
-        match reverse {
-            true => Box::new(range.rev().map(|guard| self.entry(guard))),
-            false => Box::new(range.map(|guard| self.entry(guard))),
+        if reverse {
+            Box::new(range.rev().map(|guard| self.entry(guard)))
+        } else {
+            Box::new(range.map(|guard| self.entry(guard)))
         }
     }
 
@@ -248,7 +249,7 @@ impl Table for Keyspace {
     fn expire(&self, floor: &Bytes) -> Result<(), StreamsError> {
         // The checkpoint with this floor must be durable before the keys below it go.
         self.all.database.persist(PersistMode::SyncData).map_err(|error| self.all.error(error))?;
-        lock(&self.all.floors).insert(self.keyspace.name().to_string(), floor.clone());
+        self.all.floors.lock().insert(self.keyspace.name().to_string(), floor.clone());
         self.keyspace.tree.drop_range(..data_key(floor)).map_err(|error| self.all.error(error))
     }
 
@@ -267,6 +268,9 @@ struct Expiry {
     floors: Floors,
 }
 
+// Each change of the floors is a single insertion or removal.
+impl std::panic::RefUnwindSafe for Expiry {}
+
 struct Below(Bytes);
 
 impl filter::Factory for Expiry {
@@ -275,7 +279,7 @@ impl filter::Factory for Expiry {
     }
 
     fn make_filter(&self, _: &filter::Context) -> Box<dyn CompactionFilter> {
-        Box::new(Below(lock(&self.floors).get(&self.name).cloned().unwrap_or_default()))
+        Box::new(Below(self.floors.lock().get(&self.name).cloned().unwrap_or_default()))
     }
 }
 

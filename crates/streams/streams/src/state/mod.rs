@@ -15,10 +15,11 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use env::{Env, Files};
+use parking_lot::Mutex;
 use streams_core::TaskId;
 
 pub(crate) use budget::{Account, Budget};
@@ -28,7 +29,6 @@ use simulated::SimulatedDatabase;
 pub(crate) use store::LocalStore;
 
 use crate::StreamsError;
-use crate::sync::lock;
 
 /// The limit of fjall.
 const TABLE_NAME_MAX: usize = 255;
@@ -95,7 +95,7 @@ impl LocalState {
             Location::Directory { files, root, retained } => {
                 let claim = directory::claim(files, root, application_id, &self.budget)?;
                 if let Some(retained) = retained {
-                    lock(retained).get_or_insert_with(|| Arc::clone(&claim.directory));
+                    retained.lock().get_or_insert_with(|| Arc::clone(&claim.directory));
                 }
                 (Some(claim.directory.clone()), Some(claim))
             }

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::database::{Batch, Database, Entries, Table};
 use crate::StreamsError;
-use crate::sync::lock;
 
 #[derive(Default)]
 pub(super) struct SimulatedDatabase {
@@ -25,30 +25,30 @@ struct SimulatedTable {
 
 impl Database for SimulatedDatabase {
     fn table(&self, name: &str) -> Result<Option<Arc<dyn Table>>, StreamsError> {
-        Ok(lock(&self.tables).get(name).cloned())
+        Ok(self.tables.lock().get(name).cloned())
     }
 
     fn create_table(&self, name: &str) -> Result<Arc<dyn Table>, StreamsError> {
         let table: Arc<dyn Table> = Arc::new(SimulatedTable::default());
-        lock(&self.tables).insert(name.to_owned(), Arc::clone(&table));
+        self.tables.lock().insert(name.to_owned(), Arc::clone(&table));
         Ok(table)
     }
 
     fn delete_table(&self, name: &str) -> Result<(), StreamsError> {
-        lock(&self.tables).remove(name);
+        self.tables.lock().remove(name);
         Ok(())
     }
 
     fn table_names(&self) -> Result<Vec<String>, StreamsError> {
-        Ok(lock(&self.tables).keys().cloned().collect())
+        Ok(self.tables.lock().keys().cloned().collect())
     }
 
     fn read_instance(&self, application_id: &str) -> Option<String> {
-        lock(&self.instances).get(application_id).cloned()
+        self.instances.lock().get(application_id).cloned()
     }
 
     fn write_instance(&self, application_id: &str, note: Option<&str>) -> Result<(), StreamsError> {
-        let mut instances = lock(&self.instances);
+        let mut instances = self.instances.lock();
         match note {
             Some(note) => instances.insert(application_id.to_owned(), note.to_owned()),
             None => instances.remove(application_id),
@@ -59,11 +59,11 @@ impl Database for SimulatedDatabase {
 
 impl Table for SimulatedTable {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StreamsError> {
-        Ok(lock(&self.entries).get(key).cloned())
+        Ok(self.entries.lock().get(key).cloned())
     }
 
     fn scan(&self, from: &[u8], to: &[u8], reverse: bool) -> Entries<'_> {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         let range = entries.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to)));
         let mut found: Vec<_> =
             range.map(|(key, value)| Ok((key.clone(), value.clone()))).collect();
@@ -74,11 +74,11 @@ impl Table for SimulatedTable {
     }
 
     fn checkpoint(&self) -> Result<Option<Bytes>, StreamsError> {
-        Ok(lock(&self.checkpoint).clone())
+        Ok(self.checkpoint.lock().clone())
     }
 
     fn write(&self, batch: Batch<'_, '_>) -> Result<(), StreamsError> {
-        let mut entries = lock(&self.entries);
+        let mut entries = self.entries.lock();
         for (key, value) in batch.changes {
             match value {
                 Some(value) => {
@@ -87,20 +87,20 @@ impl Table for SimulatedTable {
                 None => entries.remove(key),
             };
         }
-        *lock(&self.checkpoint) = Some(batch.checkpoint);
+        *self.checkpoint.lock() = Some(batch.checkpoint);
         Ok(())
     }
 
     fn expire(&self, floor: &Bytes) -> Result<(), StreamsError> {
-        lock(&self.entries).retain(|key, _| key >= floor);
+        self.entries.lock().retain(|key, _| key >= floor);
         Ok(())
     }
 
     fn approximate_len(&self) -> u64 {
-        lock(&self.entries).len() as u64
+        self.entries.lock().len() as u64
     }
 
     fn disk_bytes(&self) -> u64 {
-        lock(&self.entries).iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()
+        self.entries.lock().iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()
     }
 }

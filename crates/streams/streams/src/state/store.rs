@@ -4,11 +4,12 @@
 //! table therefore holds a committed state together with the offset from which its changelog
 //! completes it, whenever the process may crash.
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use streams_core::{Error, Storage};
 
 use super::buffer::{Isolation, WriteBuffer};
@@ -57,11 +58,11 @@ impl LocalStore {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Contents> {
-        self.contents.read().unwrap_or_else(PoisonError::into_inner)
+        self.contents.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Contents> {
-        self.contents.write().unwrap_or_else(PoisonError::into_inner)
+        self.contents.write()
     }
 
     /// Returns the storage for the store's task, which sees its own uncommitted writes.

@@ -10,7 +10,6 @@ use streams_core::{Error, StateStore, Task, TaskCounters, TaskId};
 use super::TaskStores;
 use super::input::Input;
 use crate::offsets::{CHANGELOGS, TaskTimes};
-use crate::sync::lock;
 use crate::thread::{Output, TaskOutput};
 use crate::{PartitionLag, TaskRole};
 
@@ -63,7 +62,7 @@ impl ActiveTask {
         let mut all = stores.writers()?;
         for part in &instance.topology.global {
             let id = TaskId { subtopology: part.id, partition: 0 };
-            let local = lock(&instance.tasks).get(&id).map(|task| task.stores.clone());
+            let local = instance.tasks.lock().get(&id).map(|task| task.stores.clone());
             for (store, local) in part.stores.iter().zip(local.unwrap_or_default()) {
                 all.push(StateStore::open(Arc::clone(store), local.reader())?);
             }

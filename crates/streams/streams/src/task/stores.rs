@@ -12,7 +12,6 @@ use crate::instance::{Instance, OpenTask};
 use crate::offsets::{CHANGELOGS, Offsets, TaskTimes};
 use crate::state::LocalStore;
 use crate::supervisor::Session;
-use crate::sync::lock;
 use crate::topics::Layout;
 use crate::{PartitionLag, StreamsError, TaskMetadata, TaskRole};
 
@@ -53,7 +52,7 @@ impl TaskStores {
         })?;
         let (role, inputs, changelogs) = (TaskRole::Restoring, Vec::new(), Vec::new());
         let metadata = TaskMetadata { id, thread, role, inputs, changelogs };
-        match lock(&instance.tasks).entry(id) {
+        match instance.tasks.lock().entry(id) {
             Entry::Occupied(_) => return Ok(None),
             Entry::Vacant(entry) => _ = entry.insert(OpenTask { metadata, stores: Vec::new() }),
         }
@@ -69,7 +68,7 @@ impl TaskStores {
             let open_all = || stores.into_iter().map(open).collect::<Result<Vec<_>, _>>();
             this.local = this.instance.env().blocking(open_all).await?;
         }
-        if let Some(task) = lock(&this.instance.tasks).get_mut(&id) {
+        if let Some(task) = this.instance.tasks.lock().get_mut(&id) {
             task.stores.clone_from(&this.local);
         }
         Ok(Some(this))
@@ -179,7 +178,7 @@ impl TaskStores {
 
     /// Tells queries and metrics the task's role, and how far it has read its inputs or changelogs.
     pub(crate) fn publish(&self, role: TaskRole, lags: Vec<PartitionLag>) {
-        if let Some(OpenTask { metadata, .. }) = lock(&self.instance.tasks).get_mut(&self.id) {
+        if let Some(OpenTask { metadata, .. }) = self.instance.tasks.lock().get_mut(&self.id) {
             metadata.role = role;
             (metadata.inputs, metadata.changelogs) = match role {
                 TaskRole::Active | TaskRole::Global => (lags, Vec::new()),
@@ -192,6 +191,6 @@ impl TaskStores {
 impl Drop for TaskStores {
     fn drop(&mut self) {
         self.local.iter().for_each(|store| store.close());
-        lock(&self.instance.tasks).remove(&self.id);
+        self.instance.tasks.lock().remove(&self.id);
     }
 }

@@ -16,7 +16,6 @@ use crate::error::{Fault, kafka};
 use crate::group;
 use crate::instance::Instance;
 use crate::supervisor::Session;
-use crate::sync::lock;
 
 /// How often a thread that waits for acknowledgements looks for the reason.
 const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -105,12 +104,12 @@ impl Output {
 
     /// Gets the writers for the records that have caused a rollback; see [`OutputTopic::Failed`].
     pub(super) async fn add_failed_topics(&mut self) -> Result<(), Fault> {
-        let outputs = lock(&self.instance.outputs).clone();
+        let outputs = self.instance.outputs.lock().clone();
         for (topic, known) in outputs {
             if matches!(known, OutputTopic::Failed(None))
                 && let Err(error) = self.try_add_topic(&topic).await?
             {
-                lock(&self.instance.outputs).insert(topic, OutputTopic::Failed(Some(error)));
+                self.instance.outputs.lock().insert(topic, OutputTopic::Failed(Some(error)));
             }
         }
         Ok(())
@@ -126,7 +125,7 @@ impl Output {
         if !is_legal_name(topic) {
             return Err(format!("{topic:?} is not a valid topic name").into());
         }
-        if let Some(OutputTopic::Failed(Some(error))) = lock(&self.instance.outputs).get(topic) {
+        if let Some(OutputTopic::Failed(Some(error))) = self.instance.outputs.lock().get(topic) {
             return Err(error.clone().into());
         }
         self.deferred.push(Deferred::of(record, partitioner));
@@ -171,7 +170,7 @@ impl Output {
                     Ok(()) => continue,
                 },
             };
-            lock(&self.instance.outputs).insert(topic, OutputTopic::Failed(of_topic));
+            self.instance.outputs.lock().insert(topic, OutputTopic::Failed(of_topic));
             return Err(Fault::Transient(error));
         }
         if let Some(failure) = self.failure.take() {
@@ -230,10 +229,10 @@ impl Output {
     async fn refresh(&mut self) {
         let instance = Arc::clone(&self.instance);
         self.refresh_due = instance.env().now() + instance.config.producer().metadata_age_max;
-        let topics = lock(&instance.outputs).keys().map(|topic| Str::copy_from(topic)).collect();
+        let topics = instance.outputs.lock().keys().map(|topic| Str::copy_from(topic)).collect();
         let counts = output_topics::partition_counts(&instance, topics).await;
         for (topic, _) in counts.into_iter().filter(|(_, count)| *count > 0) {
-            if let Some(OutputTopic::Failed(error)) = lock(&instance.outputs).get_mut(&topic) {
+            if let Some(OutputTopic::Failed(error)) = instance.outputs.lock().get_mut(&topic) {
                 *error = None;
             }
             if let Some(writer) = self.writers.get_mut(&topic)

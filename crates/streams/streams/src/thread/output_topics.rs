@@ -12,7 +12,6 @@ use env::Backoff;
 
 use crate::error::Fault;
 use crate::instance::Instance;
-use crate::sync::lock;
 use crate::{StreamsError, topics};
 
 /// How long a topic may be missing without a warning, since it may just have been created.
@@ -36,7 +35,7 @@ pub(super) async fn find(
 ) -> Result<Result<(), StreamsError>, Fault> {
     let (env, name) = (instance.env(), [Str::copy_from(topic)]);
     let is_internal = topics::internal(instance).any(|(_, own)| own.name == *topic);
-    let is_new = !is_internal && !lock(&instance.outputs).contains_key(topic);
+    let is_new = !is_internal && !instance.outputs.lock().contains_key(topic);
     let may_create = is_new && instance.config.may_create_outputs;
     let (began, block_max) = (env.now(), instance.config.producer().block_max);
     let mut backoff = Backoff::new(Duration::from_millis(5), QUIET);
@@ -67,7 +66,7 @@ pub(super) async fn find(
         env.sleep(backoff.next(env.random())).await;
     };
     if found.is_ok() {
-        lock(&instance.outputs).entry(Arc::clone(topic)).or_insert(OutputTopic::Found);
+        instance.outputs.lock().entry(Arc::clone(topic)).or_insert(OutputTopic::Found);
         if has_warned {
             instance.lifecycle.set_transient_error(thread, None);
         }

@@ -13,9 +13,9 @@
 #![expect(clippy::print_stdout, reason = "a program that reports to the terminal")]
 
 use std::process::ExitCode;
-use std::sync::{Mutex, PoisonError};
 
 use env::{Env, OsOptions};
+use parking_lot::Mutex;
 use sim::Size;
 
 /// The panics of the node and of clients. Panics of tasks would not be noticed otherwise.
@@ -70,7 +70,7 @@ fn parse() -> Result<Arguments, String> {
 }
 
 fn panics() -> Vec<String> {
-    std::mem::take(&mut PANICS.lock().unwrap_or_else(PoisonError::into_inner))
+    std::mem::take(&mut PANICS.lock())
 }
 
 fn main() -> ExitCode {
@@ -94,7 +94,7 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|panic| {
         let backtrace = std::backtrace::Backtrace::capture();
         let text = format!("{panic}\n{backtrace}");
-        PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(text);
+        PANICS.lock().push(text);
     }));
     run_all(&arguments)
 }

@@ -12,10 +12,11 @@ mod settings;
 mod shared;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use web::client::{Client, ClientRequest, Target};
@@ -130,10 +131,6 @@ impl News {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Alerts {
     /// Reads what [`Alerts::write`] has written. None for anything else.
     pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
@@ -145,21 +142,21 @@ impl Alerts {
     }
 
     pub(crate) fn write(&self) -> Vec<u8> {
-        let stored = Stored { version: VERSION, ..lock(&self.stored).clone() };
+        let stored = Stored { version: VERSION, ..self.stored.lock().clone() };
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
     pub(crate) fn settings(&self) -> Settings {
-        lock(&self.stored).settings.clone()
+        self.stored.lock().settings.clone()
     }
 
     pub(crate) fn has_receivers(&self) -> bool {
-        !lock(&self.stored).settings.receivers.is_empty()
+        !self.stored.lock().settings.receivers.is_empty()
     }
 
     /// Why a receiver was not reached the last time.
     pub(crate) fn failure(&self, id: u32) -> Option<String> {
-        lock(&self.failures).get(&id).cloned()
+        self.failures.lock().get(&id).cloned()
     }
 
     /// The rules of Prometheus that tell the same.
@@ -172,16 +169,16 @@ impl Alerts {
     /// # Errors
     /// What is wrong with them.
     pub(crate) fn change(&self, mut new: Settings) -> Result<(), Error> {
-        let mut stored = lock(&self.stored);
+        let mut stored = self.stored.lock();
         new.complete(&stored.settings).map_err(Error::bad_request)?;
-        lock(&self.failures).clear();
+        self.failures.lock().clear();
         stored.take_settings(new);
         Ok(())
     }
 
     /// One part, for the other nodes.
     pub(crate) fn part(&self, part: Part) -> Vec<u8> {
-        let stored = lock(&self.stored);
+        let stored = self.stored.lock();
         let value = match part {
             Part::Settings => json!({"version": VERSION, "settings": stored.settings}),
             Part::Told => json!({"version": VERSION, "told": stored.told}),
@@ -192,7 +189,7 @@ impl Alerts {
     /// Takes what other nodes have written. Returns whether they lack something that this one has:
     /// receivers of the time when each node had its own.
     pub(crate) fn learn(&self, news: Vec<(Part, Bytes)>) -> bool {
-        let mut stored = lock(&self.stored);
+        let mut stored = self.stored.lock();
         let is_first = !std::mem::replace(&mut stored.is_shared, true);
         let own = if is_first { stored.settings.receivers.clone() } else { Vec::new() };
         for (part, value) in news {
@@ -265,7 +262,7 @@ impl Alerts {
         };
         let mut has_told = false;
         for receiver in &settings.receivers {
-            let told = lock(&self.stored).told.get(&receiver.id).cloned().unwrap_or_default();
+            let told = self.stored.lock().told.get(&receiver.id).cloned().unwrap_or_default();
             let news = News::new(now_ms, &found, &lasting, &told);
             if news.is_empty() {
                 continue;
@@ -273,13 +270,13 @@ impl Alerts {
             match send(console, receiver, message::bodies(receiver, &cluster, &news)).await {
                 Ok(()) => {
                     has_told = true;
-                    lock(&self.failures).remove(&receiver.id);
-                    news.add_to(lock(&self.stored).told.entry(receiver.id).or_default());
+                    self.failures.lock().remove(&receiver.id);
+                    news.add_to(self.stored.lock().told.entry(receiver.id).or_default());
                 }
                 // The next look tries again.
                 Err(error) => {
                     tracing::warn!("failed to send an alert: {error}");
-                    lock(&self.failures).insert(receiver.id, error);
+                    self.failures.lock().insert(receiver.id, error);
                 }
             }
         }
@@ -288,7 +285,7 @@ impl Alerts {
 
     /// The problems that do not seem to pass by themselves.
     fn lasting(&self, problems: &[Problem], now_ms: i64) -> Vec<Problem> {
-        let mut seen = lock(&self.seen);
+        let mut seen = self.seen.lock();
         seen.retain(|name, _| problems.iter().any(|problem| problem.name() == *name));
         let has_lasted = |problem: &&Problem| {
             let since = *seen.entry(problem.name()).or_insert(now_ms);

@@ -1,10 +1,11 @@
 //! The users who are signed in, in the memory of one node.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
+use parking_lot::{Mutex, MutexGuard};
 use web::BearerToken;
 
 use super::provider::{Provider, ProviderError, Tokens};
@@ -36,7 +37,7 @@ impl Sessions {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Arc<Session>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     fn is_valid(&self, session: &Session) -> bool {

@@ -1,9 +1,8 @@
 //! Sign-ins against a provider that can be made to lie. `interop/security` has a real one.
 
-use std::sync::Mutex;
-
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use env::{ListenOptions, Sim};
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::*;
@@ -30,7 +29,7 @@ fn sign(claims: &Value) -> String {
 
 impl Handler for Liar {
     fn answer(&self, request: Request) -> Answering {
-        let (now, lies) = (self.env.clock().wall_ms() / 1_000, self.lies.lock().unwrap().clone());
+        let (now, lies) = (self.env.clock().wall_ms() / 1_000, self.lies.lock().clone());
         Box::pin(async move {
             let body = request.body.read(1 << 16).await.unwrap();
             let form = Query::read(str::from_utf8(&body).unwrap()).unwrap();
@@ -181,7 +180,7 @@ fn a_session_outlasts_its_tokens_until_it_is_too_old_or_the_provider_refuses() {
         }
         assert_eq!(world.status(&session).await, 401);
         let session = cookie(&world.sign_in("/").await, "ottla_session").unwrap();
-        *world.provider.lies.lock().unwrap() = Value::Null;
+        *world.provider.lies.lock() = Value::Null;
         world.env.sleep(Duration::from_secs(250)).await;
         assert_eq!(world.status(&session).await, 401);
     });
@@ -226,7 +225,7 @@ fn an_answer_for_another_sign_in_or_a_bad_id_token_gives_no_session() {
             json!({"alg": "none"}),
             json!({"sub": "unknown to the brokers"}),
         ] {
-            *world.provider.lies.lock().unwrap() = lies.clone();
+            *world.provider.lies.lock() = lies.clone();
             assert!(refused(world.sign_in("/").await), "{lies}");
         }
     });

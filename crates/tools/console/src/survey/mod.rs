@@ -14,13 +14,14 @@ pub(crate) mod storage;
 mod topics;
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use client_core::Cluster;
 use env::Instant;
 use history::History;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use wire::Str;
 
@@ -117,7 +118,7 @@ impl Survey {
 
     /// Sets the connectors whose groups are expected to consume their topics.
     pub(crate) fn set_connectors(&self, connectors: Arc<[Connector]>) {
-        *lock(&self.0.connectors) = connectors;
+        *self.0.connectors.lock() = connectors;
     }
 
     /// The latest picture, whatever its age.
@@ -170,7 +171,9 @@ impl Survey {
 
     fn is_looked_at(&self) -> bool {
         let now = self.0.cluster.env().now();
-        lock(&self.0.looked)
+        self.0
+            .looked
+            .lock()
             .is_some_and(|looked| now.saturating_duration_since(looked) <= IDLE_AFTER)
     }
 
@@ -180,7 +183,7 @@ impl Survey {
         suffices: fn(&ClusterSnapshot) -> bool,
     ) -> Result<View, Error> {
         let env = self.0.cluster.env();
-        *lock(&self.0.looked) = Some(env.now());
+        *self.0.looked.lock() = Some(env.now());
         self.0.look.notify_one();
         if !self.0.is_running.swap(true, Ordering::AcqRel) {
             drop(env.spawn("console survey", self.clone().run()));
@@ -262,7 +265,7 @@ impl Survey {
             let links = mirrors::survey(cluster, &picture).await;
             note("mirror links", links.map(|links| picture.mirrors = Arc::new(links)));
         }
-        let connectors = Arc::clone(&lock(&self.0.connectors));
+        let connectors = Arc::clone(&self.0.connectors.lock());
         match groups::survey(cluster, &picture, &connectors).await {
             Ok(groups) => picture.groups = Some(groups),
             Err(error) => note("groups", Err(error)),
@@ -274,29 +277,25 @@ impl Survey {
             note("push subscriptions", pushes.map(|pushes| picture.pushes = Arc::new(pushes)));
         }
         picture.missing = missing;
-        lock(&self.0.history).add(&mut picture, before.as_deref());
+        self.0.history.lock().add(&mut picture, before.as_deref());
         Ok(picture)
     }
 
     /// The lag of a group over the last minutes in which somebody looked, as time in ms and
     /// records.
     pub(crate) fn lag_history(&self, group: &str) -> Vec<(i64, i64)> {
-        lock(&self.0.history).lags(group)
+        self.0.history.lock().lags(group)
     }
 
     /// Records per second that the cluster took, as time in ms and rate.
     pub(crate) fn traffic(&self) -> Vec<(i64, f64)> {
-        lock(&self.0.history).traffic()
+        self.0.history.lock().traffic()
     }
 }
 
 /// Topics by name, with the place in the picture.
 fn places(picture: &ClusterSnapshot) -> HashMap<Str, usize> {
     picture.topics.iter().enumerate().map(|(at, topic)| (topic.name.clone(), at)).collect()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -318,7 +317,7 @@ mod tests {
             survey.publish(picture(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_none(), "nobody has ever looked");
-            *lock(&survey.0.looked) = Some(env.now());
+            *survey.0.looked.lock() = Some(env.now());
             survey.publish(picture(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_some(), "somebody has just looked");

@@ -1,11 +1,12 @@
 //! The consumers of this proxy, and requests to them. One without requests for five minutes ends.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex as StdMutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{ConsumedRecord, TopicPartition};
 use env::Instant;
+use parking_lot::Mutex as StdMutex;
 use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -44,8 +45,8 @@ type Entries = HashMap<(String, String), Entry>;
 #[derive(Default)]
 pub(crate) struct Consumers(Arc<StdMutex<Entries>>);
 
-fn lock(entries: &StdMutex<Entries>) -> std::sync::MutexGuard<'_, Entries> {
-    entries.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(entries: &StdMutex<Entries>) -> parking_lot::MutexGuard<'_, Entries> {
+    entries.lock()
 }
 
 impl Consumers {

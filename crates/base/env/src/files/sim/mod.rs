@@ -7,10 +7,11 @@ mod tree;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use content::Content;
 pub use fault::{DiskFault, DiskOperation};
+use parking_lot::{Mutex, MutexGuard};
 use tree::{Dir, Node, Shared, names};
 
 use super::{DirEntry, Files, LockError, Metadata, OpenOptions, Space};
@@ -166,7 +167,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Locks the state for an operation of the process `incarnation`. Returns an error if that

@@ -1,10 +1,10 @@
 //! The depth and the counters of queues, for tools and for metrics.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use metrics::Text;
 use metrics::table::queues as table;
+use parking_lot::{Mutex, MutexGuard};
 use replication::Partition;
 use share::ShareKey;
 use share::coordinator::Summary;
@@ -34,7 +34,7 @@ pub(in crate::share) struct Counters(Mutex<BTreeMap<Str, Counts>>);
 
 impl Counters {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Str, Counts>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn update(&self, group_id: &Str, change: impl FnOnce(&mut Counts)) {

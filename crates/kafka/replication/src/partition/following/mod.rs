@@ -1,9 +1,10 @@
 //! What a follower does to its log with what its leader answers (kafka-semantics E).
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 
 use log::TieredState;
+use parking_lot::MutexGuard;
 use records::batches;
 use replica::{EpochEndOffset, LogOffsets, OutOfRange, Refusal};
 use wire::Bytes;

@@ -9,9 +9,10 @@ mod responses;
 mod task;
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use wire::{ErrorCode, Str};
 
@@ -64,7 +65,7 @@ struct Mail {
 
 impl Mailbox {
     fn lock(&self) -> MutexGuard<'_, Mail> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn tell_task(&self, change: impl FnOnce(&mut Mail)) {
