@@ -56,7 +56,7 @@ fn attribute(content: &[u8]) -> Option<String> {
     Some(match (keyword, text) {
         (Some((_, keyword)), Some(text)) => format!("{keyword}={}", escaped(&text)),
         _ => {
-            let hex: String = value.whole.iter().map(|byte| format!("{byte:02x}")).collect();
+            let hex = hex::encode(value.whole);
             format!("{}=#{hex}", keyword.map_or(id.as_str(), |(_, keyword)| keyword))
         }
     })

@@ -216,7 +216,7 @@ impl Security {
         choose(connection, login.mechanism()).await?;
         let mut random = [0; NONCE_BYTES];
         env.random().fill(&mut random);
-        let nonce: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+        let nonce = hex::encode(random);
         let (mut exchange, mut message) = login.begin(&nonce);
         loop {
             let response = say(connection, message).await?;

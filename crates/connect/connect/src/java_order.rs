@@ -41,19 +41,7 @@ fn write(out: &mut String, value: &Value) {
 }
 
 fn order(object: &JsonObject) -> Vec<&str> {
-    // The table doubles when it is three quarters full.
-    let mut buckets = 16;
-    while object.len() * 4 > buckets * 3 {
-        buckets *= 2;
-    }
-    let mut names: Vec<&str> = object.keys().map(String::as_str).collect();
-    names.sort_by_key(|name| {
-        let hash = name
-            .encode_utf16()
-            .fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(u32::from(unit)));
-        (hash ^ hash >> 16) as usize & (buckets - 1)
-    });
-    names
+    java_compat::hash_map_order(object.keys().map(String::as_str).collect(), |name| name)
 }
 
 #[cfg(test)]

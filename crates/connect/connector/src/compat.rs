@@ -120,16 +120,7 @@ fn unknown<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> SettingError
 
 /// The Levenshtein distance, ignoring case.
 fn distance(given: &str, known: &str) -> usize {
-    let mut row: Vec<usize> = (0..=known.len()).collect();
-    for (line, byte) in given.bytes().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], line + 1);
-        for (column, other) in known.bytes().enumerate() {
-            let replaced = diagonal + usize::from(!byte.eq_ignore_ascii_case(&other));
-            diagonal = row[column + 1];
-            row[column + 1] = replaced.min(diagonal + 1).min(row[column] + 1);
-        }
-    }
-    row[known.len()]
+    strsim::levenshtein(&given.to_ascii_lowercase(), &known.to_ascii_lowercase())
 }
 
 #[cfg(test)]

@@ -327,7 +327,7 @@ impl Login {
         let nonce = || {
             let mut random = [0; NONCE_BYTES];
             self.offer.env.random().fill(&mut random);
-            random.iter().map(|byte| format!("{byte:02x}")).collect()
+            hex::encode(random)
         };
         let answer = exchange.answer(message, &Known(&self.offer, mechanism), nonce);
         let answer = answer.map_err(|error| self.told(error, mechanism))?;

@@ -89,11 +89,7 @@ impl Identity {
 
     /// The hash as 32 hexadecimal digits.
     pub fn md5(&self) -> String {
-        self.0.iter().fold(String::new(), |mut text, byte| {
-            // Writing to a string cannot fail.
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
+        hex::encode(self.0)
     }
 }
 

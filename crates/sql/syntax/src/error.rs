@@ -37,32 +37,13 @@ pub struct SyntaxError {
 
 /// Returns the candidate that `name` is most likely a misspelling of, ignoring letter case.
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let folded = |text: &str| text.chars().flat_map(char::to_uppercase).collect::<Vec<_>>();
-    let name = folded(name);
-    let limit = (name.len() / 3).min(4);
+    let name = name.to_uppercase();
+    let length = name.chars().count();
+    let limit = (length / 3).min(4);
     let distances = candidates.into_iter().filter_map(|candidate| {
-        let other = folded(candidate);
-        let is_close = other.len().abs_diff(name.len()) <= limit && name.len() <= 256;
-        is_close.then(|| (edit_distance(&name, &other), candidate))
+        let other = candidate.to_uppercase();
+        let is_close = other.chars().count().abs_diff(length) <= limit && length <= 256;
+        is_close.then(|| (strsim::osa_distance(&name, &other), candidate))
     });
     distances.filter(|(distance, _)| *distance <= limit).min().map(|(_, candidate)| candidate)
-}
-
-/// Counts insertions, deletions, substitutions and swaps of neighbors.
-fn edit_distance(a: &[char], b: &[char]) -> usize {
-    let mut rows = [Vec::new(), (0..=b.len()).collect()];
-    for i in 0..a.len() {
-        let [before, last] = rows;
-        let mut row = vec![i + 1];
-        for j in 0..b.len() {
-            let mut best =
-                (last[j] + usize::from(a[i] != b[j])).min(last[j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && a[i] == b[j - 1] && a[i - 1] == b[j] {
-                best = best.min(before[j - 1] + 1);
-            }
-            row.push(best);
-        }
-        rows = [last, row];
-    }
-    rows[1][b.len()]
 }

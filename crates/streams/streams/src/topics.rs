@@ -189,15 +189,8 @@ fn decide(parts: &[Subtopology], mut counts: Counts) -> Result<Counts, StreamsEr
 /// A coordinator goes through the sub-topologies in the order of a `java.util.HashMap` of their
 /// ids, and the counts can depend on it.
 fn coordinator_order(parts: &[Subtopology]) -> Vec<&Subtopology> {
-    let capacity = (parts.len() * 4).div_ceil(3).next_power_of_two().max(16) as u32;
-    let mut ordered: Vec<_> = parts.iter().collect();
-    ordered.sort_by_key(|part| {
-        let digits = part.id.to_string().into_bytes().into_iter();
-        let hash =
-            digits.fold(0_u32, |hash, digit| hash.wrapping_mul(31).wrapping_add(digit.into()));
-        (hash ^ (hash >> 16)) & (capacity - 1)
-    });
-    ordered
+    let named = parts.iter().map(|part| (part.id.to_string(), part)).collect();
+    java_compat::hash_map_order(named, |(id, _)| id).into_iter().map(|(_, part)| part).collect()
 }
 
 /// Internal topics hold the records of the sources, and so are encrypted at rest like them.

@@ -10,8 +10,7 @@ pub(crate) trait HashCode {
 
 impl HashCode for str {
     fn hash_code(&self) -> i32 {
-        let units = self.encode_utf16();
-        units.fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
+        java_compat::string_hash(self)
     }
 }
 
@@ -55,15 +54,7 @@ pub(crate) fn sized_hash_order<T, K: HashCode + ?Sized>(
     mut entries: Vec<T>,
     key: impl Fn(&T) -> &K,
 ) -> Vec<T> {
-    // The table doubles when it is three quarters full.
-    let mut buckets = (capacity as u32).next_power_of_two();
-    while entries.len() as u32 > buckets * 3 / 4 {
-        buckets *= 2;
-    }
-    entries.sort_by_key(|entry| {
-        let hash = key(entry).hash_code() as u32;
-        (hash ^ (hash >> 16)) & (buckets - 1)
-    });
+    java_compat::sort_by_bucket(&mut entries, capacity, |entry| key(entry).hash_code());
     entries
 }
 

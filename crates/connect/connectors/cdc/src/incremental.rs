@@ -14,7 +14,6 @@ use connector::{SettingError, Value};
 use env::Env;
 use serde_json::{Value as Json, json};
 
-use crate::modes::hex;
 use crate::notifications::{INCREMENTAL, Notice};
 use crate::records::RowValues;
 pub(crate) use crate::signal::{COLUMNS, Signal};
@@ -119,7 +118,7 @@ impl<M: AsRef<Table>> Window<M> {
         let mut random = [0; 8];
         env.random().fill(&mut random);
         Window {
-            name: hex(&random),
+            name: hex::encode(&random),
             is_open: false,
             mapped: Arc::new(mapped),
             rows: Vec::new(),

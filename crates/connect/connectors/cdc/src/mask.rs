@@ -6,8 +6,6 @@ use aws_lc_rs::digest;
 use connector::{SettingError, Value};
 use md5::{Digest, Md5};
 
-use crate::modes::hex;
-
 /// The longest constant mask.
 const MASK_CHARS_MAX: usize = 1 << 20;
 
@@ -128,8 +126,8 @@ impl Hash {
             false => serialize(text, &mut input),
         }
         let mut hash = match self.algorithm {
-            Algorithm::Md5 => hex(&Md5::digest(&input)),
-            Algorithm::Sha(algorithm) => hex(digest::digest(algorithm, &input).as_ref()),
+            Algorithm::Md5 => hex::encode(&Md5::digest(&input)),
+            Algorithm::Sha(algorithm) => hex::encode(digest::digest(algorithm, &input).as_ref()),
         };
         hash.truncate(self.length);
         hash

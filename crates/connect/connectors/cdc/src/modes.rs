@@ -183,24 +183,14 @@ impl Binary {
             Binary::Bytes => Value::Bytes(bytes),
             Binary::Base64 => Value::text(STANDARD.encode(&bytes)),
             Binary::Base64Url => Value::text(URL_SAFE.encode(&bytes)),
-            Binary::Hex => Value::text(hex(&bytes)),
+            Binary::Hex => Value::text(hex::encode(&bytes)),
         }
     }
 }
 
-/// Writes bytes as small hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digit = |digit: u8| char::from(DIGITS[usize::from(digit & 15)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(*byte)]).collect()
-}
-
 /// Reads pairs of hexadecimal digits.
 pub(crate) fn unhex(text: &str) -> Option<Bytes> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let pairs = text.as_bytes().chunks(2);
-    let byte = |pair: &[u8]| Some((digit(pair[0])? << 4 | digit(*pair.get(1)?)?) as u8);
-    pairs.map(byte).collect::<Option<Vec<u8>>>().map(Bytes::from)
+    hex::decode(text).ok().map(Bytes::from)
 }
 
 /// The value that a column has in a record when the database did not say it, but null is not

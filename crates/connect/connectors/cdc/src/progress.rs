@@ -17,7 +17,7 @@ const MARK_INTERVAL: u64 = 1_000;
 const LOG_INTERVAL: u64 = 1_000_000;
 
 fn fingerprint(of: &Json) -> String {
-    crate::modes::hex(&digest::digest(&digest::SHA256, of.to_string().as_bytes()).as_ref()[..4])
+    hex::encode(&digest::digest(&digest::SHA256, of.to_string().as_bytes()).as_ref()[..4])
 }
 
 /// Stands for the settings that may change the records. After such a change, a snapshot starts again.

@@ -88,7 +88,7 @@ impl Dialect {
             Cell::Null => return None,
             _ if self == Dialect::Postgres => crate::postgres::text(&cell)?,
             Cell::Bytes(bytes) => {
-                return Some(format!("x'{}'", connector_io::logical::hex(&bytes)));
+                return Some(format!("x'{}'", hex::encode(&bytes)));
             }
             Cell::Boolean(value) => return Some(u8::from(value).to_string()),
             Cell::Integer(value) => return Some(value.to_string()),

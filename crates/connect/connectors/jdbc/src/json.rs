@@ -16,7 +16,7 @@ pub(crate) fn text(cell: &Cell) -> String {
         Cell::Unsigned(value) => value.to_string(),
         Cell::Decimal(text) => text.clone(),
         Cell::Text(text) => quoted(text),
-        Cell::Bytes(bytes) => quoted(&format!("\\x{}", connector_io::logical::hex(bytes))),
+        Cell::Bytes(bytes) => quoted(&format!("\\x{}", hex::encode(bytes))),
         Cell::Date(days) => quoted(&date(*days)),
         Cell::Time(micros) => quoted(&time(*micros)),
         Cell::Timestamp(micros) | Cell::Instant(micros) => quoted(&timestamp(*micros)),

@@ -284,7 +284,7 @@ pub(crate) fn text(cell: &Cell) -> Option<String> {
         Cell::Float32(value) => format!("{value:?}"),
         Cell::Float64(value) => format!("{value:?}"),
         Cell::Text(text) => text.to_string(),
-        Cell::Bytes(bytes) => format!("\\x{}", connector_io::logical::hex(bytes)),
+        Cell::Bytes(bytes) => format!("\\x{}", hex::encode(bytes)),
         Cell::Decimal(text) => text.clone(),
         Cell::Date(days) => date(*days),
         Cell::Time(micros) => time(*micros),

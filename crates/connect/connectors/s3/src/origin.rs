@@ -31,7 +31,7 @@ impl Origin {
 
     /// Returns what follows the offset in a name that only this origin gets.
     pub(crate) fn suffix(&self) -> String {
-        format!("-{}", crate::object::hex(&Md5::digest(&self.text)[..6]))
+        format!("-{}", hex::encode(&Md5::digest(&self.text)[..6]))
     }
 
     pub(crate) fn add_to(&self, attributes: &mut Attributes) {

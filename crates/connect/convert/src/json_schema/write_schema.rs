@@ -5,11 +5,12 @@ use std::fmt::Write as _;
 
 use ::schema::json::{Dialect, read as read_json, write_text};
 use connector::{Kind, Schema, logical};
+use java_compat::hash_map_order;
 
 use super::Options;
 use super::read_schema::{ENUM, NULL, OWN, is_union};
 use super::write::{has_texts_as_keys, value};
-use crate::java_order::{as_json_object, as_map};
+use crate::java_order::as_json_object;
 use crate::{Error, registered};
 
 /// Schemas inside each other.
@@ -130,7 +131,9 @@ impl Writer {
 
     fn properties(&mut self, fields: Vec<(usize, &str, &Schema)>) -> Result<(), Error> {
         self.out.push_str(",\"properties\":{");
-        for (at, (index, name, schema)) in as_map(fields, |field| field.1).into_iter().enumerate() {
+        for (at, (index, name, schema)) in
+            hash_map_order(fields, |field| field.1).into_iter().enumerate()
+        {
             self.out.push_str(if at > 0 { "," } else { "" });
             write_text(&mut self.out, name);
             self.out.push(':');

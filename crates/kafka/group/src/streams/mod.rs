@@ -10,7 +10,6 @@ mod describe;
 mod description;
 mod endpoints;
 mod heartbeat;
-mod java_order;
 mod leave;
 mod member;
 mod offsets;

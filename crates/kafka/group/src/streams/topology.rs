@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use java_compat::hash_map_order;
 use wire::Str;
 
-use super::java_order::hash_map_order;
 use crate::limits::{SUBTOPOLOGIES_MAX, TOPOLOGY_ITEMS_MAX};
 
 /// The topology of an application.
@@ -128,6 +128,7 @@ impl Topology {
 
     /// The subtopologies in Apache Kafka's order.
     pub(super) fn in_order(&self) -> Vec<&Subtopology> {
+        // In another order, topics that Apache Kafka created could count as incorrectly partitioned.
         hash_map_order(self.subtopologies.iter().collect(), |part| &part.id)
     }
 

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -76,13 +77,6 @@ pub(super) fn failed((status, message): (u16, String)) -> Stop {
 
 /// Returns a path in which the name is one segment.
 pub(super) fn path(collection: &str, name: &str) -> String {
-    let mut path = format!("/{collection}/");
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
-            path.push(byte.into());
-        } else {
-            let _ = write!(path, "%{byte:02X}");
-        }
-    }
-    path
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    format!("/{collection}/{}", utf8_percent_encode(name, ESCAPED))
 }

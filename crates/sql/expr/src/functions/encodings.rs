@@ -28,7 +28,7 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
     ("int_from_bytes", &["(bytes BYTES, order STRING?) -> INT"], "Reads 4 bytes, 'BIG_ENDIAN' (the default) or 'LITTLE_ENDIAN'.",
         Strict(|a| Ok(Value::Integer(i32::from_be_bytes(big_endian(a)?))))),
     ("md5", &["(text STRING) -> STRING"], "The MD5 digest of the text in UTF-8, in hexadecimal.",
-        Strict(|a| Ok(Value::string(hex(&Md5::digest(a[0].bytes())))))),
+        Strict(|a| Ok(Value::string(hex::encode(&Md5::digest(a[0].bytes())))))),
     ("to_bytes", &["(text STRING, encoding STRING) -> BYTES"], "Reads bytes from 'hex', 'utf8', 'ascii' or 'base64'.",
         Strict(|a| Ok(Value::Bytes(encoding(&a[1])?.read(a[0].text())?.into())))),
     ("uuid", &["() -> STRING", "(bytes BYTES) -> STRING"], "A random UUID of version 4, or the UUID of 16 bytes.", Build(uuid)),
@@ -70,7 +70,7 @@ impl Encoding {
             if byte.is_ascii() { char::from(*byte) } else { char::REPLACEMENT_CHARACTER }
         };
         Ok(match self {
-            Encoding::Hex => hex(bytes),
+            Encoding::Hex => hex::encode(bytes),
             Encoding::Utf8 => String::from_utf8_lossy(bytes).into_owned(),
             Encoding::Ascii => bytes.iter().map(ascii).collect(),
             Encoding::Base64 => STANDARD.encode(bytes),
@@ -95,17 +95,7 @@ fn decode_hex(text: &str) -> Option<Vec<u8>> {
         Some(digits) => ["0".repeat(digits.len() % 2).as_str(), digits].concat(),
         None => quoted.unwrap_or(text).to_owned(),
     };
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    digits
-        .as_bytes()
-        .chunks(2)
-        .map(|pair| Some((digit(&pair[0])? * 16 + digit(pair.get(1)?)?) as u8))
-        .collect()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
+    hex::decode(digits).ok()
 }
 
 fn from_bytes(arguments: &[Value]) -> Outcome {
@@ -140,6 +130,8 @@ fn uuid(call: Call<'_>) -> Code {
         } else {
             big_endian(arguments)?
         };
-        Ok(Value::string([0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex(&bytes[part])).join("-")))
+        Ok(Value::string(
+            [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex::encode(&bytes[part])).join("-"),
+        ))
     })
 }

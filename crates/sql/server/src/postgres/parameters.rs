@@ -205,7 +205,7 @@ fn literal(value: &Value) -> Option<String> {
             format!("CONCAT({})", quote_string(text).replace("${", "$', '{"))
         }
         Value::String(text) => quote_string(text),
-        Value::Bytes(bytes) => format!("TO_BYTES('{}', 'hex')", types::hex(bytes)),
+        Value::Bytes(bytes) => format!("TO_BYTES('{}', 'hex')", hex::encode(bytes)),
         // Strings are converted where a time is needed, and also compare with ROWTIME.
         Value::Time(ms) => quote_string(&time::format_time(*ms)),
         Value::Date(days) => quote_string(&time::format_date(*days)),

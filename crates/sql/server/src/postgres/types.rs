@@ -82,13 +82,6 @@ pub(super) fn data_row(values: &[Value], columns: &[Field], formats: &Formats) -
     DataRow::new(data, values.len().min(columns.len()) as i16)
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
 fn write_text(out: &mut BytesMut, value: &Value, ty: &SqlType) {
     let date_time = |days: i64, time: String| {
         let (year, month, day) = calendar::date(days);
@@ -105,7 +98,7 @@ fn write_text(out: &mut BytesMut, value: &Value, ty: &SqlType) {
         Value::Double(number) if !number.is_finite() => {
             number.to_string().replace("inf", "Infinity")
         }
-        Value::Bytes(bytes) => format!("\\x{}", hex(bytes)),
+        Value::Bytes(bytes) => format!("\\x{}", hex::encode(bytes)),
         Value::Time(ms) => clock(*ms),
         Value::Date(days) => date_time((*days).into(), String::new()),
         Value::Timestamp(ms) => {

@@ -2,12 +2,7 @@
 
 /// Sorts items, which are in the order of their insertion, as a `HashMap` of their names iterates.
 pub(super) fn sort_as_hash_map<'a, T>(items: &mut [T], name: impl Fn(&T) -> &'a str) {
-    let buckets = (items.len() * 4).div_ceil(3).next_power_of_two().max(16) as u32;
-    items.sort_by_key(|item| {
-        let step = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(unit.into());
-        let hash = name(item).encode_utf16().fold(0, step);
-        (hash ^ (hash >> 16)) % buckets
-    });
+    java_compat::sort_by_bucket(items, 16, |item| java_compat::string_hash(name(item)));
 }
 
 /// A `TreeSet`: a red-black tree. Kafka Streams changes how its members compare while it inserts

@@ -192,21 +192,13 @@ fn quota_entity(entity: &QuotaEntity) -> String {
     parts.collect::<Vec<_>>().join("_")
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
 fn scram(image: &Image) -> Node {
     let credential = |it: &ScramCredential| {
         format!(
             "ScramCredentialData(salt={}, storedKey={}, serverKey={}, iterations={})",
-            hex(&it.salt),
-            hex(&it.stored_key),
-            hex(&it.server_key),
+            hex::encode(&it.salt),
+            hex::encode(&it.stored_key),
+            hex::encode(&it.server_key),
             it.iterations
         )
     };

@@ -10,7 +10,6 @@ use super::definition::{Column, Definition};
 use super::mapped::Mapped;
 use super::types::Type;
 use crate::incremental::{COLUMNS, Incremental, NO_KEY, Outcome, PendingTable, Window};
-use crate::modes::hex;
 
 /// Reads the next chunk, between two rows in the signal table.
 pub(crate) async fn read(
@@ -122,7 +121,7 @@ fn comparable(column: &Column) -> (String, &'static str, &'static str) {
 
 /// A text that takes the collation of what it is compared with, whatever characters it has.
 fn literal(text: &str) -> String {
-    format!("_utf8mb4 x'{}'", hex(text.as_bytes()))
+    format!("_utf8mb4 x'{}'", hex::encode(text.as_bytes()))
 }
 
 /// Makes the query for the remaining rows in key order; after the row's columns come those of the key as text.

@@ -101,17 +101,10 @@ impl fmt::Display for Logical {
             Logical::Infinity { negative: true } => "-infinity".to_owned(),
             Logical::Infinity { negative: false } => "infinity".to_owned(),
             Logical::Bits(bits) => bits.digits(),
-            Logical::Geometry(geometry) => hex(&geometry.extended_wkb()),
+            Logical::Geometry(geometry) => hex::encode(&geometry.extended_wkb()),
             Logical::SparseVector(text) => text.clone(),
         })
     }
-}
-
-/// Writes bytes as lowercase hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digit = |digit: u8| char::from(DIGITS[usize::from(digit & 15)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(*byte)]).collect()
 }
 
 fn field<'a>(value: &'a Value, schema: &Schema, name: &str) -> Option<&'a Value> {

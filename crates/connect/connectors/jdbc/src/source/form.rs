@@ -128,7 +128,7 @@ impl ColumnFormat {
                 Value::Int64(self.micros(text, zone)?.div_euclid(1_000))
             }
             ColumnFormat::Number { scale: None, .. } | ColumnFormat::Text => Value::text(text),
-            ColumnFormat::Hex => Value::Bytes(hex(text.strip_prefix("\\x")?)?.into()),
+            ColumnFormat::Hex => Value::Bytes(hex::decode(text.strip_prefix("\\x")?).ok()?.into()),
             ColumnFormat::Bytes => return None,
         })
     }
@@ -152,12 +152,6 @@ impl ColumnFormat {
         use ColumnFormat::{Date, Timestamp, UtcTimestamp};
         matches!(self, Date | Timestamp | UtcTimestamp) && bytes.starts_with(b"0000-00-00")
     }
-}
-
-fn hex(digits: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let pair = |pair: &[u8]| u8::try_from(digit(pair[0])? * 16 + digit(*pair.get(1)?)?).ok();
-    digits.as_bytes().chunks(2).map(pair).collect()
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use java_compat::hash_map_order;
 use wire::Str;
 
 use super::decide::{Counts, PartitionsOf, Undecided};
-use super::java_order::hash_map_order;
 use super::topology::{Subtopology, Topology, TopologyError, TopologyTopic};
 use crate::limits::STREAMS_TASKS_MAX;
 

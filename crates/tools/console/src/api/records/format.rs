@@ -84,10 +84,10 @@ impl Format {
             Self::Float => format!("{:?}", f32::from_be_bytes(exactly(bytes)?)),
             Self::Double => format!("{:?}", f64::from_be_bytes(exactly(bytes)?)),
             Self::Uuid => {
-                let digits = hex(&exactly::<16>(bytes)?);
+                let digits = hex::encode(&exactly::<16>(bytes)?);
                 [0..8, 8..12, 12..16, 16..20, 20..32].map(|group| &digits[group]).join("-")
             }
-            Self::Hex => hex(bytes),
+            Self::Hex => hex::encode(bytes),
             Self::Base64 => STANDARD.encode(bytes),
         })
     }
@@ -95,14 +95,6 @@ impl Format {
 
 fn exactly<const N: usize>(bytes: &[u8]) -> Result<[u8; N], String> {
     bytes.try_into().map_err(|_| format!("expected {N} bytes, found {}", bytes.len()))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string does not fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 /// Decodes the keys and values of one request.

@@ -8,7 +8,6 @@ use mysql_async::binlog::events::{
 };
 
 use super::{Input, bit, inflate};
-use crate::modes::hex;
 use crate::mysql::connection::MySqlError;
 use crate::mysql::position::FileOrigin;
 use crate::records::Operation;
@@ -133,7 +132,7 @@ impl<'a> Logged<'a> {
 }
 
 fn gtid(event: &GtidEvent) -> Logged<'static> {
-    let hex = hex(&event.sid());
+    let hex = hex::encode(&event.sid());
     let server = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-");
     let id = match event.tag() {
         Some(tag) => format!("{server}:{tag}:{}", event.gno()),
@@ -164,7 +163,8 @@ fn maria_gtid(mut data: Input<'_>, server: u32) -> Option<Logged<'static>> {
 fn xa_prepare(mut data: Input<'_>) -> Option<Control> {
     let (is_one_phase, format) = (data.byte()? != 0, data.little_endian(4)?);
     let (global, branch) = (data.little_endian(4)?, data.little_endian(4)?);
-    let (global, branch) = (hex(data.bytes(global as usize)?), hex(data.bytes(branch as usize)?));
+    let (global, branch) =
+        (hex::encode(data.bytes(global as usize)?), hex::encode(data.bytes(branch as usize)?));
     let xid = format!("x'{global}',x'{branch}',{format}");
     Some(if is_one_phase { Control::Commit } else { Control::XaPrepare(xid) })
 }

@@ -251,7 +251,7 @@ impl DefaultValue {
             (Self::Text(text), Type::Bit) => Some(format!("b'{:b}'", number(text.as_bytes()))),
             (Self::Bytes(bytes), Type::Bit) => Some(format!("b'{:b}'", number(&bytes))),
             (Self::Bytes(bytes), Type::Binary | Type::VarBinary | Type::Blob) => {
-                Some(format!("x'{}'", crate::modes::hex(&bytes)))
+                Some(format!("x'{}'", hex::encode(&bytes)))
             }
             (Self::Bytes(bytes), kind) if kind.has_charset() => String::from_utf8(bytes).ok(),
             (Self::Bytes(bytes), _) => Some(number(&bytes).to_string()),

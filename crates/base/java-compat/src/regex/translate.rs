@@ -5,8 +5,8 @@
 
 use std::fmt::Write as _;
 
-use crate::class::{self, VERTICAL, bracket};
-use crate::replacement::group_number;
+use super::class::{self, VERTICAL, bracket};
+use super::replacement::group_number;
 
 /// The nesting limit of groups and classes.
 const DEPTH_MAX: usize = 40;
