@@ -1,11 +1,12 @@
 //! Monotonic and wall-clock time.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A point of monotonic time, which is virtual in a simulation.
 pub use tokio::time::Instant;
+
+#[cfg(feature = "sim")]
+use crate::sim::SimClock;
 
 /// Reads the monotonic and the wall clock of a node. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -14,17 +15,8 @@ pub struct Clock(Kind);
 #[derive(Clone, Debug)]
 enum Kind {
     Os,
+    #[cfg(feature = "sim")]
     Sim(SimClock),
-}
-
-/// Virtual time: the paused clock of the simulation's runtime, and a wall clock that follows it
-/// with an adjustable skew.
-#[derive(Clone, Debug)]
-pub(crate) struct SimClock {
-    runtime: tokio::runtime::Handle,
-    started: Instant,
-    started_wall_ms: i64,
-    skew_ms: Arc<AtomicI64>,
 }
 
 impl Clock {
@@ -34,6 +26,7 @@ impl Clock {
         Self(Kind::Os)
     }
 
+    #[cfg(feature = "sim")]
     pub(crate) fn sim(clock: SimClock) -> Self {
         Self(Kind::Sim(clock))
     }
@@ -43,6 +36,7 @@ impl Clock {
     pub fn now(&self) -> Instant {
         match &self.0 {
             Kind::Os => Instant::now(),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.now(),
         }
     }
@@ -54,41 +48,8 @@ impl Clock {
             Kind::Os => SystemTime::now()
                 .duration_since(UNIX_EPOCH)
                 .map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX)),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.wall_ms(),
         }
-    }
-}
-
-impl SimClock {
-    /// Creates a clock whose wall time is `started_wall_ms` at this moment, on the paused time of
-    /// `runtime`.
-    pub(crate) fn new(runtime: tokio::runtime::Handle, started_wall_ms: i64) -> Self {
-        let started = {
-            let _inside = runtime.enter();
-            Instant::now()
-        };
-        Self { runtime, started, started_wall_ms, skew_ms: Arc::default() }
-    }
-
-    /// Returns the same clock with its own skew, which is zero at first.
-    pub(crate) fn with_own_skew(&self) -> Self {
-        Self { skew_ms: Arc::default(), ..self.clone() }
-    }
-
-    pub(crate) fn set_skew_ms(&self, skew_ms: i64) {
-        self.skew_ms.store(skew_ms, Ordering::Relaxed);
-    }
-
-    fn now(&self) -> Instant {
-        // Outside of its runtime, tokio would return the machine's clock.
-        let _inside = self.runtime.enter();
-        Instant::now()
-    }
-
-    fn wall_ms(&self) -> i64 {
-        let elapsed = self.now().saturating_duration_since(self.started).as_millis();
-        self.started_wall_ms
-            .saturating_add(i64::try_from(elapsed).unwrap_or(i64::MAX))
-            .saturating_add(self.skew_ms.load(Ordering::Relaxed))
     }
 }

@@ -12,6 +12,7 @@ use tokio::time::Sleep;
 
 use crate::processes::{self, Process};
 use crate::program::Program;
+#[cfg(feature = "sim")]
 use crate::sim::{self, SimProcess};
 use crate::task::{Blocking, Task};
 use crate::termination::{self, Termination};
@@ -39,6 +40,7 @@ struct Inner {
 #[derive(Debug)]
 enum Tasks {
     Os(OsThreads),
+    #[cfg(feature = "sim")]
     Sim(Arc<SimProcess>),
 }
 
@@ -95,10 +97,12 @@ impl Env {
     /// Creates a simulated environment with a single node, with virtual time and a seed. For
     /// several nodes, faults and restarts see [`Sim`](crate::Sim).
     #[must_use]
+    #[cfg(feature = "sim")]
     pub fn sim(seed: u64) -> Self {
         sim::lone_node(seed).start()
     }
 
+    #[cfg(feature = "sim")]
     pub(crate) fn of_process(
         clock: Clock,
         random: Random,
@@ -152,6 +156,7 @@ impl Env {
     pub fn block_on<F: Future>(&self, main: F) -> F::Output {
         match &*self.0.tasks {
             Tasks::Os(threads) => threads.control().block_on(main),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.block_on(main),
         }
     }
@@ -169,6 +174,7 @@ impl Env {
         };
         match &*self.0.tasks {
             Tasks::Os(threads) => Task::new(name, threads.control().spawn(future)),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.spawn(name, future),
         }
     }
@@ -196,6 +202,7 @@ impl Env {
     {
         match &*self.0.tasks {
             Tasks::Os(threads) => Blocking::new(threads.control().spawn_blocking(work)),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.blocking(work),
         }
     }
@@ -210,6 +217,7 @@ impl Env {
             Tasks::Os(threads) => (0..count.max(1))
                 .map(|_| threads.start_data_thread().map(|handle| Executor(Kind::Os(handle))))
                 .collect(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => Ok(vec![Executor(Kind::Sim(Arc::clone(process)))]),
         }
     }
@@ -226,6 +234,7 @@ impl Env {
                 let (handle, stop) = start_background_thread(name.to_owned(), || ())?;
                 Worker { executor: Executor(Kind::Os(handle)), _stop: Some(stop) }
             }
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => {
                 Worker { executor: Executor(Kind::Sim(Arc::clone(process))), _stop: None }
             }
@@ -271,6 +280,7 @@ impl Env {
         let tasks = match &*self.0.tasks {
             // A new thread inherits the priority of the one that starts it.
             Tasks::Os(_) => Tasks::Os(OsThreads::start_separate(name, is_urgent)?),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => Tasks::Sim(Arc::clone(process)),
         };
         let (clock, random) = (self.0.clock.clone(), self.0.random.clone());
@@ -285,6 +295,7 @@ impl Env {
     pub fn give_way(&self) {
         match &*self.0.tasks {
             Tasks::Os(_) => std::thread::yield_now(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => {}
         }
     }
@@ -295,6 +306,7 @@ impl Env {
     pub fn memory(&self) -> u64 {
         match &*self.0.tasks {
             Tasks::Os(_) => memory::os(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => 1 << 30,
         }
     }
@@ -304,6 +316,7 @@ impl Env {
     pub fn raise_open_files_limit(&self) -> u64 {
         match &*self.0.tasks {
             Tasks::Os(_) => open_files::raise(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => u64::MAX,
         }
     }
@@ -314,6 +327,7 @@ impl Env {
     pub fn usage(&self) -> Usage {
         match &*self.0.tasks {
             Tasks::Os(_) => usage::os(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => Usage::default(),
         }
     }
@@ -323,6 +337,7 @@ impl Env {
     pub fn processes(&self) -> Vec<Process> {
         match &*self.0.tasks {
             Tasks::Os(_) => processes::all(),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => Vec::new(),
         }
     }
@@ -335,6 +350,7 @@ impl Env {
     pub fn run_program(&self, path: &Path, variables: &[(&str, OsString)]) -> io::Result<Program> {
         match &*self.0.tasks {
             Tasks::Os(_) => Program::start(path, variables),
+            #[cfg(feature = "sim")]
             Tasks::Sim(_) => Err(io::ErrorKind::Unsupported.into()),
         }
     }
@@ -342,7 +358,7 @@ impl Env {
     /// Tells whether everything runs on one simulated thread.
     #[must_use]
     pub fn is_sim(&self) -> bool {
-        matches!(*self.0.tasks, Tasks::Sim(_))
+        !matches!(*self.0.tasks, Tasks::Os(_))
     }
 
     /// Waits for a request to end the process: SIGTERM, SIGINT, or the simulation's
@@ -354,6 +370,7 @@ impl Env {
     pub async fn termination(&self) -> io::Result<Termination> {
         match &*self.0.tasks {
             Tasks::Os(_) => termination::signal().await,
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => Ok(process.terminated().await),
         }
     }
@@ -364,6 +381,7 @@ impl Env {
     pub fn shutdown(&self, timeout: Duration) {
         match &*self.0.tasks {
             Tasks::Os(threads) => threads.shutdown(timeout),
+            #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.abort_tasks(),
         }
     }
@@ -407,6 +425,7 @@ impl Worker {
 #[derive(Clone, Debug)]
 enum Kind {
     Os(Handle),
+    #[cfg(feature = "sim")]
     Sim(Arc<SimProcess>),
 }
 
@@ -417,6 +436,7 @@ impl Executor {
     pub fn busy(&self) -> Duration {
         match &self.0 {
             Kind::Os(handle) => handle.metrics().worker_total_busy_duration(0),
+            #[cfg(feature = "sim")]
             Kind::Sim(_) => Duration::ZERO,
         }
     }
@@ -428,6 +448,7 @@ impl Executor {
     {
         match &self.0 {
             Kind::Os(handle) => Task::new(name, handle.spawn(future)),
+            #[cfg(feature = "sim")]
             Kind::Sim(process) => process.spawn(name, future),
         }
     }

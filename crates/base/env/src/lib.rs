@@ -1,9 +1,9 @@
 //! Clock, random numbers, files and sockets: real ones, or simulated ones.
 //!
 //! Engines and drivers reach the outside world only through [`Env`]. It has two variants that
-//! behave alike. One uses the machine's files, sockets and threads. The other runs in a [`Sim`]
+//! behave alike. One uses the machine's files, sockets and threads. The other runs in a `Sim`
 //! with one thread, virtual time, seeded random numbers, connections in memory, and disks in memory
-//! that lose unsynced data. The same server code runs on both.
+//! that lose unsynced data. The same server code runs on both. The simulator needs the feature `sim`.
 //!
 //! No other code in a node starts a thread or a program, reads a clock, or opens a file or a socket.
 //!
@@ -22,6 +22,7 @@ mod open_files;
 mod processes;
 mod program;
 mod random;
+#[cfg(feature = "sim")]
 mod sim;
 mod task;
 mod termination;
@@ -33,16 +34,20 @@ pub use backoff::Backoff;
 pub use clock::{Clock, Instant};
 pub use env::{Env, Executor, OsOptions, Worker};
 pub use files::{
-    DirEntry, DiskFault, DiskOperation, File, FileLayer, FileLock, Files, LockError, Metadata,
-    OpenOptions, SimDisk, SimWrite, Space, TempDir, WriteObserver,
+    DirEntry, File, FileLayer, FileLock, Files, LockError, Metadata, OpenOptions, Space, TempDir,
 };
+#[cfg(feature = "sim")]
+pub use files::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
+#[cfg(feature = "sim")]
+pub use network::SimNetwork;
 pub use network::{
     AllowedHosts, Datagrams, DetachedSocket, Layer, ListenError, ListenOptions, Listener, Network,
-    Port, SimNetwork, Socket, SocketReader, SocketWriter, layered,
+    Port, Socket, SocketReader, SocketWriter, layered,
 };
 pub use processes::Process;
 pub use program::Program;
 pub use random::Random;
+#[cfg(feature = "sim")]
 pub use sim::{Sim, SimNode};
 pub use task::{Blocking, Task, TaskError, panic_message};
 pub use termination::Termination;

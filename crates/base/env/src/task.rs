@@ -50,6 +50,7 @@ impl<T> Task<T> {
         self.handle.is_finished()
     }
 
+    #[cfg(feature = "sim")]
     pub(crate) fn abort_handle(&self) -> AbortHandle {
         self.handle.abort_handle()
     }

@@ -6,9 +6,10 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use wire::{FileRange, RangeSource};
+use file_range::{FileRange, RangeSource};
 
 use super::os;
+#[cfg(feature = "sim")]
 use super::sim::SimFile;
 
 /// An open file. Clones share it, and dropping the last one closes it. There is no file position:
@@ -19,6 +20,7 @@ pub struct File(Kind);
 #[derive(Clone, Debug)]
 enum Kind {
     Os(Arc<OsFile>),
+    #[cfg(feature = "sim")]
     Sim(Arc<SimFile>),
     Layered(Arc<Layered>),
 }
@@ -59,6 +61,7 @@ impl File {
         Self(Kind::Os(Arc::new(OsFile(file))))
     }
 
+    #[cfg(feature = "sim")]
     pub(super) fn sim(file: SimFile) -> Self {
         Self(Kind::Sim(Arc::new(file)))
     }
@@ -75,6 +78,7 @@ impl File {
     pub fn range(&self, offset: u64, len: u64) -> FileRange {
         let source: Arc<dyn RangeSource> = match &self.0 {
             Kind::Os(file) => Arc::<OsFile>::clone(file),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => Arc::<SimFile>::clone(file),
             Kind::Layered(file) => Arc::<Layered>::clone(file),
         };
@@ -88,6 +92,7 @@ impl File {
     pub fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         match &self.0 {
             Kind::Os(file) => file.read_at(buf, offset),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.read_at(buf, offset),
             Kind::Layered(file) => file.layer.read_at(&file.below, buf, offset),
         }
@@ -110,6 +115,7 @@ impl File {
     pub fn write_all_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         match &self.0 {
             Kind::Os(file) => file.0.write_all_at(buf, offset),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.write_all_at(buf, offset),
             Kind::Layered(file) => {
                 file.layer.write_vectored_at(&file.below, &[IoSlice::new(buf)], offset)
@@ -126,6 +132,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => os::write_vectored_at(&file.0, pieces, offset),
             Kind::Layered(file) => file.layer.write_vectored_at(&file.below, pieces, offset),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => {
                 let joined: Vec<u8> =
                     pieces.iter().flat_map(|piece| piece.iter().copied()).collect();
@@ -144,6 +151,7 @@ impl File {
             Kind::Layered(file) => file.below.begin_writeback(file.stored(offset), len),
             // On a simulated disk, data that is not synced may be lost or kept at any time, so
             // there is nothing to do.
+            #[cfg(feature = "sim")]
             Kind::Sim(_) => {}
         }
     }
@@ -154,6 +162,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => os::reserve(&file.0, offset, len),
             Kind::Layered(file) => file.below.reserve(file.stored(offset), len),
+            #[cfg(feature = "sim")]
             Kind::Sim(_) => {}
         }
     }
@@ -167,6 +176,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.0.sync_data(),
             Kind::Layered(file) => file.below.sync_data(),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.sync(),
         }
     }
@@ -179,6 +189,7 @@ impl File {
         match &self.0 {
             Kind::Os(file) => file.0.sync_all(),
             Kind::Layered(file) => file.below.sync_all(),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.sync(),
         }
     }
@@ -194,6 +205,7 @@ impl File {
     pub fn len(&self) -> io::Result<u64> {
         match &self.0 {
             Kind::Os(file) => file.0.metadata().map(|metadata| metadata.len()),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.len(),
             Kind::Layered(file) => Ok(file.below.len()?.saturating_sub(file.layer.header_len())),
         }
@@ -210,6 +222,7 @@ impl File {
                 let since = Duration::from_millis(u64::try_from(modified_ms).unwrap_or(0));
                 file.0.set_modified(SystemTime::UNIX_EPOCH + since)
             }
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.set_modified_ms(modified_ms.max(0)),
             Kind::Layered(file) => file.below.set_modified_ms(modified_ms),
         }
@@ -222,6 +235,7 @@ impl File {
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         match &self.0 {
             Kind::Os(file) => file.0.set_len(len),
+            #[cfg(feature = "sim")]
             Kind::Sim(file) => file.set_len(len),
             Kind::Layered(file) => file.layer.set_len(&file.below, len),
         }
@@ -240,6 +254,7 @@ impl RangeSource for OsFile {
     }
 }
 
+#[cfg(feature = "sim")]
 impl RangeSource for SimFile {
     fn read_range(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         read_exact(buffer, offset, |buf, offset| self.read_at(buf, offset))
@@ -258,7 +273,7 @@ impl OsFile {
         let source: &dyn Any = source;
         match source.downcast_ref::<File>() {
             Some(File(Kind::Os(file))) => Some(&file.0),
-            Some(File(Kind::Sim(_) | Kind::Layered(_))) => None,
+            Some(_) => None,
             None => source.downcast_ref::<Self>().map(|file| &file.0),
         }
     }

@@ -9,6 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 
+#[cfg(feature = "sim")]
 use super::sim::SimLock;
 use super::{OpenOptions, os};
 
@@ -39,11 +40,17 @@ pub struct FileLock {
 
 #[derive(Debug)]
 enum Kind {
-    Os { _held: Held },
-    Sim { _held: SimLock },
+    Os {
+        _held: Held,
+    },
+    #[cfg(feature = "sim")]
+    Sim {
+        _held: SimLock,
+    },
 }
 
 impl FileLock {
+    #[cfg(feature = "sim")]
     pub(super) fn sim(held: SimLock) -> Self {
         Self { _kind: Kind::Sim { _held: held } }
     }

@@ -8,6 +8,7 @@ mod lock;
 mod mounts;
 mod options;
 mod os;
+#[cfg(feature = "sim")]
 mod sim;
 mod temp_dir;
 
@@ -18,6 +19,7 @@ pub(crate) use file::OsFile;
 pub use file::{File, FileLayer};
 pub use lock::{FileLock, LockError};
 pub use options::OpenOptions;
+#[cfg(feature = "sim")]
 pub use sim::{DiskFault, DiskOperation, SimDisk, SimWrite, WriteObserver};
 pub use temp_dir::TempDir;
 
@@ -28,6 +30,7 @@ pub struct Files(Kind);
 #[derive(Clone, Debug)]
 enum Kind {
     Os,
+    #[cfg(feature = "sim")]
     Sim(sim::SimFiles),
 }
 
@@ -68,6 +71,7 @@ impl Files {
         Self(Kind::Os)
     }
 
+    #[cfg(feature = "sim")]
     pub(crate) fn sim(files: sim::SimFiles) -> Self {
         Self(Kind::Sim(files))
     }
@@ -79,6 +83,7 @@ impl Files {
     pub fn open(&self, path: impl AsRef<Path>, options: OpenOptions) -> io::Result<File> {
         match &self.0 {
             Kind::Os => os::open(path.as_ref(), options).map(File::os),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.open(path.as_ref(), options).map(File::sim),
         }
     }
@@ -133,6 +138,7 @@ impl Files {
     pub fn create_dir_all(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => std::fs::create_dir_all(path),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.create_dir_all(path.as_ref()),
         }
     }
@@ -144,6 +150,7 @@ impl Files {
     pub fn read_dir(&self, path: impl AsRef<Path>) -> io::Result<Vec<DirEntry>> {
         match &self.0 {
             Kind::Os => os::read_dir(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.read_dir(path.as_ref()),
         }
     }
@@ -156,6 +163,7 @@ impl Files {
     pub fn rename(&self, from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => std::fs::rename(from, to),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.rename(from.as_ref(), to.as_ref()),
         }
     }
@@ -168,6 +176,7 @@ impl Files {
     pub fn hard_link(&self, from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => std::fs::hard_link(from, to),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.hard_link(from.as_ref(), to.as_ref()),
         }
     }
@@ -179,6 +188,7 @@ impl Files {
     pub fn is_hard_linked(&self, path: impl AsRef<Path>) -> io::Result<bool> {
         match &self.0 {
             Kind::Os => Ok(rustix::fs::stat(path.as_ref())?.st_nlink > 1),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.is_hard_linked(path.as_ref()),
         }
     }
@@ -190,6 +200,7 @@ impl Files {
     pub fn remove_file(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => std::fs::remove_file(path),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.remove_file(path.as_ref()),
         }
     }
@@ -201,6 +212,7 @@ impl Files {
     pub fn remove_dir_all(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => std::fs::remove_dir_all(path),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.remove_dir_all(path.as_ref()),
         }
     }
@@ -212,6 +224,7 @@ impl Files {
     pub fn sync_dir(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => os::sync_dir(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.sync_dir(path.as_ref()),
         }
     }
@@ -224,6 +237,7 @@ impl Files {
     pub fn sync_file_system(&self, path: impl AsRef<Path>) -> io::Result<()> {
         match &self.0 {
             Kind::Os => os::sync_file_system(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.sync_file_system(path.as_ref()),
         }
     }
@@ -235,6 +249,7 @@ impl Files {
     pub fn metadata(&self, path: impl AsRef<Path>) -> io::Result<Metadata> {
         match &self.0 {
             Kind::Os => os::metadata(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.metadata(path.as_ref()),
         }
     }
@@ -260,6 +275,7 @@ impl Files {
     pub fn lock(&self, path: impl AsRef<Path>) -> Result<FileLock, LockError> {
         match &self.0 {
             Kind::Os => lock::lock_os(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.lock(path.as_ref()).map(FileLock::sim),
         }
     }
@@ -272,6 +288,7 @@ impl Files {
     pub fn unlocked(&self, path: impl AsRef<Path>) -> Result<(), LockError> {
         match &self.0 {
             Kind::Os => lock::unlocked_os(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.unlocked(path.as_ref()),
         }
     }
@@ -282,6 +299,7 @@ impl Files {
     pub fn lifetime(&self, folder: impl AsRef<Path>) -> Option<String> {
         match &self.0 {
             Kind::Os => os::lifetime(folder.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => Some(sim.lifetime()),
         }
     }
@@ -290,6 +308,7 @@ impl Files {
     pub fn missing_mount(&self, path: impl AsRef<Path>) -> Option<PathBuf> {
         match &self.0 {
             Kind::Os => mounts::missing(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(_) => None,
         }
     }
@@ -301,6 +320,7 @@ impl Files {
     pub fn space(&self, path: impl AsRef<Path>) -> io::Result<Space> {
         match &self.0 {
             Kind::Os => os::space(path.as_ref()),
+            #[cfg(feature = "sim")]
             Kind::Sim(sim) => sim.space(),
         }
     }

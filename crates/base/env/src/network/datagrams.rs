@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use bytes::BytesMut;
 use tokio::net::UdpSocket;
 
-use super::{os, sim};
+use super::os;
+#[cfg(feature = "sim")]
+use super::sim;
 
 /// Sends and receives datagrams until it is dropped.
 #[derive(Debug)]
@@ -15,6 +17,7 @@ pub struct Datagrams(Kind);
 #[derive(Debug)]
 enum Kind {
     Os(UdpSocket),
+    #[cfg(feature = "sim")]
     Sim(sim::SimDatagrams),
 }
 
@@ -23,6 +26,7 @@ impl Datagrams {
         Self(Kind::Os(socket))
     }
 
+    #[cfg(feature = "sim")]
     pub(super) fn sim(port: sim::SimDatagrams) -> Self {
         Self(Kind::Sim(port))
     }
@@ -34,6 +38,7 @@ impl Datagrams {
     pub fn address(&self) -> io::Result<SocketAddr> {
         match &self.0 {
             Kind::Os(socket) => socket.local_addr(),
+            #[cfg(feature = "sim")]
             Kind::Sim(port) => Ok(port.address()),
         }
     }
@@ -46,6 +51,7 @@ impl Datagrams {
     pub async fn receive(&self, buf: &mut BytesMut) -> io::Result<SocketAddr> {
         match &self.0 {
             Kind::Os(socket) => socket.recv_buf_from(buf).await.map(|(_, sender)| sender),
+            #[cfg(feature = "sim")]
             Kind::Sim(port) => Ok(port.receive(buf).await),
         }
     }
@@ -57,6 +63,7 @@ impl Datagrams {
     pub async fn send(&self, bytes: &[u8], to: SocketAddr) -> io::Result<()> {
         match &self.0 {
             Kind::Os(socket) => socket.send_to(bytes, to).await.map(drop),
+            #[cfg(feature = "sim")]
             Kind::Sim(port) => {
                 port.send(bytes, to);
                 Ok(())
@@ -70,6 +77,7 @@ impl Datagrams {
     pub fn lost(&self) -> u64 {
         match &self.0 {
             Kind::Os(socket) => os::lost_datagrams(socket).unwrap_or_default(),
+            #[cfg(feature = "sim")]
             Kind::Sim(port) => port.lost(),
         }
     }

@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 
 use rustix::io::Errno;
 
+use super::os;
+#[cfg(feature = "sim")]
+use super::sim;
 use super::socket::Socket;
-use super::{os, sim};
 
 /// The options for binding a port.
 #[derive(Clone, Debug)]
@@ -65,6 +67,7 @@ pub struct Port(PortKind);
 #[derive(Debug)]
 enum PortKind {
     Os(os::OsPort),
+    #[cfg(feature = "sim")]
     Sim(sim::SimPort),
 }
 
@@ -73,6 +76,7 @@ impl Port {
         Self(PortKind::Os(port))
     }
 
+    #[cfg(feature = "sim")]
     pub(super) fn sim(port: sim::SimPort) -> Self {
         Self(PortKind::Sim(port))
     }
@@ -82,6 +86,7 @@ impl Port {
     pub fn address(&self) -> SocketAddr {
         match &self.0 {
             PortKind::Os(port) => port.address(),
+            #[cfg(feature = "sim")]
             PortKind::Sim(port) => port.address(),
         }
     }
@@ -94,6 +99,7 @@ impl Port {
         let address = self.address();
         match self.0 {
             PortKind::Os(port) => port.listen().map(|listener| Listener(Kind::Os(listener))),
+            #[cfg(feature = "sim")]
             PortKind::Sim(port) => Ok(Listener(Kind::Sim(port.listen()))),
         }
         .map_err(|source| ListenError { address, source })
@@ -107,6 +113,7 @@ pub struct Listener(Kind);
 #[derive(Debug)]
 enum Kind {
     Os(tokio::net::TcpListener),
+    #[cfg(feature = "sim")]
     Sim(sim::SimListener),
 }
 
@@ -119,6 +126,7 @@ impl Listener {
     pub async fn accept(&self) -> io::Result<(Socket, SocketAddr)> {
         match &self.0 {
             Kind::Os(listener) => os::accept(listener).await,
+            #[cfg(feature = "sim")]
             Kind::Sim(listener) => Ok(listener.accept().await),
         }
     }

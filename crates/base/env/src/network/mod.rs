@@ -6,6 +6,7 @@ mod layer;
 mod listen;
 mod os;
 mod os_reader;
+#[cfg(feature = "sim")]
 mod sim;
 mod socket;
 
@@ -18,6 +19,7 @@ use allowed_hosts::Restriction;
 pub use datagrams::Datagrams;
 pub use layer::{Layer, layered};
 pub use listen::{ListenError, ListenOptions, Listener, Port};
+#[cfg(feature = "sim")]
 pub use sim::SimNetwork;
 pub use socket::{DetachedSocket, Socket, SocketReader, SocketWriter};
 
@@ -28,6 +30,7 @@ pub struct Network(Kind, Option<Arc<Restriction>>);
 #[derive(Clone, Debug)]
 enum Kind {
     Os,
+    #[cfg(feature = "sim")]
     Sim(sim::SimHost),
 }
 
@@ -36,6 +39,7 @@ impl Network {
         Self(Kind::Os, None)
     }
 
+    #[cfg(feature = "sim")]
     pub(crate) fn sim(host: sim::SimHost) -> Self {
         Self(Kind::Sim(host), None)
     }
@@ -57,6 +61,7 @@ impl Network {
     pub fn bind(&self, address: SocketAddr, options: &ListenOptions) -> Result<Port, ListenError> {
         match &self.0 {
             Kind::Os => os::bind(address, options).map(Port::os),
+            #[cfg(feature = "sim")]
             Kind::Sim(host) => host.bind(address).map(Port::sim),
         }
         .map_err(|source| ListenError { address, source })
@@ -74,6 +79,7 @@ impl Network {
     ) -> Result<Datagrams, ListenError> {
         match &self.0 {
             Kind::Os => os::bind_datagrams(address, receive_buffer).map(Datagrams::os),
+            #[cfg(feature = "sim")]
             Kind::Sim(host) => host.bind_datagrams(address).map(Datagrams::sim),
         }
         .map_err(|source| ListenError { address, source })
@@ -87,6 +93,7 @@ impl Network {
         self.1.as_ref().map_or(Ok(()), |it| it.check_address(address))?;
         match &self.0 {
             Kind::Os => os::connect(address).await,
+            #[cfg(feature = "sim")]
             Kind::Sim(host) => host.connect(address).await,
         }
     }
@@ -105,6 +112,7 @@ impl Network {
                 Err(_) if host == "localhost" => vec![(Ipv4Addr::LOCALHOST, port).into()],
                 Err(error) => return Err(error),
             },
+            #[cfg(feature = "sim")]
             Kind::Sim(node) => node.resolve(host, port)?,
         };
         if addresses.is_empty() {

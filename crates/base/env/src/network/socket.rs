@@ -8,14 +8,15 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
+use file_range::FileRange;
 use tokio::io::AsyncWrite;
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
-use wire::FileRange;
 
 use super::layer::Shared;
 use super::os;
 use super::os_reader::OsReader;
+#[cfg(feature = "sim")]
 use super::sim::{SimReader, SimSocket, SimWriter};
 use crate::files::OsFile;
 
@@ -29,6 +30,7 @@ pub struct Socket {
 #[derive(Debug)]
 enum Kind {
     Os(TcpStream),
+    #[cfg(feature = "sim")]
     Sim(SimSocket),
 }
 
@@ -37,6 +39,7 @@ impl Socket {
         Self { kind: Kind::Os(stream), peer }
     }
 
+    #[cfg(feature = "sim")]
     pub(super) fn sim(socket: SimSocket, peer: SocketAddr) -> Self {
         Self { kind: Kind::Sim(socket), peer }
     }
@@ -53,6 +56,7 @@ impl Socket {
     pub fn local_address(&self) -> io::Result<SocketAddr> {
         match &self.kind {
             Kind::Os(stream) => stream.local_addr(),
+            #[cfg(feature = "sim")]
             Kind::Sim(socket) => Ok(socket.local_address()),
         }
     }
@@ -66,6 +70,7 @@ impl Socket {
     pub fn give_up_after(&mut self, silence_max: Duration) -> io::Result<()> {
         match &mut self.kind {
             Kind::Os(stream) => os::give_up_after(stream, silence_max),
+            #[cfg(feature = "sim")]
             Kind::Sim(socket) => {
                 socket.give_up_after(silence_max);
                 Ok(())
@@ -83,6 +88,7 @@ impl Socket {
                 let reader = OsReader::new(reader);
                 (SocketReader(ReaderKind::Os(reader)), SocketWriter(WriterKind::Os(writer)))
             }
+            #[cfg(feature = "sim")]
             Kind::Sim(socket) => {
                 let (reader, writer) = socket.split();
                 (SocketReader(ReaderKind::Sim(reader)), SocketWriter(WriterKind::Sim(writer)))
@@ -97,6 +103,7 @@ impl Socket {
     pub fn detach(self) -> io::Result<DetachedSocket> {
         let kind = match self.kind {
             Kind::Os(stream) => DetachedKind::Os(stream.into_std()?),
+            #[cfg(feature = "sim")]
             Kind::Sim(socket) => DetachedKind::Sim(socket),
         };
         Ok(DetachedSocket { kind, peer: self.peer })
@@ -113,6 +120,7 @@ pub struct DetachedSocket {
 #[derive(Debug)]
 enum DetachedKind {
     Os(std::net::TcpStream),
+    #[cfg(feature = "sim")]
     Sim(SimSocket),
 }
 
@@ -124,6 +132,7 @@ impl DetachedSocket {
     pub fn attach(self) -> io::Result<Socket> {
         let kind = match self.kind {
             DetachedKind::Os(stream) => Kind::Os(TcpStream::from_std(stream)?),
+            #[cfg(feature = "sim")]
             DetachedKind::Sim(socket) => Kind::Sim(socket),
         };
         Ok(Socket { kind, peer: self.peer })
@@ -137,6 +146,7 @@ pub struct SocketReader(ReaderKind);
 #[derive(Debug)]
 enum ReaderKind {
     Os(OsReader),
+    #[cfg(feature = "sim")]
     Sim(SimReader),
     Layered(Shared),
 }
@@ -153,6 +163,7 @@ impl SocketReader {
     pub fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.0 {
             ReaderKind::Os(reader) => reader.poll_readable(cx),
+            #[cfg(feature = "sim")]
             ReaderKind::Sim(reader) => reader.poll_readable(cx).map(Ok),
             ReaderKind::Layered(shared) => shared.lock().poll_readable(cx),
         }
@@ -184,6 +195,7 @@ impl SocketReader {
     ) -> Poll<io::Result<usize>> {
         match &mut self.0 {
             ReaderKind::Os(reader) => reader.poll_read(cx, buf, missing),
+            #[cfg(feature = "sim")]
             ReaderKind::Sim(reader) => reader.poll_read(cx, buf),
             ReaderKind::Layered(shared) => shared.lock().poll_read_rest(cx, buf, missing),
         }
@@ -206,6 +218,7 @@ pub struct SocketWriter(WriterKind);
 #[derive(Debug)]
 enum WriterKind {
     Os(OwnedWriteHalf),
+    #[cfg(feature = "sim")]
     Sim(SimWriter),
     Layered(Shared),
 }
@@ -228,6 +241,7 @@ impl SocketWriter {
     ) -> Poll<io::Result<usize>> {
         match &mut self.0 {
             WriterKind::Os(writer) => os::poll_send(writer.as_ref(), cx, pieces, more),
+            #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => writer.poll_write_vectored(cx, pieces),
             WriterKind::Layered(shared) => shared.lock().poll_write(cx, pieces),
         }
@@ -260,6 +274,7 @@ impl SocketWriter {
                     os::poll_send(writer.as_ref(), cx, &[IoSlice::new(&copy)], false)
                 }
             },
+            #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => {
                 let copy = copied(range, offset, len)?;
                 writer.poll_write_vectored(cx, &[IoSlice::new(&copy)])
@@ -301,6 +316,7 @@ impl SocketWriter {
     pub async fn shutdown(&mut self) -> io::Result<()> {
         match &mut self.0 {
             WriterKind::Os(writer) => poll_fn(|cx| Pin::new(&mut *writer).poll_shutdown(cx)).await,
+            #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => {
                 writer.shutdown();
                 Ok(())

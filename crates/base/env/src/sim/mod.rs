@@ -1,6 +1,7 @@
 //! A simulation: nodes with their own disks and clocks on one network, with one thread, one virtual
 //! time and one seed.
 
+mod clock;
 mod node;
 mod pause;
 mod process;
@@ -10,10 +11,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Runtime};
 
+pub(crate) use clock::SimClock;
 pub use node::SimNode;
 pub(crate) use process::SimProcess;
 
-use crate::clock::SimClock;
 use crate::network::SimNetwork;
 use crate::{Clock, Random};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::SimClock;
 use super::process::BlockingDelay;
 use super::{SimCore, SimProcess};
-use crate::clock::SimClock;
 use crate::{Clock, Env, Network, SimDisk};
 
 /// A host of a [`Sim`](super::Sim) with name, address, disk and clock. A process on it can start,

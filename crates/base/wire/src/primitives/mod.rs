@@ -9,7 +9,8 @@ mod uuid;
 pub mod varint;
 mod writer;
 
-pub use frame::{FileRange, Frame, Piece, RangeSource};
+pub use file_range::{FileRange, RangeSource};
+pub use frame::{Frame, Piece};
 pub use reader::{Element, Reader};
 pub use records::Records;
 pub use str::Str;

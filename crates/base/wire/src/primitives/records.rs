@@ -1,8 +1,9 @@
 //! Record data as a field of a message.
 
 use bytes::Bytes;
+use file_range::FileRange;
 
-use super::frame::{FileRange, Piece};
+use super::frame::Piece;
 
 /// The record batches in a Produce, Fetch, FetchSnapshot or ShareFetch message. This crate never
 /// copies them and never looks into them.
