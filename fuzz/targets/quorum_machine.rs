@@ -143,9 +143,12 @@ fn machine(voters: i32, is_dynamic: bool, now: Now, input: &mut Input<'_>) -> Ma
         fetch_max_bytes: 1_000,
         fetch_snapshot_max_bytes: 10,
     };
-    let keys = (1..=voters).map(|id| match is_dynamic {
-        true => ReplicaKey::new(id, directory(id)),
-        false => ReplicaKey::without_directory(id),
+    let keys = (1..=voters).map(|id| {
+        if is_dynamic {
+            ReplicaKey::new(id, directory(id))
+        } else {
+            ReplicaKey::without_directory(id)
+        }
     });
     let set: VoterSet = keys.map(voter).collect();
     let mut membership =

@@ -137,9 +137,10 @@ impl Host {
             .env("RUSTFLAGS", format!("{given} {flags}"))
             .envs(FOR_SPEED)
             .status()?;
-        match built.success() {
-            true => Ok(folder.join(&self.target).join("release/ottla")),
-            false => Err("ottla does not build".into()),
+        if built.success() {
+            Ok(folder.join(&self.target).join("release/ottla"))
+        } else {
+            Err("ottla does not build".into())
         }
     }
 
@@ -150,10 +151,7 @@ impl Host {
         for entry in fs::read_dir(counts)? {
             command.arg(entry?.path());
         }
-        match command.status()?.success() {
-            true => Ok(merged),
-            false => Err("llvm-profdata failed".into()),
-        }
+        if command.status()?.success() { Ok(merged) } else { Err("llvm-profdata failed".into()) }
     }
 }
 

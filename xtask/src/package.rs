@@ -26,9 +26,10 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     let mut cargo = workspace::cargo();
     let packed =
         cargo.args(["deb", "--no-build", "--package", "ottla"]).args(arguments).status()?;
-    match packed.success() {
-        true => Ok(()),
-        false => Err("cargo deb failed; `cargo install cargo-deb` installs it".into()),
+    if packed.success() {
+        Ok(())
+    } else {
+        Err("cargo deb failed; `cargo install cargo-deb` installs it".into())
     }
 }
 

@@ -50,9 +50,10 @@ impl fmt::Display for Step {
         }
         f.write_str(if matches!(self.action, Action::Cargo(_)) { "cargo" } else { "cargo xtask" })?;
         self.action.arguments().iter().try_for_each(|argument| {
-            match argument.contains([' ', '[']) {
-                true => write!(f, " '{argument}'"),
-                false => write!(f, " {argument}"),
+            if argument.contains([' ', '[']) {
+                write!(f, " '{argument}'")
+            } else {
+                write!(f, " {argument}")
             }
         })
     }

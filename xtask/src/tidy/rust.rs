@@ -88,10 +88,7 @@ fn check_docs(file: &SourceFile, complaints: &mut Vec<Complaint>) {
 
 fn check_lengths(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     let all = file.text.lines().count();
-    let own = match is_test(&file.path) {
-        true => 0,
-        false => tests_start(&file.text).unwrap_or(all),
-    };
+    let own = if is_test(&file.path) { 0 } else { tests_start(&file.text).unwrap_or(all) };
     if own > FILE_LINES_MAX || all > FILE_LINES_WITH_TESTS_MAX {
         let what = format!(
             "{own} lines and {} of tests; at most {FILE_LINES_MAX}, and \
@@ -181,7 +178,9 @@ mod tests {
 
     #[test]
     fn a_short_documented_file_is_fine() {
-        assert!(complaints("crates/kafka/log/src/roll.rs", "//! Rolls.\n\nfn roll() {\n}\n").is_empty());
+        assert!(
+            complaints("crates/kafka/log/src/roll.rs", "//! Rolls.\n\nfn roll() {\n}\n").is_empty()
+        );
     }
 
     #[test]

@@ -99,9 +99,10 @@ fn check_shown(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
 
 /// Splits a file at its module of tests.
 fn code_and_tests(file: &SourceFile) -> (&str, &str) {
-    let code_lines = match rust::is_test(&file.path) {
-        true => 0,
-        false => rust::tests_start(&file.text).unwrap_or(usize::MAX),
+    let code_lines = if rust::is_test(&file.path) {
+        0
+    } else {
+        rust::tests_start(&file.text).unwrap_or(usize::MAX)
     };
     let code = file.text.split_inclusive('\n').take(code_lines).map(str::len).sum();
     file.text.split_at(code)

@@ -55,12 +55,13 @@ impl EncryptionConfig {
             return Ok(());
         }
         check_key_name("default.encryption.key", &self.default_key)?;
-        match self.has_key_store() {
-            true => Ok(()),
-            false => Err(Error::rejected(
+        if self.has_key_store() {
+            Ok(())
+        } else {
+            Err(Error::rejected(
                 "default.encryption.key needs a key store: set encryption.key.file or \
                  encryption.vault.url",
-            )),
+            ))
         }
     }
 }

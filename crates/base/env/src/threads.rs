@@ -47,9 +47,10 @@ impl OsThreads {
         let (sender, receiver) = channel();
         let ended = sender.clone();
         let at_end = move || _ = ended.send(());
-        let (control, stop) = match is_urgent {
-            true => start_thread(name.to_owned(), || (), at_end)?,
-            false => start_background_thread(name.to_owned(), at_end)?,
+        let (control, stop) = if is_urgent {
+            start_thread(name.to_owned(), || (), at_end)?
+        } else {
+            start_background_thread(name.to_owned(), at_end)?
         };
         let owned = Owned { control: None, data: vec![stop], ended: (sender, receiver) };
         Ok(Self { control, owned: Mutex::new(owned) })

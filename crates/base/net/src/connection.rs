@@ -472,9 +472,10 @@ impl Served {
         let now = self.tick();
         let times = &self.registration.shard.times;
         self.leaving.iter().for_each(|leaving| times.record(leaving, now));
-        match self.leaving.capacity() > KEPT_LEAVING {
-            true => self.leaving = Vec::new(),
-            false => self.leaving.clear(),
+        if self.leaving.capacity() > KEPT_LEAVING {
+            self.leaving = Vec::new();
+        } else {
+            self.leaving.clear()
         }
     }
 

@@ -146,9 +146,10 @@ impl Client {
         }
         let has = |wanted| faults.iter().any(|(_, fault, _)| *fault == wanted);
         let result = effect(&mut self.store.state(), has(Fault::FlipBit));
-        match has(Fault::LostResponse) {
-            true => Err(Error::new(ErrorKind::Unavailable, "simulated: the response was lost")),
-            false => result,
+        if has(Fault::LostResponse) {
+            Err(Error::new(ErrorKind::Unavailable, "simulated: the response was lost"))
+        } else {
+            result
         }
     }
 }

@@ -249,11 +249,12 @@ pub(crate) fn check_key(key: &str) -> Result<(), Error> {
     let is_valid = key.len() <= KEY_BYTES_MAX
         && !key.contains(char::is_control)
         && key.split('/').all(|segment| !matches!(segment, "" | "." | ".."));
-    match is_valid {
-        true => Ok(()),
-        false => Err(Error::invalid(format!(
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Error::invalid(format!(
             "{key:?} is not a valid object key: it has more than {KEY_BYTES_MAX} bytes, a control \
              character, or a segment that is empty, . or .."
-        ))),
+        )))
     }
 }

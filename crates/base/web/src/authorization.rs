@@ -91,9 +91,10 @@ impl Request {
     /// What the `Authorization` header has, if it is valid.
     pub fn authorization(&self) -> Option<Authorization> {
         let (scheme, text) = self.header("authorization")?.trim().split_once(' ')?;
-        match scheme.eq_ignore_ascii_case("bearer") {
-            true => BearerToken::new(text.trim()).map(Authorization::Bearer),
-            false => self.credentials().map(Authorization::Basic),
+        if scheme.eq_ignore_ascii_case("bearer") {
+            BearerToken::new(text.trim()).map(Authorization::Bearer)
+        } else {
+            self.credentials().map(Authorization::Basic)
         }
     }
 }

@@ -204,9 +204,10 @@ impl Client {
     /// Talks to `host:port`, with TLS if it is given. No answer may take longer than `limit`.
     pub fn new(env: Env, host: &str, port: u16, tls: Option<Connector>, limit: Duration) -> Self {
         // A proxy would connect to hosts that a restricted network does not allow.
-        let proxy = match env.is_sim() || env.network().is_restricted() {
-            true => Ok(None),
-            false => Proxy::from_variables(&format!("{}:{port}", bracketed(host)), tls.is_some()),
+        let proxy = if env.is_sim() || env.network().is_restricted() {
+            Ok(None)
+        } else {
+            Proxy::from_variables(&format!("{}:{port}", bracketed(host)), tls.is_some())
         };
         Self { env, host: host.to_owned(), port, tls, limit, proxy, open: None }
     }

@@ -63,9 +63,12 @@ impl Query {
     pub fn read(text: &str) -> Option<Self> {
         let pairs = text.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let decoded = |text: &str| match text.contains('+') {
-                true => decode(&text.replace('+', " ")).map(Cow::into_owned),
-                false => decode(text).map(Cow::into_owned),
+            let decoded = |text: &str| {
+                if text.contains('+') {
+                    decode(&text.replace('+', " ")).map(Cow::into_owned)
+                } else {
+                    decode(text).map(Cow::into_owned)
+                }
             };
             Some((decoded(name)?, decoded(value)?))
         });

@@ -292,9 +292,10 @@ impl<P: Protocol> Shared<P> {
             self.news.notify_one();
         }
         let interval = Duration::from_millis(u64::try_from(beat.interval_ms).unwrap_or_default());
-        let interval = match self.is_in_broker && self.cluster.has_several_brokers() {
-            true => interval.min(TAKEOVER_INTERVAL),
-            false => interval,
+        let interval = if self.is_in_broker && self.cluster.has_several_brokers() {
+            interval.min(TAKEOVER_INTERVAL)
+        } else {
+            interval
         };
         self.grantor.renew(sent, interval);
         Ok((now.duration_since(state.changed) / 4).min(interval).max(PAUSE_MIN))

@@ -67,9 +67,10 @@ impl Providers {
         let filled = filled.map_err(|reason| SettingError::new("service", reason))?;
         let mut resolved = BTreeMap::new();
         for (name, value) in &filled {
-            let value = match value.contains("${") {
-                true => self.value(value).map_err(|reason| SettingError::new(name, reason))?,
-                false => value.clone(),
+            let value = if value.contains("${") {
+                self.value(value).map_err(|reason| SettingError::new(name, reason))?
+            } else {
+                value.clone()
             };
             resolved.insert(name.clone(), value);
         }

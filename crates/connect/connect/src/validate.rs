@@ -107,9 +107,10 @@ format!("{name}: is not set, and the default differs from the original connector
     pub(crate) fn errors(&self) -> impl Iterator<Item = String> {
         self.configs.iter().flat_map(|Checked { value, .. }| {
             value.errors.iter().map(|error| {
-                match error.contains(&value.name) || value.name == CLASS.name {
-                    true => error.clone(),
-                    false => format!("{}: {error}", value.name),
+                if error.contains(&value.name) || value.name == CLASS.name {
+                    error.clone()
+                } else {
+                    format!("{}: {error}", value.name)
                 }
             })
         })

@@ -108,9 +108,10 @@ fn chosen_here(config: &ServerConfig) -> (i32, i16) {
     let is_set = |name: &str| config.static_config().origin(name).is_some();
     let node = &config.node;
     let partitions = if is_set("num.partitions") { node.num_partitions } else { -1 };
-    let replicas = match is_set("default.replication.factor") {
-        true => i16::try_from(node.default_replication_factor).unwrap_or(-1),
-        false => -1,
+    let replicas = if is_set("default.replication.factor") {
+        i16::try_from(node.default_replication_factor).unwrap_or(-1)
+    } else {
+        -1
     };
     (partitions, replicas)
 }

@@ -30,11 +30,10 @@ pub(crate) fn check_group(
         sets.filter(|set| set.name == queue::DEAD_LETTER_TOPIC).filter_map(|set| set.value);
     let checked = targets.try_for_each(|name| {
         check_dead_letter_topic(image, config, name).map_err(|text| {
-            match image.tenants.local_name(name.trim()).starts_with("__") {
-                true => {
-                    format!("{}: DLQ topic name must not start with '__'", queue::DEAD_LETTER_TOPIC)
-                }
-                false => text,
+            if image.tenants.local_name(name.trim()).starts_with("__") {
+                format!("{}: DLQ topic name must not start with '__'", queue::DEAD_LETTER_TOPIC)
+            } else {
+                text
             }
         })
     });

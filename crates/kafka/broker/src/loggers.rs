@@ -231,9 +231,12 @@ impl LogLevels {
         changes: &[LevelChange<'_>],
     ) -> Result<Self, Refused> {
         let mut altered = self.clone();
-        let check_exists = |name: &str| match name == ROOT || names.contains(name) {
-            true => Ok(()),
-            false => Err((ErrorCode::InvalidConfig, format!("Logger {name} does not exist!"))),
+        let check_exists = |name: &str| {
+            if name == ROOT || names.contains(name) {
+                Ok(())
+            } else {
+                Err((ErrorCode::InvalidConfig, format!("Logger {name} does not exist!")))
+            }
         };
         for &(name, operation, value) in changes {
             match operation {

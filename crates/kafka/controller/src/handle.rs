@@ -74,9 +74,10 @@ impl ToController for Handle {
         let controller = self.clone();
         let context = RequestContext { is_of_this_process: true, ..context };
         Box::pin(async move {
-            let response = match context.is_forwarded {
-                true => controller.handle_if_active(&context, request).await?,
-                false => controller.handle(&context, request).await,
+            let response = if context.is_forwarded {
+                controller.handle_if_active(&context, request).await?
+            } else {
+                controller.handle(&context, request).await
             };
             response.ok_or(NoController)
         })

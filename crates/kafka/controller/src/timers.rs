@@ -31,9 +31,10 @@ pub(crate) struct Timers {
 impl Timers {
     pub(crate) fn new(settings: &Settings, now: Instant) -> Self {
         let replication = &settings.server.replication;
-        let balance = match replication.auto_leader_rebalance_enable {
-            true => seconds(replication.leader_imbalance_check_interval_seconds),
-            false => Duration::ZERO,
+        let balance = if replication.auto_leader_rebalance_enable {
+            seconds(replication.leader_imbalance_check_interval_seconds)
+        } else {
+            Duration::ZERO
         };
         let server = &settings.server;
         let tokens = match server.value("delegation.token.expiry.check.interval.ms") {

@@ -144,8 +144,9 @@ impl<S: Shard> Replay<S> {
 /// A part of a record. It shares memory with the bytes that were read, unless the batch was
 /// compressed.
 fn part_of(bytes: &Bytes, part: &[u8]) -> Bytes {
-    match bytes.as_ptr_range().contains(&part.as_ptr()) {
-        true => bytes.slice_ref(part),
-        false => Bytes::copy_from_slice(part),
+    if bytes.as_ptr_range().contains(&part.as_ptr()) {
+        bytes.slice_ref(part)
+    } else {
+        Bytes::copy_from_slice(part)
     }
 }

@@ -165,9 +165,10 @@ impl<S: Shard> Standby<S> {
             Err(error) => return Err(error.to_string()),
         };
         let replay = replay.advance(common, bytes, high_watermark).await?;
-        match replay.has_seen_all_below(replay.next_offset) {
-            true => Ok(Box::new(replay)),
-            false => Err("compaction removed records that were not yet replayed".to_owned()),
+        if replay.has_seen_all_below(replay.next_offset) {
+            Ok(Box::new(replay))
+        } else {
+            Err("compaction removed records that were not yet replayed".to_owned())
         }
     }
 }

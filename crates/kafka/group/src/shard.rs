@@ -148,9 +148,10 @@ impl coordinator::Shard for Shard {
                 let is_allowed = state.validate_fetch(&request);
                 let topics = is_allowed.map(|()| state.fetch_offsets(&request));
                 let topics = Response::FetchOffsets(topics);
-                match request.require_stable {
-                    true => ctx.out.answer_committed(topics),
-                    false => ctx.out.answer(topics),
+                if request.require_stable {
+                    ctx.out.answer_committed(topics)
+                } else {
+                    ctx.out.answer(topics)
                 }
             }
             Request::TopicsDeleted(request) => topics_deleted(state, &request, &mut ctx),
@@ -522,9 +523,10 @@ fn consumer_heartbeat(
     ctx: &mut Context<'_>,
 ) {
     let mut records = Vec::new();
-    let result = match request.is_leave() {
-        true => consumer_leave(state, request, hashes, ctx),
-        false => consumer_stays(state, request, hashes, &mut records, ctx),
+    let result = if request.is_leave() {
+        consumer_leave(state, request, hashes, ctx)
+    } else {
+        consumer_stays(state, request, hashes, &mut records, ctx)
     };
     match result {
         Ok(beat) => {

@@ -97,9 +97,10 @@ impl Member {
                 self.epoch = beat.member_epoch;
                 if let Some(assignment) = beat.assignment {
                     let given = pairs(assignment.iter().map(|(id, all)| (*id, all.iter())));
-                    match self.is_stubborn {
-                        true => self.has.extend(given),
-                        false => self.has = given,
+                    if self.is_stubborn {
+                        self.has.extend(given)
+                    } else {
+                        self.has = given;
                     }
                 }
             }

@@ -72,9 +72,10 @@ impl ClusterMetadata {
         let (liveness, [pinging, checking]) =
             detect_failures(env, &config.load(), &quorum, thread, security);
         let ending = env.spawn("metadata end", report_publisher_end(publisher, failures.clone()));
-        let local = match resources.controller_server.is_some() {
-            true => Some(start_controller(env, config, resources, &quorum, &metadata).await?),
-            false => None,
+        let local = if resources.controller_server.is_some() {
+            Some(start_controller(env, config, resources, &quorum, &metadata).await?)
+        } else {
+            None
         };
         let controller = Arc::new(ActiveController { local: local.clone(), status, remote });
         let (server, tasks) = (None, vec![ending, pinging, checking]);

@@ -51,10 +51,8 @@ impl Resources {
         let roles = config.node.process_roles;
         progress.wait_for("DNS to resolve the hosts of the listeners and controllers");
         let clients = settings::listeners(env, config, false).await?;
-        let client_server = match roles.broker {
-            true => Some(Server::bind(env, data_threads, clients)?),
-            false => None,
-        };
+        let client_server =
+            if roles.broker { Some(Server::bind(env, data_threads, clients)?) } else { None };
         let mut controllers = config.listeners.advertised_controllers.clone();
         let mut advertised = config.listeners.advertised.clone();
         name_hosts(env, advertised.iter_mut().chain(&mut controllers)).await;
@@ -64,9 +62,10 @@ impl Resources {
         let cluster_id = Box::pin(cluster_id).await?;
         progress.wait_for("the log directories to open");
         let listeners = settings::listeners(env, config, true).await?;
-        let controller_server = match roles.controller {
-            true => Some(Server::bind(env, std::slice::from_ref(quorum_thread), listeners)?),
-            false => None,
+        let controller_server = if roles.controller {
+            Some(Server::bind(env, std::slice::from_ref(quorum_thread), listeners)?)
+        } else {
+            None
         };
         let servers = client_server.iter().chain(&controller_server);
         let bound: Vec<_> = servers.flat_map(BoundServer::addresses).collect();
@@ -105,9 +104,10 @@ impl Resources {
 
 /// Only brokers use keys, so a controller needs no token for the key store.
 fn keyring(env: &Env, config: &ServerConfig) -> Result<Keyring, StartError> {
-    let store = match config.node.process_roles.broker {
-        true => KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?,
-        false => None,
+    let store = if config.node.process_roles.broker {
+        KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?
+    } else {
+        None
     };
     Ok(Keyring::new(env, store))
 }

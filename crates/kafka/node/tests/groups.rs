@@ -260,9 +260,10 @@ fn commit(group_id: &Str, topic_id: Uuid, version: i16, offset: i64) -> OffsetCo
         partitions: vec![partition(0), partition(2), partition(7)],
         ..Default::default()
     };
-    match version >= 10 {
-        true => topic.topic_id = topic_id,
-        false => topic.name = TOPIC,
+    if version >= 10 {
+        topic.topic_id = topic_id;
+    } else {
+        topic.name = TOPIC;
     }
     OffsetCommitRequest {
         group_id: group_id.clone(),
@@ -289,9 +290,10 @@ async fn fetch(connection: &Connection, group_id: &Str, topic_id: Uuid, version:
         return [0, 1].map(|index| partitions[index].committed_offset);
     }
     let mut topic = OffsetFetchRequestTopics { partition_indexes: indexes, ..Default::default() };
-    match version >= 10 {
-        true => topic.topic_id = topic_id,
-        false => topic.name = TOPIC,
+    if version >= 10 {
+        topic.topic_id = topic_id;
+    } else {
+        topic.name = TOPIC;
     }
     let group = OffsetFetchRequestGroup {
         group_id: group_id.clone(),

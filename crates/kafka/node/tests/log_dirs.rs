@@ -318,10 +318,11 @@ fn a_replica_whose_directory_is_away_is_not_made_anew() {
             produce_all(&cluster, &mut sent, 3).await;
             let place = places(&cluster, &TOPIC).await[0].0.clone();
             env.sleep(Duration::from_secs(1)).await;
-            match struck == ".kafka_cleanshutdown" {
-                true => first.stop().await,
+            if struck == ".kafka_cleanshutdown" {
+                first.stop().await
+            } else {
                 // A stop in order would tell once more where it is.
-                false => broker.kill(),
+                broker.kill()
             }
 
             let struck = format!("{place}/{struck}");
@@ -581,9 +582,10 @@ async fn die_after(broker: &SimNode, user: &SimNode, changes: u64, power_loss: b
     env.sleep(Duration::from_millis(500)).await;
     let is_left = !replica_dirs(broker, &from).contains(&"t-0".to_owned());
     let is_done = asked && is_left && replica_dirs(broker, to) == ["t-0"];
-    match power_loss {
-        true => broker.power_loss(),
-        false => broker.kill(),
+    if power_loss {
+        broker.power_loss()
+    } else {
+        broker.kill()
     }
     drop(first);
 

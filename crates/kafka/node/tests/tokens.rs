@@ -60,9 +60,10 @@ impl Handler for Provider {
             );
         }
         let expected = format!("Basic {}", STANDARD.encode("ada:of ada"));
-        match request.header("authorization") == Some(&expected) {
-            true => json(200, json!({"access_token": self.token("ada"), "expires_in": 600})),
-            false => json(401, json!({"error": "invalid_client", "error_description": "who?"})),
+        if request.header("authorization") == Some(&expected) {
+            json(200, json!({"access_token": self.token("ada"), "expires_in": 600}))
+        } else {
+            json(401, json!({"error": "invalid_client", "error_description": "who?"}))
         }
     }
 }

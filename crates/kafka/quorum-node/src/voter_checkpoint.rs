@@ -30,12 +30,13 @@ impl Node {
     pub(crate) async fn persist_voter_status(&mut self, status: VoterStatus) -> Result<(), Error> {
         let before = self.checkpoint.stored.status;
         if before.is_recovering && !status.is_recovering {
-            match self.machine.is_leader() {
-                true => tracing::warn!("the quorum was recovered from this node's metadata log"),
-                false => tracing::warn!(
+            if self.machine.is_leader() {
+                tracing::warn!("the quorum was recovered from this node's metadata log")
+            } else {
+                tracing::warn!(
                     "quorum recovery is cancelled: another voter has a leader or a longer \
                      metadata log. If the quorum stays down, run `ottla recover-quorum` there"
-                ),
+                )
             }
         }
         self.write_voter_state(VoterState { status, ..self.checkpoint.stored.clone() }).await

@@ -39,9 +39,10 @@ impl Replicas {
     pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) {
         for partition in partitions {
             let now_ms = self.env().clock().wall_ms();
-            let deleted = match partition.is_tiered() {
-                true => self.delete_below_log_start(partition, now_ms),
-                false => delete_old_segments(partition, now_ms),
+            let deleted = if partition.is_tiered() {
+                self.delete_below_log_start(partition, now_ms)
+            } else {
+                delete_old_segments(partition, now_ms)
             };
             match deleted {
                 // The log was closed meanwhile, or its directory has said that it failed.

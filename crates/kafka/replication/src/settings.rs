@@ -130,9 +130,10 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
 
 /// A log that has to be compacted in time has to be rolled in time.
 fn segment_ms(config: &LogConfig) -> i64 {
-    match config.cleanup_policy.compact && config.max_compaction_lag_ms > 0 {
-        true => config.segment_ms.min(config.max_compaction_lag_ms),
-        false => config.segment_ms,
+    if config.cleanup_policy.compact && config.max_compaction_lag_ms > 0 {
+        config.segment_ms.min(config.max_compaction_lag_ms)
+    } else {
+        config.segment_ms
     }
 }
 

@@ -272,8 +272,11 @@ pub fn on_cluster<M, R: ErrorResponse>(
 pub fn on_own_cluster<M, R: ErrorResponse>(
     operation: Operation,
 ) -> impl Fn(&M, &RequestContext) -> Result<(), R> {
-    move |_, context| match context.may_on_own_cluster(operation) {
-        true => Ok(()),
-        false => Err(R::of_error(Resource::Cluster.denied())),
+    move |_, context| {
+        if context.may_on_own_cluster(operation) {
+            Ok(())
+        } else {
+            Err(R::of_error(Resource::Cluster.denied()))
+        }
     }
 }

@@ -63,9 +63,10 @@ impl ClientGroups {
         let (sources, image) = (&self.sources, self.sources.image.load());
         let is_of_tenant = |name: &str| image.tenants.of_user(name).is_some();
         // The directory knows nothing of the users that tenants create.
-        let name_in_directory = match is_of_directory {
-            true => Some(login.name.as_str()),
-            false => Some(user).filter(|user| !is_of_tenant(user)),
+        let name_in_directory = if *is_of_directory {
+            Some(login.name.as_str())
+        } else {
+            Some(user).filter(|user| !is_of_tenant(user))
         };
         let listed = sources.directory.as_ref().zip(name_in_directory);
         let listed = listed.map(|(directory, name)| directory.groups_of(name)).unwrap_or_default();

@@ -337,10 +337,7 @@ impl RequestContext {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), R> {
-        match self.may(operation, resource) {
-            true => Ok(()),
-            false => Err(R::of_error(resource.denied())),
-        }
+        if self.may(operation, resource) { Ok(()) } else { Err(R::of_error(resource.denied())) }
     }
 
     /// The "authorized operations" bit field: what the sender may do with a resource.

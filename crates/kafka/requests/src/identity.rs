@@ -49,10 +49,7 @@ pub(crate) fn principal_name(
             (tenant, tenant.stored_user(name))
         }
     };
-    match tenant.is_active() {
-        true => Ok(name),
-        false => Err(format!("tenant {} is not active", tenant.name)),
-    }
+    if tenant.is_active() { Ok(name) } else { Err(format!("tenant {} is not active", tenant.name)) }
 }
 
 pub(crate) fn is_scram_user(image: &Image, name: &Str) -> bool {

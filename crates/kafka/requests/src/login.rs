@@ -372,9 +372,10 @@ impl Login {
         let image = self.offer.image.load();
         let name = identity::principal_name(&image.tenants, proven, is_external).and_then(|name| {
             // Nearly every directory has an `admin`, and so has every secure cluster and tenant.
-            match is_of_directory && identity::is_scram_user(&image, &name) {
-                true => Err(format!("{name} is a SCRAM user, and cannot log in with LDAP")),
-                false => Ok(name),
+            if is_of_directory && identity::is_scram_user(&image, &name) {
+                Err(format!("{name} is a SCRAM user, and cannot log in with LDAP"))
+            } else {
+                Ok(name)
             }
         });
         let principal =

@@ -84,9 +84,10 @@ impl RemoteLog {
     /// The pieces that have offsets in the range.
     pub fn pieces_in(&self, offsets: Range<i64>) -> &[Piece] {
         let from = self.pieces_from(offsets.start);
-        match offsets.is_empty() {
-            true => &[],
-            false => &from[..from.partition_point(|piece| piece.offsets.start < offsets.end)],
+        if offsets.is_empty() {
+            &[]
+        } else {
+            &from[..from.partition_point(|piece| piece.offsets.start < offsets.end)]
         }
     }
 

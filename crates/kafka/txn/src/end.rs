@@ -21,9 +21,10 @@ impl State {
         let (end, current) = match entry.filter(|entry| entry.current.is_some() || bumps_epoch) {
             None => (Err(Error::InvalidProducerIdMapping), ProducerIdAndEpoch::NONE),
             Some(entry) => {
-                let end = match bumps_epoch {
-                    true => end_with_bump(entry, request, ctx.now_ms),
-                    false => end_without_bump(entry, request, ctx.now_ms),
+                let end = if bumps_epoch {
+                    end_with_bump(entry, request, ctx.now_ms)
+                } else {
+                    end_without_bump(entry, request, ctx.now_ms)
                 };
                 let producer = entry.current.as_ref().map(Transaction::producer);
                 (end, producer.unwrap_or(ProducerIdAndEpoch::NONE))
@@ -107,9 +108,10 @@ fn prepare(
     request: &EndTxn,
     now_ms: i64,
 ) -> Result<End, Error> {
-    let next_producer_id = match current.is_epoch_exhausted() {
-        true => Some(request.new_producer_id.ok_or(Error::ProducerIdNeeded)?),
-        false => None,
+    let next_producer_id = if current.is_epoch_exhausted() {
+        Some(request.new_producer_id.ok_or(Error::ProducerIdNeeded)?)
+    } else {
+        None
     };
     let version = request.client_version;
     Ok(End::Prepared(current.prepare(commits, version, next_producer_id, now_ms)))

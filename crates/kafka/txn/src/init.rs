@@ -50,9 +50,10 @@ impl State {
             Status::PrepareCommit | Status::PrepareAbort => Err(Error::ConcurrentTransactions),
             Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
                 let is_last = request.expected.is_none_or(|it| it.epoch == current.producer_epoch);
-                let next = match current.is_epoch_exhausted() && is_last {
-                    true => current.rotate(new_producer_id()?, request, now_ms),
-                    false => current.increment_epoch(request, now_ms)?,
+                let next = if current.is_epoch_exhausted() && is_last {
+                    current.rotate(new_producer_id()?, request, now_ms)
+                } else {
+                    current.increment_epoch(request, now_ms)?
                 };
                 Ok(Arrival::Initialized(next))
             }

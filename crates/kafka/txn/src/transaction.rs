@@ -241,10 +241,11 @@ impl Transaction {
         next_producer_id: Option<i64>,
         now_ms: i64,
     ) -> Self {
-        let (producer_epoch, last_producer_epoch) = match client_version.bumps_epoch() {
+        let (producer_epoch, last_producer_epoch) = if client_version.bumps_epoch() {
             // The largest epoch cannot be bumped, so an abort keeps it.
-            true => (self.producer_epoch.saturating_add(1), self.producer_epoch),
-            false => (self.producer_epoch, self.last_producer_epoch),
+            (self.producer_epoch.saturating_add(1), self.producer_epoch)
+        } else {
+            (self.producer_epoch, self.last_producer_epoch)
         };
         Self {
             status: if commits { Status::PrepareCommit } else { Status::PrepareAbort },
@@ -279,9 +280,10 @@ impl Transaction {
     /// Completes the transaction after all markers are written.
     pub(crate) fn complete(&self, now_ms: i64) -> Self {
         let rotates = self.client_version.bumps_epoch() && self.next_producer_id != NO_PRODUCER_ID;
-        let (producer_id, producer_epoch) = match rotates {
-            true => (self.next_producer_id, 0),
-            false => (self.producer_id, self.producer_epoch),
+        let (producer_id, producer_epoch) = if rotates {
+            (self.next_producer_id, 0)
+        } else {
+            (self.producer_id, self.producer_epoch)
         };
         Self {
             producer_id,

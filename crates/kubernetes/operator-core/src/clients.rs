@@ -38,12 +38,13 @@ pub(crate) fn best_listener(listeners: Vec<Listener<'_>>) -> Option<Listener<'_>
 
 /// Reads a `config`. A list becomes a comma-separated value.
 pub(crate) fn settings(config: &Field<'_>) -> BTreeMap<String, String> {
-    let value = |field: Field<'_>| match field.raw().is_array() {
-        true => {
+    let value = |field: Field<'_>| {
+        if field.raw().is_array() {
             let items: Option<Vec<String>> = field.items().iter().map(Field::scalar).collect();
             items.map(|items| items.join(","))
+        } else {
+            field.scalar()
         }
-        false => field.scalar(),
     };
     let entries = config.entries().into_iter();
     entries.filter_map(|(name, field)| Some((name.to_owned(), value(field)?))).collect()

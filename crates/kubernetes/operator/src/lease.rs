@@ -145,9 +145,10 @@ impl Lease {
         let (collection, params) =
             (self.api.collection(LEASE, &self.namespace), PostParams::default());
         let body = lease.to_string().into_bytes();
-        let request = match is_new {
-            true => collection.create(&params, body),
-            false => collection.replace(&self.name, &params, body),
+        let request = if is_new {
+            collection.create(&params, body)
+        } else {
+            collection.replace(&self.name, &params, body)
         };
         let sent = self.env.now();
         let lease = self.api.send_now(request, timeout).await?;

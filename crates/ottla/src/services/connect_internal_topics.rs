@@ -88,9 +88,10 @@ fn create(file: &Path) -> Result<(), Failure> {
     let topics =
         env.block_on(async move { connect::create_internal_topics(&creating, &settings).await });
     for (name, is_created) in topics.map_err(|error| Failure::Unexpected(error.to_string()))? {
-        match is_created {
-            true => say(&format!("Created internal topic: {name}")),
-            false => say(&format!("Internal topic already exists: {name}")),
+        if is_created {
+            say(&format!("Created internal topic: {name}"))
+        } else {
+            say(&format!("Internal topic already exists: {name}"))
         }
     }
     say("Command executed successfully");

@@ -153,11 +153,10 @@ async fn evict_from(
             continue;
         };
         tracing::info!("evicting {member} from group {id}: broker {node} is fenced");
-        match is_streams {
-            true => client_core::remove_streams_member(cluster, id, member).await?,
-            false => {
-                client_core::remove_member(cluster, id, member, "its broker is fenced").await?
-            }
+        if is_streams {
+            client_core::remove_streams_member(cluster, id, member).await?
+        } else {
+            client_core::remove_member(cluster, id, member, "its broker is fenced").await?
         }
     }
     Ok(())

@@ -260,9 +260,10 @@ impl<'a> Listeners<'a> {
             let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
             return client(&format!("{host}:{port}"), client_id);
         }
-        let address = match bound.ip().is_unspecified() {
-            true => SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), bound.port()),
-            false => *bound,
+        let address = if bound.ip().is_unspecified() {
+            SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), bound.port())
+        } else {
+            *bound
         };
         client(&address.to_string(), client_id)
     }

@@ -22,9 +22,12 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
         let (users, realm) = (Arc::clone(&self.users), Arc::clone(&self.realm));
         Box::pin(async move {
             let takes_tokens = users.takes_tokens();
-            let challenge = || match takes_tokens {
-                true => Response::unauthorized(&realm).or_bearer(),
-                false => Response::unauthorized(&realm),
+            let challenge = || {
+                if takes_tokens {
+                    Response::unauthorized(&realm).or_bearer()
+                } else {
+                    Response::unauthorized(&realm)
+                }
             };
             let Some(login) = request.authorization() else { return challenge() };
             match users.log_in(&login).await {

@@ -361,9 +361,12 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
 /// The Kafka Connect of this node, if it runs.
 fn connect_here(Host { config, connect, .. }: Host<'_>) -> Result<Option<Endpoint>, StartError> {
     let found = connect.addresses.first().zip(connect.urls.first());
-    let url = found.map(|(address, url)| match address.ip().is_unspecified() {
-        true => url.replace(&address.to_string(), &format!("127.0.0.1:{}", address.port())),
-        false => url.clone(),
+    let url = found.map(|(address, url)| {
+        if address.ip().is_unspecified() {
+            url.replace(&address.to_string(), &format!("127.0.0.1:{}", address.port()))
+        } else {
+            url.clone()
+        }
     });
     url.map(|url| endpoint(&url, || own_connector(config, true))).transpose()
 }

@@ -76,9 +76,10 @@ impl Client {
     ) -> Result<(Local, bool)> {
         let (node, name) = (&self.node, declaration.name.clone());
         self.check_queue(Operation::Create, &name).await?;
-        let home = match exclusive {
-            true => self.own_memory(),
-            false => Home::Topic(names::resource(&self.vhost, &name)),
+        let home = if exclusive {
+            self.own_memory()
+        } else {
+            Home::Topic(names::resource(&self.vhost, &name))
         };
         let id = Uuid(node.env.random().uuid());
         let _lock = node.lock_name(&name).await;
@@ -128,9 +129,10 @@ impl Client {
             return written;
         }
         let winner = node.catalog.read().queue(&queue.vhost, &queue.name).map(|it| it.id);
-        match winner.is_some_and(|id| id != queue.id) {
-            true => node.remove_queue(&node.system, &queue).await,
-            false => Ok(()),
+        if winner.is_some_and(|id| id != queue.id) {
+            node.remove_queue(&node.system, &queue).await
+        } else {
+            Ok(())
         }
     }
 

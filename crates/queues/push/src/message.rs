@@ -119,9 +119,10 @@ fn raw_headers(
     let mut headers = HeaderMap::new();
     let mut add = |name: &str, value: &[u8]| {
         let is_text = value.iter().all(|byte| matches!(byte, b' '..=b'~'));
-        let (name, value) = match is_text && value.trim_ascii() == value {
-            true => (name.to_owned(), HeaderValue::from_bytes(value)),
-            false => (format!("{name}{BINARY}"), HeaderValue::try_from(base64(value))),
+        let (name, value) = if is_text && value.trim_ascii() == value {
+            (name.to_owned(), HeaderValue::from_bytes(value))
+        } else {
+            (format!("{name}{BINARY}"), HeaderValue::try_from(base64(value)))
         };
         headers.try_append(HeaderName::try_from(name).ok()?, value.ok()?).ok()
     };

@@ -143,10 +143,7 @@ impl Runner {
 impl Session<'_> {
     /// The number of records to hold: twice the window, so that the next ones are at hand.
     fn limit(&self) -> usize {
-        match self.held_bytes < HELD_BYTES_MAX {
-            true => 2 * self.window.size(),
-            false => 1,
-        }
+        if self.held_bytes < HELD_BYTES_MAX { 2 * self.window.size() } else { 1 }
     }
 
     fn take(&mut self, event: ShareEvent) {

@@ -184,9 +184,10 @@ async fn create_topic(
     };
     match admin.create_topic_within_limits(topic, flexible).await {
         Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
-            let advice = match name == new.name {
-                true => format!("to make a queue of it, add --topic {name}"),
-                false => "delete it, or choose another name for the queue".to_owned(),
+            let advice = if name == new.name {
+                format!("to make a queue of it, add --topic {name}")
+            } else {
+                "delete it, or choose another name for the queue".to_owned()
             };
             Err(Error::Rejected(format!("topic {name} already exists; {advice}")))
         }

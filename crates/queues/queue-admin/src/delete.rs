@@ -40,9 +40,10 @@ impl Deletion {
             let (mut topics, mut kept_topics) = (Vec::new(), Vec::new());
             for topic in queue.topics.iter().chain(&queue.dead_letter_topic) {
                 let is_own = queue.settings.owns(topic) || *topic == format!("dlq.{name}");
-                match is_own && other_user(admin, queue, topic).await?.is_none() {
-                    true => topics.push(topic.clone()),
-                    false => kept_topics.push(topic.clone()),
+                if is_own && other_user(admin, queue, topic).await?.is_none() {
+                    topics.push(topic.clone())
+                } else {
+                    kept_topics.push(topic.clone())
                 }
             }
             Ok(Deletion { queue: queue.clone(), topics, kept_topics })

@@ -67,9 +67,10 @@ impl Queue {
     pub(crate) fn dead_letters_name(&self) -> Result<Str, Error> {
         let name = &self.name;
         self.dead_letter_topic.as_deref().map(Str::copy_from).ok_or_else(|| {
-            Error::Rejected(match self.is_amqp {
-                true => format!("the dead letters of {name} go to its AMQP dead letter exchange"),
-                false => format!("queue {name} has no dead letter topic"),
+            Error::Rejected(if self.is_amqp {
+                format!("the dead letters of {name} go to its AMQP dead letter exchange")
+            } else {
+                format!("queue {name} has no dead letter topic")
             })
         })
     }

@@ -100,9 +100,10 @@ pub(crate) async fn offsets(
         let found = found.map_err(|it| Error::about(format!("{}-{}", key.0, key.1), it))?;
         offsets.insert(key, found.offset);
     }
-    match offsets.len() == count {
-        true => Ok(offsets),
-        false => Err(Error::Interrupted("a broker has not returned all offsets".to_owned())),
+    if offsets.len() == count {
+        Ok(offsets)
+    } else {
+        Err(Error::Interrupted("a broker has not returned all offsets".to_owned()))
     }
 }
 

@@ -97,9 +97,10 @@ impl<'a> Importer<'a> {
             ImportRequest { end_producers: true, log_start_offset: start, ..self.target.clone() };
         let before = self.end;
         self.end = self.send_retrying(request).await?;
-        match self.end < before {
-            true => Err(Error::Interrupted(format!("{} has lost committed records", self.name()))),
-            false => Ok(()),
+        if self.end < before {
+            Err(Error::Interrupted(format!("{} has lost committed records", self.name())))
+        } else {
+            Ok(())
         }
     }
 

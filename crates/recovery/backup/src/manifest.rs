@@ -194,9 +194,10 @@ impl Manifest {
                 && it.chunks.is_sorted_by(|a, b| a.end < b.end)
                 && it.chunks.last().is_none_or(|last| last.end <= it.end)
         };
-        match contents.topics.iter().flat_map(|topic| &topic.partitions).all(is_ordered) {
-            true => Ok(Manifest { summary, contents }),
-            false => Err(DecodeError::Corrupt("its offsets are out of order".to_owned())),
+        if contents.topics.iter().flat_map(|topic| &topic.partitions).all(is_ordered) {
+            Ok(Manifest { summary, contents })
+        } else {
+            Err(DecodeError::Corrupt("its offsets are out of order".to_owned()))
         }
     }
 }
@@ -225,9 +226,10 @@ pub(crate) enum DecodeError {
 fn line(bytes: &[u8], index: usize) -> Result<&[u8], DecodeError> {
     let line = bytes.split(|byte| *byte == b'\n').nth(index).unwrap_or_default();
     let (crc, json) = line.split_at_checked(9).unwrap_or_default();
-    match format!("{:08x} ", records::crc32c(json)).as_bytes() == crc {
-        true => Ok(json),
-        false => Err(DecodeError::Corrupt("its checksum does not match".to_owned())),
+    if format!("{:08x} ", records::crc32c(json)).as_bytes() == crc {
+        Ok(json)
+    } else {
+        Err(DecodeError::Corrupt("its checksum does not match".to_owned()))
     }
 }
 

@@ -103,9 +103,10 @@ async fn survey(
             let newest = clusters.get(&it.cluster_id).map_or(i64::MIN, |(_, time_ms)| *time_ms);
             it.time_ms > newest.max(now_ms - RESUMABLE_MS)
         };
-        match listed.summary.as_ref().is_ok_and(is_resumable) {
-            true => staying.push(listed),
-            false => manifests.push(listed.object),
+        if listed.summary.as_ref().is_ok_and(is_resumable) {
+            staying.push(listed)
+        } else {
+            manifests.push(listed.object)
         }
     }
     let mut needed = BTreeSet::new();

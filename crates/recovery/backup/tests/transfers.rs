@@ -26,9 +26,10 @@ async fn teller(env: Env, producer: Producer, name: String) {
         let offset = CommittedOffset { metadata: Str::from(key), ..CommittedOffset::new(0) };
         let offsets = [((Str::from_static("ledger"), 0), offset)].into();
         producer.send_offsets_to_transaction(&offsets, &group).await.expect("offsets");
-        match env.random().chance(1, 5) {
-            true => producer.abort_transaction().await.expect("an abort"),
-            false => producer.commit_transaction().await.expect("a commit"),
+        if env.random().chance(1, 5) {
+            producer.abort_transaction().await.expect("an abort")
+        } else {
+            producer.commit_transaction().await.expect("a commit")
         }
     }
 }

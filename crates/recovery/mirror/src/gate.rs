@@ -84,9 +84,10 @@ impl Settings {
             let Some(value) = value.as_ref().filter(|_| is_wanted && is_copied(name)) else {
                 continue;
             };
-            match table::find(table::TOPIC, name).is_some_and(|row| row.parse(value).is_ok()) {
-                true => taken.push((name.clone(), value.clone())),
-                false => rejected.push(name.clone()),
+            if table::find(table::TOPIC, name).is_some_and(|row| row.parse(value).is_ok()) {
+                taken.push((name.clone(), value.clone()))
+            } else {
+                rejected.push(name.clone())
             }
         }
         (taken, rejected)

@@ -81,11 +81,12 @@ impl Layout {
 }
 
 pub(crate) fn check_identity(found: &str, expected: &str) -> Result<(), Error> {
-    match found == expected {
-        true => Ok(()),
-        false => Err(Error::Rejected(format!(
+    if found == expected {
+        Ok(())
+    } else {
+        Err(Error::Rejected(format!(
             "another cluster answers at the source's address: its ID is {found}, not {expected}"
-        ))),
+        )))
     }
 }
 

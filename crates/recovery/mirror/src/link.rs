@@ -106,11 +106,12 @@ pub(crate) struct Link {
 
 pub(crate) fn check_name(name: &str) -> Result<(), Error> {
     let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    match (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_legal) {
-        true => Ok(()),
-        false => Err(Error::Rejected(format!(
+    if (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_legal) {
+        Ok(())
+    } else {
+        Err(Error::Rejected(format!(
             "a link's name has 1 to {NAME_LENGTH_MAX} letters, digits, dots, underscores and dashes"
-        ))),
+        )))
     }
 }
 

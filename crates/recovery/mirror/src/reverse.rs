@@ -85,9 +85,10 @@ impl Reversal {
                 match &known.ends {
                     Some(ends) if id_text(found.id) == known.source_id && !has_stopped => {
                         // The old source may commit a transaction that was aborted here.
-                        let agreed = |(index, end): (i32, &i64)| match known.aborted.contains(&index) {
-                            true => known.stable.get(index as usize).copied().unwrap_or(0),
-                            false => *end,
+                        let agreed = |(index, end): (i32, &i64)| if known.aborted.contains(&index) {
+                            known.stable.get(index as usize).copied().unwrap_or(0)
+                        } else {
+                            *end
                         };
                         let agreed: Vec<i64> = (0..).zip(ends).map(agreed).collect();
                         plan.add(new, (topic, found.count()), &agreed).await?;
@@ -128,9 +129,10 @@ impl Reversal {
             surplus.extend((end > copied).then_some(Surplus { topic, partition, start, end }));
         }
         self.ends.insert(topic.to_owned(), ends);
-        match surplus.is_empty() {
-            true => _ = self.continued.insert(topic.to_owned()),
-            false => self.surplus.extend(surplus),
+        if surplus.is_empty() {
+            _ = self.continued.insert(topic.to_owned());
+        } else {
+            self.surplus.extend(surplus)
         }
         Ok(())
     }
@@ -192,11 +194,12 @@ impl Reversal {
     async fn check_unchanged(&self, topic: &Str) -> Result<(), Error> {
         let ends = crate::coordinator::frozen_ends(&self.old.cluster, topic, &self.name).await?;
         let planned = self.ends.get(topic.as_str());
-        match planned == Some(&ends) {
-            true => Ok(()),
-            false => Err(Error::Unavailable(format!(
+        if planned == Some(&ends) {
+            Ok(())
+        } else {
+            Err(Error::Unavailable(format!(
                 "topic {topic} of the old source was still being written; it is read-only now, so run this again"
-            ))),
+            )))
         }
     }
 }

@@ -101,11 +101,12 @@ fn copy(files: &env::Files, from: &std::path::Path, to: &std::path::Path) {
     files.create_dir_all(to).expect("the file system works");
     for entry in files.read_dir(from).expect("the file system works") {
         let (from, to) = (from.join(&entry.name), to.join(&entry.name));
-        match entry.is_dir {
-            true => copy(files, &from, &to),
-            false => files
+        if entry.is_dir {
+            copy(files, &from, &to)
+        } else {
+            files
                 .write_atomically(to, &files.read(from).expect("the file system works"))
-                .expect("the file system works"),
+                .expect("the file system works")
         }
     }
 }

@@ -31,9 +31,10 @@ async fn writer(cluster: Cluster, name: &'static str) {
             for index in [first, (first + 1) % PARTITIONS] {
                 works &= write(&producer, ("t", index), name, Some(&value)).await.is_ok();
             }
-            works &= match works && env.random().chance(4, 5) {
-                true => producer.commit_transaction().await.is_ok(),
-                false => producer.abort_transaction().await.is_ok(),
+            works &= if works && env.random().chance(4, 5) {
+                producer.commit_transaction().await.is_ok()
+            } else {
+                producer.abort_transaction().await.is_ok()
             };
         }
     }

@@ -35,9 +35,10 @@ pub(crate) fn problems(
     let compared = versions.iter().rev().filter(|v| in_group(v.metadata.as_deref()) == own_group);
     let count = if level.is_transitive() { usize::MAX } else { 1 };
     for version in compared.take(count) {
-        let mut reasons = match version.kind == draft.schema_type {
-            true => between(config, parsed, &Parsed::stored(state, version)?, version)?,
-            false => vec!["Incompatible because of different schema type".to_owned()],
+        let mut reasons = if version.kind == draft.schema_type {
+            between(config, parsed, &Parsed::stored(state, version)?, version)?
+        } else {
+            vec!["Incompatible because of different schema type".to_owned()]
         };
         if !reasons.is_empty() {
             let fields = config.validate_fields.unwrap_or(false);

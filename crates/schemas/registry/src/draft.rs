@@ -66,9 +66,10 @@ impl Draft {
         if self.is_empty() {
             return Err(Error::InvalidSchema("Empty schema".to_owned()));
         }
-        let (checks, filter) = match reading.is_new {
-            true => (Checks::New, Filter::Live),
-            false => (Checks::Stored, Filter::All),
+        let (checks, filter) = if reading.is_new {
+            (Checks::New, Filter::Live)
+        } else {
+            (Checks::Stored, Filter::All)
         };
         let referenced = Referenced::find(state, subject, &mut self.references, filter)?;
         let mut parsed = Parsed::read(self.schema_type, &self.schema, &referenced, checks)?;

@@ -80,9 +80,10 @@ fn tags_of(json: &Json) -> IndexSet<String> {
 /// The text is no JSON, or there is no such record or field.
 pub fn change_avro(text: &str, changes: &[TagChange<'_>]) -> Result<String, Error> {
     change(text, Dialect::Avro, changes, |json, change| {
-        let (record, field) = match change.is_field {
-            true => change.path.rsplit_once('.').map(|(record, field)| (record, Some(field)))?,
-            false => (change.path, None),
+        let (record, field) = if change.is_field {
+            change.path.rsplit_once('.').map(|(record, field)| (record, Some(field)))?
+        } else {
+            (change.path, None)
         };
         let mut found = None;
         walk_avro(json, "", &mut Vec::new(), &mut |json, full_name, steps| {
@@ -144,9 +145,10 @@ fn walk_avro(
     match (text("type"), text("name")) {
         (Some("record" | "error"), Some(name)) => {
             let space = text("namespace").unwrap_or(space);
-            let full_name = match name.contains('.') || space.is_empty() {
-                true => name.to_owned(),
-                false => format!("{space}.{name}"),
+            let full_name = if name.contains('.') || space.is_empty() {
+                name.to_owned()
+            } else {
+                format!("{space}.{name}")
             };
             show(json, &full_name, steps);
             let space = full_name.rsplit_once('.').map_or("", |(space, _)| space).to_owned();

@@ -112,17 +112,14 @@ impl ServerExchange {
     ) -> Result<(Self, Vec<u8>), SaslError> {
         let first = ClientFirst::parse(message)
             .ok_or_else(|| SaslError::untold("Invalid SCRAM client first message format"))?;
-        let (credential, proven) = match first.is_token {
-            true => {
-                let token = users.delegation_token(hash, &first.user);
-                token.ok_or_else(|| SaslError::untold("unknown delegation token"))?
-            }
-            false => {
-                let credential = users.scram(hash, &first.user).ok_or_else(|| {
-                    SaslError::untold("Authentication failed: Invalid user credentials")
-                })?;
-                (credential, Proven::user(first.user.clone()))
-            }
+        let (credential, proven) = if first.is_token {
+            let token = users.delegation_token(hash, &first.user);
+            token.ok_or_else(|| SaslError::untold("unknown delegation token"))?
+        } else {
+            let credential = users.scram(hash, &first.user).ok_or_else(|| {
+                SaslError::untold("Authentication failed: Invalid user credentials")
+            })?;
+            (credential, Proven::user(first.user.clone()))
         };
         if !first.asked_for.is_empty() && first.asked_for != first.user {
             return Err(SaslError::Told(
@@ -278,9 +275,10 @@ impl ClientExchange {
         let invalid = || SaslError::untold("the server sent an invalid SCRAM message");
         let message = std::str::from_utf8(message).map_err(|_| invalid())?;
         if let Some(expected) = &self.expected {
-            return match bool::from(message.as_bytes().ct_eq(expected.as_bytes())) {
-                true => Ok(None),
-                false => Err(SaslError::untold("the server's SCRAM signature is invalid")),
+            return if bool::from(message.as_bytes().ct_eq(expected.as_bytes())) {
+                Ok(None)
+            } else {
+                Err(SaslError::untold("the server's SCRAM signature is invalid"))
             };
         }
         let mut parts = message.split(',');

@@ -154,13 +154,14 @@ impl Session {
             found.map(|(_, value)| value.as_str())
         };
         let parse = || {
-            let text = match source.text.contains("${")
+            let text = if source.text.contains("${")
                 && self
                     .own(config::SUBSTITUTION)
                     .unwrap_or(self.server.config.substitutes_variables)
             {
-                true => substitute(source.text, &variable)?,
-                false => source.text.to_owned(),
+                substitute(source.text, &variable)?
+            } else {
+                source.text.to_owned()
             };
             let statement = parse_statement(&text, source.position, &|it| catalog.custom_type(it))?;
             Ok(Parsed { statement, text })

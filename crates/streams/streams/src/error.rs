@@ -84,9 +84,10 @@ impl From<client_core::Error> for Fault {
             ),
             _ => false,
         };
-        match is_transient || error.is_fenced() || error.may_pass() {
-            true => Self::Transient(kafka(&error)),
-            false => Self::Fatal(kafka(&error)),
+        if is_transient || error.is_fenced() || error.may_pass() {
+            Self::Transient(kafka(&error))
+        } else {
+            Self::Fatal(kafka(&error))
         }
     }
 }

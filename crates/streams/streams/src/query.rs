@@ -149,9 +149,10 @@ impl<'a> StoreQuery<'a> {
 
     fn check(&self, partition: i32) -> Result<(), QueryError> {
         let store = || self.descriptor().name.to_string();
-        match (0..self.partition_count()).contains(&partition) {
-            true => Ok(()),
-            false => Err(QueryError::UnknownPartition { store: store(), partition }),
+        if (0..self.partition_count()).contains(&partition) {
+            Ok(())
+        } else {
+            Err(QueryError::UnknownPartition { store: store(), partition })
         }
     }
 

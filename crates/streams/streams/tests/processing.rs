@@ -111,12 +111,11 @@ fn enrich(is_global: bool) -> Topology {
     let (orders, consumed) =
         (strings(&builder, "orders"), Consumed::with(StringSerde, StringSerde));
     let join = |order: &String, price: &String| format!("{order}@{price}");
-    let joined = match is_global {
-        true => {
-            let prices = builder.global_table("prices", consumed, Materialized::default());
-            orders.join_global(&prices, |key, _| key.cloned(), join)
-        }
-        false => orders.join_table(&builder.table("prices", consumed), join, Joined::default()),
+    let joined = if is_global {
+        let prices = builder.global_table("prices", consumed, Materialized::default());
+        orders.join_global(&prices, |key, _| key.cloned(), join)
+    } else {
+        orders.join_table(&builder.table("prices", consumed), join, Joined::default())
     };
     write(&joined, "priced");
     builder.build().unwrap()

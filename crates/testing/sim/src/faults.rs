@@ -175,9 +175,10 @@ impl FaultTargets<'_> {
             Fault::DiskFreed => {
                 disk.set_capacity(u64::MAX);
                 let pause = ms(random.below(1_000));
-                return Some(match random.chance(1, 2) {
-                    true => ProcessFault::Kill { pause },
-                    false => ProcessFault::Stop { pause },
+                return Some(if random.chance(1, 2) {
+                    ProcessFault::Kill { pause }
+                } else {
+                    ProcessFault::Stop { pause }
                 });
             }
             Fault::SlowDisk(longest) => {
@@ -190,9 +191,10 @@ impl FaultTargets<'_> {
             Fault::DiskHealed => {
                 disk.clear_faults();
                 let pause = ms(random.below(1_000));
-                return Some(match std::mem::take(&mut self.syncs_failed) {
-                    true => ProcessFault::PowerLoss { pause },
-                    false => ProcessFault::Kill { pause },
+                return Some(if std::mem::take(&mut self.syncs_failed) {
+                    ProcessFault::PowerLoss { pause }
+                } else {
+                    ProcessFault::Kill { pause }
                 });
             }
             Fault::Clock(skew) => self.broker.set_clock_skew_ms(skew),

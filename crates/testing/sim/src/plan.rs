@@ -410,10 +410,8 @@ impl fmt::Display for Plan {
         for topic in &self.topics {
             let TopicPlan { name, partitions, cleanup, flushed, transactions, settings } = topic;
             let flushed = if *flushed { "flushed" } else { "not flushed" };
-            let flushed = match transactions {
-                true => format!("{flushed}, transactions"),
-                false => flushed.to_owned(),
-            };
+            let flushed =
+                if *transactions { format!("{flushed}, transactions") } else { flushed.to_owned() };
             let settings = joined(settings);
             writeln!(
                 f,

@@ -56,9 +56,10 @@ pub(crate) fn strike(disk: &SimDisk, plan: &Plan, random: &Random) -> Option<Rot
         return None;
     }
     let (start, size, first, last) = found[random.below(found.len() as u64) as usize];
-    let within = match random.chance(1, 8) {
-        true => SIZE.start + random.below(SIZE.end - SIZE.start),
-        false => FROM_MAGIC + random.below(size - FROM_MAGIC),
+    let within = if random.chance(1, 8) {
+        SIZE.start + random.below(SIZE.end - SIZE.start)
+    } else {
+        FROM_MAGIC + random.below(size - FROM_MAGIC)
     };
     // Without size or magic byte, the start of the next batch cannot be found.
     let last = if within <= FROM_MAGIC { segment_end } else { last };

@@ -62,13 +62,12 @@ impl Lookup {
             0 => String::new(),
             count => format!(" (and {count} more)"),
         };
-        let cause = match is_storage_error(error) {
-            true => {
-                "its leader cannot open the log (KAFKA_STORAGE_ERROR)\n  The topic's encryption \
+        let cause = if is_storage_error(error) {
+            "its leader cannot open the log (KAFKA_STORAGE_ERROR)\n  The topic's encryption \
                      key is unavailable, or a disk has failed; the broker's log says which."
-                    .to_owned()
-            }
-            false => advice::shown(&Error::Client(error.clone())),
+                .to_owned()
+        } else {
+            advice::shown(&Error::Client(error.clone()))
         };
         Some(format!("partition {partition} of topic {topic}{others} is unavailable: {cause}"))
     }

@@ -165,9 +165,10 @@ fn parse(body: &[u8]) -> Option<Vec<Connector>> {
         let is_sink = info.kind.as_deref() == Some("sink");
         let group =
             || config("consumer.override.group.id").unwrap_or_else(|| format!("connect-{name}"));
-        let topics = match is_sink {
-            true => config("topics"),
-            false => config("topic").or_else(|| config("kafka.topic")),
+        let topics = if is_sink {
+            config("topics")
+        } else {
+            config("topic").or_else(|| config("kafka.topic"))
         };
         let topics = topics.iter().flat_map(|list| list.split(','));
         for task in &mut tasks {

@@ -153,9 +153,10 @@ impl Console {
 
     /// The servers that this console's user may get to.
     pub(crate) fn reachable(&self) -> SharedWithTenants {
-        match self.0.is_of_tenant {
-            true => self.0.shared.get().copied().unwrap_or_default(),
-            false => SharedWithTenants { connect: true, sql: true },
+        if self.0.is_of_tenant {
+            self.0.shared.get().copied().unwrap_or_default()
+        } else {
+            SharedWithTenants { connect: true, sql: true }
         }
     }
 

@@ -144,12 +144,15 @@ impl Keeper {
         self.kept().await.assistants_may_change.store(may, Ordering::Relaxed);
         let Some(folder) = &self.folder else { return Ok(()) };
         let (path, files) = (folder.join(ASSISTANTS_FILE), self.env.files().clone());
-        let saved = self.env.blocking(move || match may {
-            true => files.write_atomically(path, b"yes\n"),
-            false => match files.remove_file(path) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-                _ => Ok(()),
-            },
+        let saved = self.env.blocking(move || {
+            if may {
+                files.write_atomically(path, b"yes\n")
+            } else {
+                match files.remove_file(path) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+                    _ => Ok(()),
+                }
+            }
         });
         saved.await.map_err(|error| {
             format!("cannot store this setting, so it lasts only until a restart: {error}")
@@ -174,9 +177,10 @@ impl Keeper {
                 let min = if is_starting { PAUSE_STARTING } else { PAUSE_WATCHED };
                 watched = (took * PAUSE_FACTOR_WATCHED).clamp(min, PAUSE_MIN);
                 let partitions: usize = picture.topics.iter().map(|it| it.partitions.len()).sum();
-                unwatched = match has_traffic && partitions <= BUSY_PARTITIONS_MAX {
-                    true => PAUSE_BUSY,
-                    false => (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
+                unwatched = if has_traffic && partitions <= BUSY_PARTITIONS_MAX {
+                    PAUSE_BUSY
+                } else {
+                    (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)
                 };
             }
             if alerted.is_none_or(|at| began.saturating_duration_since(at) >= ALERTS_EVERY) {

@@ -382,9 +382,10 @@ async fn remove(
     admin.remove_voter(id, directory_id).await.map_err(|error| {
         let is_no_voter =
             matches!(error, client_core::Error::Refused { code: ErrorCode::VoterNotFound, .. });
-        match unregisters && (is_no_voter || is_unsupported(&error)) {
-            true => failed("remove KRaft voter", &error),
-            false => error.into(),
+        if unregisters && (is_no_voter || is_unsupported(&error)) {
+            failed("remove KRaft voter", &error)
+        } else {
+            error.into()
         }
     })?;
     terminal.say(format!("Removed  {controller}"))?;

@@ -11,10 +11,8 @@ const CORDONED: Str = Str::from_static("cordoned.log.dirs");
 /// # Errors
 /// The broker is down, or older than Kafka 4.3.
 pub async fn set_cordon(admin: &Admin, node: i32, is_cordoned: bool) -> Result<(), Error> {
-    let change = match is_cordoned {
-        true => ConfigChange::Set(Str::from_static("*")),
-        false => ConfigChange::Delete,
-    };
+    let change =
+        if is_cordoned { ConfigChange::Set(Str::from_static("*")) } else { ConfigChange::Delete };
     admin.alter_configs(BROKER, &Str::from(node.to_string()), vec![(CORDONED, change)]).await
 }
 

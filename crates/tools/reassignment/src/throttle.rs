@@ -141,9 +141,10 @@ pub async fn uncover(admin: &Admin, topics: &[Str], moving: &Reassignments) -> R
             let (done, others): (Vec<&str>, Vec<&str>) = entries.split(',').partition(is_done);
             is_needed |= others.iter().any(|entry| own_entry(entry).is_some());
             if !done.is_empty() {
-                let change = match others.is_empty() {
-                    true => ConfigChange::Delete,
-                    false => ConfigChange::Subtract(done.join(",").into()),
+                let change = if others.is_empty() {
+                    ConfigChange::Delete
+                } else {
+                    ConfigChange::Subtract(done.join(",").into())
                 };
                 changes.push((Str::from_static(name), change));
             }

@@ -209,17 +209,19 @@ impl Parser {
     }
 
     fn literal(&self, c: char) -> String {
-        match self.flags.ignore_case && c.is_alphabetic() {
-            true => self.folded(bracket(&self.range(c, c), false)),
-            false => escaped(c),
+        if self.flags.ignore_case && c.is_alphabetic() {
+            self.folded(bracket(&self.range(c, c), false))
+        } else {
+            escaped(c)
         }
     }
 
     /// Applies Unicode case folding, if it is on; [`Parser::range`] folds ASCII.
     fn folded(&self, class: String) -> String {
-        match self.flags.ignore_case && self.flags.unicode_case {
-            true => format!("(?i:{class})"),
-            false => class,
+        if self.flags.ignore_case && self.flags.unicode_case {
+            format!("(?i:{class})")
+        } else {
+            class
         }
     }
 

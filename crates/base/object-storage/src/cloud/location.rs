@@ -113,9 +113,10 @@ impl Location {
     }
 
     pub(super) fn transport(&self, env: &Env, timeout: Duration) -> Result<Transport, String> {
-        let tls = match self.endpoint.starts_with("https:") {
-            true => tls::Connector::checked(env.files(), self.tls.clone()),
-            false => Ok(tls::Connector::new(self.tls.clone())),
+        let tls = if self.endpoint.starts_with("https:") {
+            tls::Connector::checked(env.files(), self.tls.clone())
+        } else {
+            Ok(tls::Connector::new(self.tls.clone()))
         };
         Ok(Transport::new(env, tls.map_err(|it| it.to_string())?, self.proxy.clone(), timeout))
     }

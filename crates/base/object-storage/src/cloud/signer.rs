@@ -76,9 +76,10 @@ impl HttpService for Signer {
             sign(&mut request, provider, "s3", &self.region).await?;
         }
         let response = self.transport.call(request).await?;
-        match completes && response.status().is_success() {
-            true => completion(response).await,
-            false => Ok(response),
+        if completes && response.status().is_success() {
+            completion(response).await
+        } else {
+            Ok(response)
         }
     }
 }

@@ -119,9 +119,8 @@ fn s3(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Error
 }
 
 fn gcs(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Error> {
-    let default = unread.boolean("gcs.credentials.default")?.map(|default| match default {
-        true => GcsCredentials::ApplicationDefault,
-        false => GcsCredentials::Anonymous,
+    let default = unread.boolean("gcs.credentials.default")?.map(|default| {
+        if default { GcsCredentials::ApplicationDefault } else { GcsCredentials::Anonymous }
     });
     let json = unread.take("gcs.credentials.json").map(GcsCredentials::Json);
     let file = unread.take("gcs.credentials.path").map(GcsCredentials::File);

@@ -67,9 +67,10 @@ fn s3(host: Host<'_>, bucket: &str, options: S3Options, hint: &str) -> Result<Lo
     // A wildcard certificate does not match a bucket name with dots.
     let path_style = options.path_style.unwrap_or_else(|| custom.is_some() || bucket.contains('.'));
     let server = custom.unwrap_or_else(|| cloud::amazon("s3", &region));
-    let endpoint = match path_style {
-        true => format!("{}/{bucket}", endpoint(&server, None)?),
-        false => endpoint(&server, Some(bucket))?,
+    let endpoint = if path_style {
+        format!("{}/{bucket}", endpoint(&server, None)?)
+    } else {
+        endpoint(&server, Some(bucket))?
     };
     let sts = host.get("AWS_ENDPOINT_URL_STS").unwrap_or_else(|| cloud::amazon("sts", &region));
     let credentials = match options.keys {
@@ -170,9 +171,10 @@ fn endpoint(url: &str, subdomain: Option<&str>) -> Result<String, Error> {
 
 fn check_name(what: &str, name: &str) -> Result<(), Error> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    match name.bytes().all(is_allowed) && name.bytes().any(|byte| byte.is_ascii_alphanumeric()) {
-        true => Ok(()),
-        false => Err(Error::invalid(format!("{name:?} is not a valid {what}"))),
+    if name.bytes().all(is_allowed) && name.bytes().any(|byte| byte.is_ascii_alphanumeric()) {
+        Ok(())
+    } else {
+        Err(Error::invalid(format!("{name:?} is not a valid {what}")))
     }
 }
 

@@ -300,9 +300,10 @@ impl Cluster {
         &self,
         request: &R,
     ) -> Result<R::Response, Error> {
-        match self.0.config.controllers {
-            true => self.control().await?.call(request).await,
-            false => self.call(request).await,
+        if self.0.config.controllers {
+            self.control().await?.call(request).await
+        } else {
+            self.call(request).await
         }
     }
 

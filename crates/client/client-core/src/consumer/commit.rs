@@ -126,9 +126,10 @@ impl Consumer {
             let (cluster, offsets) = (&self.cluster, &offsets);
             let retries = self.is_long_lived;
             let commit = |member| async move {
-                match retries {
-                    true => commit_offsets(cluster, &member, offsets).await,
-                    false => offsets::commit(cluster, &member, offsets).await,
+                if retries {
+                    commit_offsets(cluster, &member, offsets).await
+                } else {
+                    offsets::commit(cluster, &member, offsets).await
                 }
             };
             match &self.group_state {

@@ -117,9 +117,10 @@ impl Fetches {
             }
             leader.session.restart();
         }
-        let delta = match self.is_long_lived {
-            true => leader.session.next(&asked),
-            false => FetchDelta::without_session(&asked),
+        let delta = if self.is_long_lived {
+            leader.session.next(&asked)
+        } else {
+            FetchDelta::without_session(&asked)
         };
         let request = request(config, &delta, wait);
         let with_ids = asked.values().all(|wanted| !wanted.topic_id.is_zero());

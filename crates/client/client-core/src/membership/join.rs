@@ -64,9 +64,10 @@ impl Membership {
         self.member_id = joined.member_id.clone().detach();
         self.generation_id = joined.generation_id;
         let protocol_name = joined.protocol_name.clone().unwrap_or_default().detach();
-        let assignments = match joined.leader == joined.member_id && !joined.skip_assignment {
-            true => assignments(protocol, joined).await?,
-            false => Vec::new(),
+        let assignments = if joined.leader == joined.member_id && !joined.skip_assignment {
+            assignments(protocol, joined).await?
+        } else {
+            Vec::new()
         };
         let request = SyncGroupRequest {
             group_id: self.config.group_id.clone(),

@@ -156,9 +156,12 @@ impl Sent {
     }
 
     fn read(&self, response: &ProduceResponse) -> Result<i64, Error> {
-        let topics = response.responses.iter().filter(|topic| match topic.name.is_empty() {
-            true => topic.topic_id == self.topic.id,
-            false => topic.name == self.topic.name,
+        let topics = response.responses.iter().filter(|topic| {
+            if topic.name.is_empty() {
+                topic.topic_id == self.topic.id
+            } else {
+                topic.name == self.topic.name
+            }
         });
         let mut partitions = topics.flat_map(|topic| &topic.partition_responses);
         let answer = partitions.find(|answer| answer.index == self.partition);

@@ -171,9 +171,10 @@ async fn offsets_are_committed_and_aborted_with_their_transaction() {
             for (numbers, commits) in [(0..4, false), (4..8, true)] {
                 producer.begin_transaction().unwrap();
                 send(&producer, topic, numbers).await;
-                match commits {
-                    true => producer.commit_transaction().await.unwrap(),
-                    false => producer.abort_transaction().await.unwrap(),
+                if commits {
+                    producer.commit_transaction().await.unwrap()
+                } else {
+                    producer.abort_transaction().await.unwrap()
                 }
             }
             let member = reader(config).set("group.id", topic).set("group.protocol", protocol);

@@ -105,9 +105,10 @@ fn a_lost_member_cannot_commit_until_it_has_joined_again() {
         for is_removed in [true, false] {
             member.set_owned(until(&member, |it| it.target.active.len() == 4).await);
             member.commit(&offsets).await.unwrap();
-            match is_removed {
-                true => remove_streams_member(cluster, &"app".into(), "one".into()).await.unwrap(),
-                false => cluster.env().sleep(2 * MINUTE).await,
+            if is_removed {
+                remove_streams_member(cluster, &"app".into(), "one".into()).await.unwrap()
+            } else {
+                cluster.env().sleep(2 * MINUTE).await
             }
             assert!(
                 member

@@ -169,9 +169,10 @@ impl FileSourceTask {
         self.follow().map_err(|error| {
             let reason = format!("{}: {error}", self.path);
             // A rotated file may get its owner a moment later.
-            match self.file.is_some() && error.kind() != io::ErrorKind::InvalidData {
-                true => Error::Retry(reason),
-                false => Error::Failed(reason),
+            if self.file.is_some() && error.kind() != io::ErrorKind::InvalidData {
+                Error::Retry(reason)
+            } else {
+                Error::Failed(reason)
             }
         })
     }

@@ -131,9 +131,10 @@ fn report(topic: &Topic, record: &SinkRecord, reply: &Reply<'_>) -> ProducerReco
     let input = input.into_iter().map(|(name, value)| (name, value.map(Bytes::from)));
     let headers = input.chain(reply.headers.iter().map(|(name, value)| (*name, Some(cut(value)))));
     let text = cut(reply.text);
-    let value = match topic.is_json {
-        true => serde_json::json!(String::from_utf8_lossy(&text)).to_string().into(),
-        false => text,
+    let value = if topic.is_json {
+        serde_json::json!(String::from_utf8_lossy(&text)).to_string().into()
+    } else {
+        text
     };
     ProducerRecord {
         topic: topic.name.clone(),

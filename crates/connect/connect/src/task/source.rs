@@ -80,9 +80,10 @@ impl SourceRun<'_> {
             return Ok(());
         }
         let name = &self.context.id.connector;
-        let offsets = match self.transactions.is_some() {
-            true => self.offsets.read_last(name).await,
-            false => self.offsets.read(name).await,
+        let offsets = if self.transactions.is_some() {
+            self.offsets.read_last(name).await
+        } else {
+            self.offsets.read(name).await
         };
         let offsets = offsets.map_err(|error| Error::Retry(error.message))?;
         self.handover.start_from(offsets.clone());

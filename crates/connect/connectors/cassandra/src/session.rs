@@ -174,9 +174,10 @@ impl Connection {
             return Err(wrong(format!("has primary key columns that are not mapped: {missing}")));
         }
         let insert = self.prepare(table, &insert(table)).await?;
-        let delete = match table.deletes && mapped == all && mapped != key {
-            true => Some(self.prepare(table, &delete(table, &key)).await?),
-            false => None,
+        let delete = if table.deletes && mapped == all && mapped != key {
+            Some(self.prepare(table, &delete(table, &key)).await?)
+        } else {
+            None
         };
         Ok(Writer { insert, delete, key })
     }

@@ -121,9 +121,10 @@ impl Hash {
 
     fn of(&self, text: &str) -> String {
         let mut input = self.salt.as_bytes().to_vec();
-        match self.is_v2 {
-            true => input.extend_from_slice(text.as_bytes()),
-            false => serialize(text, &mut input),
+        if self.is_v2 {
+            input.extend_from_slice(text.as_bytes())
+        } else {
+            serialize(text, &mut input)
         }
         let mut hash = match self.algorithm {
             Algorithm::Md5 => hex::encode(&Md5::digest(&input)),

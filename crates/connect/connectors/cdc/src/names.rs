@@ -9,9 +9,8 @@ pub(crate) fn topic(parts: &[&str], delimiter: &str) -> String {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let joined = parts.join(delimiter);
     // Characters beyond 16 bits count twice, as they do in Java.
-    let replaced = joined.chars().flat_map(|c| match allowed(c) {
-        true => std::iter::repeat_n(c, 1),
-        false => std::iter::repeat_n('_', c.len_utf16()),
+    let replaced = joined.chars().flat_map(|c| {
+        if allowed(c) { std::iter::repeat_n(c, 1) } else { std::iter::repeat_n('_', c.len_utf16()) }
     });
     let name: String = replaced.take(TOPIC_LENGTH_MAX).collect();
     match name.as_str() {

@@ -102,9 +102,10 @@ impl Options {
         let transactions = settings
             .boolean(&s::TRANSACTIONS)?
             .then(|| names::topic(&[&prefix, transaction_topic], &delimiter).into());
-        let headers = match settings.boolean(&s::CONTEXT_HEADERS)? {
-            true => context_headers(env, &prefix, kind),
-            false => Vec::new(),
+        let headers = if settings.boolean(&s::CONTEXT_HEADERS)? {
+            context_headers(env, &prefix, kind)
+        } else {
+            Vec::new()
         };
         Ok(Options {
             settings_fingerprint: crate::progress::settings_fingerprint(settings),

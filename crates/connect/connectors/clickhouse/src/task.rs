@@ -213,9 +213,10 @@ impl SinkTask for Task {
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error> {
-        match self.config.exactly_once {
-            true => self.put_once(records).await,
-            false => self.writer.insert(records, None).await,
+        if self.config.exactly_once {
+            self.put_once(records).await
+        } else {
+            self.writer.insert(records, None).await
         }
     }
 

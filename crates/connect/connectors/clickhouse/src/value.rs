@@ -73,9 +73,10 @@ fn as_string(
 ) -> Result<(), String> {
     let mut json = Vec::new();
     physical(&mut json, value, schema, &ColumnType::Any, dates)?;
-    match json.starts_with(b"\"") {
-        true => out.append(&mut json),
-        false => string(out, &json),
+    if json.starts_with(b"\"") {
+        out.append(&mut json)
+    } else {
+        string(out, &json)
     }
     Ok(())
 }
@@ -161,9 +162,10 @@ fn object(
         let name = key.as_text().map(|name| element_name(column, name));
         let mut json = Vec::new();
         write(&mut json, name.as_ref().unwrap_or(&key), key_schema, key_type, dates)?;
-        match json.starts_with(b"\"") {
-            true => out.append(&mut json),
-            false => string(out, &json),
+        if json.starts_with(b"\"") {
+            out.append(&mut json)
+        } else {
+            string(out, &json)
         }
         out.push(b':');
         let name = name.as_ref().and_then(Value::as_text);

@@ -172,9 +172,10 @@ impl<'a> Rules<'a> {
                 return Err(format!("{rule} must be an object with {}", keys.join(", ")));
             }
         }
-        match self.get("odds").is_some_and(|it| it.as_number().is_none()) {
-            true => Err("odds must be a number".to_owned()),
-            false => Ok(self),
+        if self.get("odds").is_some_and(|it| it.as_number().is_none()) {
+            Err("odds must be a number".to_owned())
+        } else {
+            Ok(self)
         }
     }
 

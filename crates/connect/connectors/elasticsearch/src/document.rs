@@ -56,10 +56,7 @@ pub(crate) fn append(
     if action == "update" {
         target["retry_on_conflict"] = 5.into();
     }
-    let document = match is_gone {
-        true => None,
-        false => Some(document(config, record, writer)?),
-    };
+    let document = if is_gone { None } else { Some(document(config, record, writer)?) };
     out.extend_from_slice(json!({ action: target }).to_string().as_bytes());
     out.push(b'\n');
     if let Some(document) = document {
@@ -87,9 +84,10 @@ pub(crate) fn id(key: &Data) -> Result<String, Refused> {
             None => return Err(Refused("a document ID must be a string or an integer".to_owned())),
         },
     };
-    match id.is_empty() {
-        true => Err(Refused("an empty key cannot be a document ID".to_owned())),
-        false => Ok(id),
+    if id.is_empty() {
+        Err(Refused("an empty key cannot be a document ID".to_owned()))
+    } else {
+        Ok(id)
     }
 }
 
@@ -174,12 +172,11 @@ fn as_lists(schema: &Arc<Schema>, compact_maps: bool) -> Arc<Schema> {
         Kind::Array(element) => Kind::Array(as_lists(element, compact_maps)),
         Kind::Map(key, value) => {
             let value = as_lists(value, compact_maps);
-            match is_list(key, compact_maps) {
-                true => {
-                    let fields = [("key", (**key).clone()), ("value", (*value).clone())];
-                    Kind::Array(Arc::new(Schema::of_fields(fields)))
-                }
-                false => Kind::Map(Arc::clone(key), value),
+            if is_list(key, compact_maps) {
+                let fields = [("key", (**key).clone()), ("value", (*value).clone())];
+                Kind::Array(Arc::new(Schema::of_fields(fields)))
+            } else {
+                Kind::Map(Arc::clone(key), value)
             }
         }
         Kind::Struct(fields) => {

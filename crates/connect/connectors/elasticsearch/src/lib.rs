@@ -191,8 +191,9 @@ async fn check(env: &Env, config: &Config, settings: &Settings, report: &mut Rep
             Err(error) => return report.bad("indices", error.to_string()),
         }
     }
-    match indices.is_empty() {
-        true => report.warning("indices", "they cannot be checked until records arrive"),
-        false => report.good("indices", indices.join(", ")),
+    if indices.is_empty() {
+        report.warning("indices", "they cannot be checked until records arrive")
+    } else {
+        report.good("indices", indices.join(", "))
     }
 }

@@ -360,11 +360,10 @@ fn resources(
 ) -> Result<Vec<(String, String)>, SettingError> {
     let word = settings.required(kind)?.to_ascii_lowercase();
     let pairs = pairs(settings, mapping)?;
-    match ["disabled", "none"].contains(&word.as_str()) == pairs.is_empty() {
-        true => Ok(pairs),
-        false => {
-            Err(SettingError::new(mapping.name, format!("must be set together with {}", kind.name)))
-        }
+    if ["disabled", "none"].contains(&word.as_str()) == pairs.is_empty() {
+        Ok(pairs)
+    } else {
+        Err(SettingError::new(mapping.name, format!("must be set together with {}", kind.name)))
     }
 }
 
@@ -460,9 +459,10 @@ fn nodes(settings: &Settings) -> Result<Nodes, SettingError> {
     let secure = texts.iter().any(|text| text.to_ascii_lowercase().starts_with("https://"));
     let (mut nodes, mut auth) = (Vec::new(), None);
     for text in texts {
-        let text = match text.contains("://") {
-            true => text.to_owned(),
-            false => format!("http{}://{text}", if secure { "s" } else { "" }),
+        let text = if text.contains("://") {
+            text.to_owned()
+        } else {
+            format!("http{}://{text}", if secure { "s" } else { "" })
         };
         let (node, user) = Endpoint::parse(&URL, &text)?;
         if node.target.contains('?') {
@@ -471,8 +471,9 @@ fn nodes(settings: &Settings) -> Result<Nodes, SettingError> {
         nodes.push(node);
         auth = auth.or(user);
     }
-    match nodes.is_empty() {
-        true => Err(SettingError::new(URL.name, "must list at least one URL")),
-        false => Ok((nodes, auth)),
+    if nodes.is_empty() {
+        Err(SettingError::new(URL.name, "must list at least one URL"))
+    } else {
+        Ok((nodes, auth))
     }
 }

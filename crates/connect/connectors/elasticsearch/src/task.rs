@@ -199,10 +199,7 @@ impl Task {
             bulk.records.push(record);
             bulk.lines.push(lines);
         }
-        match bulk.records.is_empty() {
-            true => Ok(()),
-            false => self.send(bulk).await,
-        }
+        if bulk.records.is_empty() { Ok(()) } else { self.send(bulk).await }
     }
 
     /// Sends a bulk request. One that is refused as a whole, as for its size, is halved until it is

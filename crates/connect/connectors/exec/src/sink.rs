@@ -132,12 +132,11 @@ impl Task {
         line.extend_from_slice(b"]}");
         let Response { safe, refused } = self.ask(&line).await?;
         report(&*self.errors, &told, refused).await?;
-        match safe {
-            true => self.forget(),
-            false => {
-                self.kept.extend(told.into_iter().cloned());
-                self.kept_bytes += line.len();
-            }
+        if safe {
+            self.forget()
+        } else {
+            self.kept.extend(told.into_iter().cloned());
+            self.kept_bytes += line.len();
         }
         Ok(())
     }

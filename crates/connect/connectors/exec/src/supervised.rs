@@ -67,10 +67,7 @@ impl Supervised {
     /// Hears how the program has ended, whose output is closed. `None`: it says that all is good.
     pub(crate) async fn ended(&mut self) -> Option<Error> {
         let End { is_good, reason } = self.process.take()?.end().await;
-        match is_good {
-            true => None,
-            false => Some(self.error(&reason)),
-        }
+        if is_good { None } else { Some(self.error(&reason)) }
     }
 
     /// Kills the program, which does not do what it should, and tells what comes next.

@@ -156,14 +156,15 @@ pub(super) fn read(settings: &Settings) -> Result<Config, SettingError> {
         headers.retain(|(name, _)| name != "content-type");
         headers.push(("content-type".to_owned(), kind.trim().to_owned()));
     }
-    let batch = match settings.boolean(&BATCHING)? {
-        false => Batch::single(),
-        true => Batch {
+    let batch = if settings.boolean(&BATCHING)? {
+        Batch {
             size: usize::try_from(settings.integer(&SIZE)?).unwrap_or(1),
             prefix: settings.required(&PREFIX)?.to_owned(),
             separator: settings.required(&SEPARATOR)?.to_owned(),
             suffix: settings.required(&SUFFIX)?.to_owned(),
-        },
+        }
+    } else {
+        Batch::single()
     };
     let has_own_tls = settings.given("http.ssl.truststore.location").is_some();
     Ok(Config {

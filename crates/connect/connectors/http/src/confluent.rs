@@ -322,14 +322,10 @@ fn batch(settings: &Settings, is_json: bool) -> Result<Batch, SettingError> {
     let is_bare =
         text(&PREFIX)?.is_empty() && text(&SUFFIX)?.is_empty() && text(&SEPARATOR)? == ",";
     let needs_array = is_json && size > 1 && is_bare && settings.given(ARRAY.name).is_none();
-    Ok(match is_array || needs_array {
-        true => Batch { size, prefix: "[".into(), separator: ",".into(), suffix: "]".into() },
-        false => Batch {
-            size,
-            prefix: text(&PREFIX)?,
-            separator: text(&SEPARATOR)?,
-            suffix: text(&SUFFIX)?,
-        },
+    Ok(if is_array || needs_array {
+        Batch { size, prefix: "[".into(), separator: ",".into(), suffix: "]".into() }
+    } else {
+        Batch { size, prefix: text(&PREFIX)?, separator: text(&SEPARATOR)?, suffix: text(&SUFFIX)? }
     })
 }
 

@@ -120,9 +120,8 @@ fn a_task_gives_up_when_the_settings_say_so() {
 
 #[test]
 fn addresses_methods_and_deletions_follow_the_record() {
-    let server = Server::new(|seen| match seen.body.contains('2') {
-        true => (422, "no twos".to_owned()),
-        false => (200, String::new()),
+    let server = Server::new(|seen| {
+        if seen.body.contains('2') { (422, "no twos".to_owned()) } else { (200, String::new()) }
     });
     server.run(async |env| {
         let errors = Arc::<Reported>::default();

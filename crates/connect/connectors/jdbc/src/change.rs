@@ -300,9 +300,10 @@ impl Reader {
                         self.add(made, &name, schema, Origin::Header(name.clone()))?;
                     }
                 }
-                match made.columns.is_empty() {
-                    true => Err(Refused("the record has no header for the primary key".to_owned())),
-                    false => Ok(()),
+                if made.columns.is_empty() {
+                    Err(Refused("the record has no header for the primary key".to_owned()))
+                } else {
+                    Ok(())
                 }
             }
         }
@@ -361,9 +362,10 @@ impl Reader {
             Some((of, name)) => of == topic && name == field,
             None => entry == field,
         };
-        match self.config.include.is_empty() {
-            false => self.config.include.iter().any(names),
-            true => !self.config.exclude.iter().any(names),
+        if self.config.include.is_empty() {
+            !self.config.exclude.iter().any(names)
+        } else {
+            self.config.include.iter().any(names)
         }
     }
 }

@@ -67,9 +67,10 @@ pub(crate) async fn check_server(
     let is_there = match address {
         Address::Sqlite(path) => {
             let is_there = env.files().exists(path).unwrap_or(false);
-            match is_there {
-                true => report.good("file", path),
-                false => report.bad("file", format!("{path} does not exist")),
+            if is_there {
+                report.good("file", path)
+            } else {
+                report.bad("file", format!("{path} does not exist"))
             }
             is_there
         }
@@ -137,9 +138,10 @@ fn check_file(env: &Env, config: &Config, path: &str, report: &mut Report) -> bo
         return false;
     }
     report.good("file", format!("{path} will be created"));
-    match config.create {
-        true => report.good("tables", "the tables will be created"),
-        false => report.bad("tables", "a new database file has no tables; set auto.create=true"),
+    if config.create {
+        report.good("tables", "the tables will be created")
+    } else {
+        report.bad("tables", "a new database file has no tables; set auto.create=true")
     }
     false
 }

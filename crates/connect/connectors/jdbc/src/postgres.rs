@@ -266,9 +266,10 @@ fn statement(rows: &Rows<'_>) -> String {
             let key = quoted[..*keys].join(", ");
             let set = quoted[*keys..].iter().map(|name| format!("{name} = EXCLUDED.{name}"));
             let set = set.collect::<Vec<_>>().join(", ");
-            match set.is_empty() {
-                true => format!("{insert} ON CONFLICT ({key}) DO NOTHING"),
-                false => format!("{insert} ON CONFLICT ({key}) DO UPDATE SET {set}"),
+            if set.is_empty() {
+                format!("{insert} ON CONFLICT ({key}) DO NOTHING")
+            } else {
+                format!("{insert} ON CONFLICT ({key}) DO UPDATE SET {set}")
             }
         }
     }

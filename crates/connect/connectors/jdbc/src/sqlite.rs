@@ -170,9 +170,10 @@ fn statement(rows: &Rows<'_>) -> String {
             }
             let set = rest.iter().map(|name| format!("{name} = excluded.{name}"));
             let set = set.collect::<Vec<_>>().join(", ");
-            match set.is_empty() {
-                true => format!("{insert} ON CONFLICT DO NOTHING"),
-                false => format!("{insert} ON CONFLICT ({}) DO UPDATE SET {set}", key.join(", ")),
+            if set.is_empty() {
+                format!("{insert} ON CONFLICT DO NOTHING")
+            } else {
+                format!("{insert} ON CONFLICT ({}) DO UPDATE SET {set}", key.join(", "))
             }
         }
     }

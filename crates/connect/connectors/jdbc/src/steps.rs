@@ -42,10 +42,7 @@ pub(crate) fn steps<'a>(
     for table in tables {
         let reduces = insert == InsertMode::Upsert && !needs_all(&table[0].shape.table);
         for stage in table.chunk_by(|before, after| in_one_stage(before, after, reduces)) {
-            match reduces {
-                true => reduced(stage, &mut steps),
-                false => as_it_came(stage, insert, &mut steps),
-            }
+            if reduces { reduced(stage, &mut steps) } else { as_it_came(stage, insert, &mut steps) }
         }
     }
     steps

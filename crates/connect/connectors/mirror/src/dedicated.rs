@@ -82,9 +82,10 @@ pub fn dedicated_workers(
             }
         }
     }
-    match has_flow {
-        true => Ok((workers, warnings)),
-        false => Err(SettingError::new("clusters", "no flow is enabled; add A->B.enabled=true")),
+    if has_flow {
+        Ok((workers, warnings))
+    } else {
+        Err(SettingError::new("clusters", "no flow is enabled; add A->B.enabled=true"))
     }
 }
 

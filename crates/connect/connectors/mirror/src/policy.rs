@@ -38,9 +38,10 @@ impl Policy {
 
     /// The name on the target of a topic of the source.
     pub(crate) fn remote_name(&self, topic: &str) -> String {
-        match self.is_renamed(topic) {
-            true => format!("{}{}{topic}", self.source, self.separator),
-            false => topic.to_owned(),
+        if self.is_renamed(topic) {
+            format!("{}{}{topic}", self.source, self.separator)
+        } else {
+            topic.to_owned()
         }
     }
 

@@ -130,9 +130,10 @@ impl Connection {
         let set = Deployment { has_retryable_writes: retries, ..open(discovering)? };
         let is_primary =
             hello.get_bool("isWritablePrimary").or_else(|_| hello.get_bool("ismaster"));
-        match is_primary.unwrap_or(false) && limited(PROBE_TIMEOUT, set.hello()).await.is_err() {
-            true => Ok(Deployment { is_pinned: true, ..seed }),
-            false => Ok(set),
+        if is_primary.unwrap_or(false) && limited(PROBE_TIMEOUT, set.hello()).await.is_err() {
+            Ok(Deployment { is_pinned: true, ..seed })
+        } else {
+            Ok(set)
         }
     }
 

@@ -90,13 +90,15 @@ fn no_server(message: &str) -> Error {
         format!("{address}: {}", state.unwrap_or_default())
     };
     let servers: Vec<String> = message.split("Address: ").skip(1).map(describe).collect();
-    let text = match servers.is_empty() {
-        true => message.to_owned(),
-        false => format!("no suitable MongoDB server is available ({})", servers.join("; ")),
+    let text = if servers.is_empty() {
+        message.to_owned()
+    } else {
+        format!("no suitable MongoDB server is available ({})", servers.join("; "))
     };
-    match servers.iter().all(|server| server.contains("ertificate")) && !servers.is_empty() {
-        true => Error::Tls(text),
-        false => Error::Unavailable(text),
+    if servers.iter().all(|server| server.contains("ertificate")) && !servers.is_empty() {
+        Error::Tls(text)
+    } else {
+        Error::Unavailable(text)
     }
 }
 
@@ -114,9 +116,10 @@ impl From<java_compat::Error> for Error {
 
 impl From<Error> for connector::Error {
     fn from(error: Error) -> Self {
-        match error.is_retriable() {
-            true => connector::Error::Retry(error.to_string()),
-            false => connector::Error::Failed(error.to_string()),
+        if error.is_retriable() {
+            connector::Error::Retry(error.to_string())
+        } else {
+            connector::Error::Failed(error.to_string())
         }
     }
 }

@@ -96,9 +96,10 @@ impl Uri {
         let parsed = parsed.map_err(|error| {
             // The driver quotes what it cannot parse, which may be part of the password.
             let escaped = text.matches('@').count() == usize::from(authority.contains('@'));
-            invalid(match escaped {
-                true => error.kind.to_string(),
-                false => "is invalid; percent-encode the user name and the password".to_owned(),
+            invalid(if escaped {
+                error.kind.to_string()
+            } else {
+                "is invalid; percent-encode the user name and the password".to_owned()
             })
         })?;
         let acknowledgment = parsed.write_concern.as_ref().and_then(|concern| concern.w.as_ref());
@@ -126,9 +127,10 @@ impl Uri {
     ) -> Result<(), SettingError> {
         let path = |setting: &Setting| {
             let path = settings.required(setting)?.trim();
-            match [".jks", ".p12", ".pfx"].iter().any(|ending| path.ends_with(ending)) {
-                true => Err(SettingError::new(setting.name, format!("is not PEM: {ONLY_PEM}"))),
-                false => Ok((!path.is_empty()).then(|| PathBuf::from(path))),
+            if [".jks", ".p12", ".pfx"].iter().any(|ending| path.ends_with(ending)) {
+                Err(SettingError::new(setting.name, format!("is not PEM: {ONLY_PEM}")))
+            } else {
+                Ok((!path.is_empty()).then(|| PathBuf::from(path)))
             }
         };
         (self.ca_file, self.certificate_file) = (path(truststore)?, path(keystore)?);

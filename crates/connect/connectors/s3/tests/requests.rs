@@ -299,14 +299,17 @@ fn a_time_field_has_the_unit_of_its_logical_type() {
 
 #[test]
 fn a_role_is_assumed_again_before_it_expires() {
-    let server = Server::new(|request| match request.body.contains("Action=AssumeRole") {
-        true => (
+    let server = Server::new(|request| {
+        if request.body.contains("Action=AssumeRole") {
+            (
             200,
             "<AccessKeyId>TEMP</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t\
              </SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration>"
                 .to_owned(),
-        ),
-        false => accept(request),
+        )
+        } else {
+            accept(request)
+        }
     });
     server.run(async |env| {
         let given = settings(&[

@@ -429,9 +429,10 @@ fn shape(settings: &Settings, setting: &Setting) -> Result<Option<Schema>, Setti
     let wrong = |reason: String| SettingError::new(setting.name, reason);
     let json = serde_json::from_str(text).map_err(|error| wrong(error.to_string()))?;
     let schema = schema(&json).map_err(wrong)?;
-    match schema.fields().is_empty() {
-        true => Err(wrong("must be a STRUCT with at least one field".to_owned())),
-        false => Ok(Some(schema)),
+    if schema.fields().is_empty() {
+        Err(wrong("must be a STRUCT with at least one field".to_owned()))
+    } else {
+        Ok(Some(schema))
     }
 }
 

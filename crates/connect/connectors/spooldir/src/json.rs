@@ -73,9 +73,10 @@ impl Json {
         loop {
             let piece = self.text.fill_buf().map_err(|error| reason(&error))?;
             if piece.is_empty() {
-                return match nesting.depth == 0 && !nesting.in_text {
-                    true => Ok(true),
-                    false => Err("the file ends in the middle of a JSON value".to_owned()),
+                return if nesting.depth == 0 && !nesting.in_text {
+                    Ok(true)
+                } else {
+                    Err("the file ends in the middle of a JSON value".to_owned())
                 };
             }
             let end = nesting.end(piece);

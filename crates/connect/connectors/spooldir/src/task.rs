@@ -202,9 +202,10 @@ impl Task {
             input.offset = offset(input.count, input.modified_ms);
             last.source_offset = Arc::clone(&input.offset);
         }
-        match is_open {
-            true => self.current = Some((input, file)),
-            false => self.read.push(input),
+        if is_open {
+            self.current = Some((input, file));
+        } else {
+            self.read.push(input)
         }
         records
     }

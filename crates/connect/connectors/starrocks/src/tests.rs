@@ -78,9 +78,12 @@ fn a_lost_answer_doubles_nothing() {
 
 #[test]
 fn a_bad_row_goes_alone() {
-    let server = cluster(|seen| match seen.body.contains("\"n\":3") {
-        true => r#"{"Status": "Fail", "Message": "too many filtered rows"}"#,
-        false => r#"{"Status": "Success"}"#,
+    let server = cluster(|seen| {
+        if seen.body.contains("\"n\":3") {
+            r#"{"Status": "Fail", "Message": "too many filtered rows"}"#
+        } else {
+            r#"{"Status": "Success"}"#
+        }
     });
     server.run(async |env| {
         let errors = Arc::<Reported>::default();

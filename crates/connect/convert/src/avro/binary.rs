@@ -239,10 +239,10 @@ fn read_union(rest: &mut Bytes, nodes: &[Node]) -> Result<Value, Error> {
     }
     let fields = nodes.iter().enumerate().filter(|(_, node)| !matches!(node.form, Form::Null));
     let mut value = Some(value);
-    let values = fields.map(|(this, _)| match this == at {
-        true => value.take().unwrap_or(Value::Null),
-        false => Value::Null,
-    });
+    let values =
+        fields.map(
+            |(this, _)| if this == at { value.take().unwrap_or(Value::Null) } else { Value::Null },
+        );
     Ok(Value::Struct(values.collect()))
 }
 

@@ -66,9 +66,10 @@ pub(super) fn is_map_key(key: &Schema) -> bool {
 
 /// The name of a record or an enum in Avro.
 pub(super) fn full_name(name: &str, options: Options) -> Cow<'_, str> {
-    match options.scrub {
-        true => name.split('.').map(scrubbed).collect::<Vec<_>>().join(".").into(),
-        false => name.into(),
+    if options.scrub {
+        name.split('.').map(scrubbed).collect::<Vec<_>>().join(".").into()
+    } else {
+        name.into()
     }
 }
 

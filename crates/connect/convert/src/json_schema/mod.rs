@@ -111,9 +111,10 @@ fn make(settings: &Settings, side: Side) -> Result<Box<dyn Converter>, SettingEr
 impl Converter for JsonSchemaConverter {
     fn write(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>, Error> {
         let Some(schema) = &data.schema else {
-            return match data.value.is_null() {
-                true => Ok(None),
-                false => Err(Error::data("JsonSchemaConverter requires data with a schema")),
+            return if data.value.is_null() {
+                Ok(None)
+            } else {
+                Err(Error::data("JsonSchemaConverter requires data with a schema"))
             };
         };
         let options = self.options;

@@ -98,18 +98,20 @@ impl Reader {
         self.unions += 1;
         let others = shapes.iter().filter(|shape| !is_null(shape)).enumerate();
         let fields = others.map(|(at, shape)| {
-            let name = match self.options.generalized {
-                true => format!("connect_union_field_{at}"),
-                false => format!("{ONE_OF}.field.{at}"),
+            let name = if self.options.generalized {
+                format!("connect_union_field_{at}")
+            } else {
+                format!("{ONE_OF}.field.{at}")
             };
             Ok((name, self.shape(shape)?.optional()))
         });
         let fields: Vec<_> = fields.collect::<Result<_, Error>>()?;
         let mut schema = Schema::of_fields(fields);
         schema.optional = shapes.iter().any(is_null);
-        Ok(match self.options.generalized {
-            true => schema.parameter(registered::UNION, &*name).named(name),
-            false => schema.named(ONE_OF),
+        Ok(if self.options.generalized {
+            schema.parameter(registered::UNION, &*name).named(name)
+        } else {
+            schema.named(ONE_OF)
         })
     }
 

@@ -153,12 +153,11 @@ impl Reader {
             });
         }
         let schema = Schema::of_fields(schemas).optional();
-        let schema = match self.options.generalized {
-            true => schema.named(oneof).parameter(registered::UNION, oneof),
-            false => {
-                let full_name = format!("{}.{oneof}", message.full_name);
-                schema.named(format!("{UNION}.{}", self.name(&full_name)))
-            }
+        let schema = if self.options.generalized {
+            schema.named(oneof).parameter(registered::UNION, oneof)
+        } else {
+            let full_name = format!("{}.{oneof}", message.full_name);
+            schema.named(format!("{UNION}.{}", self.name(&full_name)))
         };
         let index = if self.options.union_index { format!("_{index}") } else { String::new() };
         made.schemas.push((format!("{oneof}{index}"), schema));

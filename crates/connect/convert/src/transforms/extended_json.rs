@@ -281,9 +281,10 @@ fn widest_number<'a>(values: impl Iterator<Item = &'a Bson>) -> Option<Kind> {
             _ => return None,
         }
     }
-    match has_double {
-        true => fits_double.then_some(Kind::Float64),
-        false => Some(if has_long { Kind::Int64 } else { Kind::Int32 }),
+    if has_double {
+        fits_double.then_some(Kind::Float64)
+    } else {
+        Some(if has_long { Kind::Int64 } else { Kind::Int32 })
     }
 }
 

@@ -175,9 +175,10 @@ impl UnwrapDocument {
         let id = extended_json::parse(id.ok_or("the key has no string field id")?)?;
         add_headers(&self.headers, &mut record);
         let event = std::mem::replace(&mut record.value, Data::NULL);
-        let state = match event.value.is_null() {
-            true => (self.deletes == Deletes::Rewrite { with_tombstone: true }).then(Document::new),
-            false => self.state(&event, &id)?,
+        let state = if event.value.is_null() {
+            (self.deletes == Deletes::Rewrite { with_tombstone: true }).then(Document::new)
+        } else {
+            self.state(&event, &id)?
         };
         let Some(state) = state else { return Ok(None) };
         record.key = self.data(None, Document::from([("id".to_owned(), id)]), Vec::new())?;

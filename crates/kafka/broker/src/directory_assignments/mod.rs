@@ -141,9 +141,10 @@ impl Assignments {
                 let _ = accepted.send(());
             }
         }
-        match sent.is_empty() {
-            true => self.failures = 0,
-            false => self.failed(sent),
+        if sent.is_empty() {
+            self.failures = 0;
+        } else {
+            self.failed(sent)
         }
     }
 

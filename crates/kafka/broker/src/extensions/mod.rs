@@ -67,11 +67,10 @@ fn authorized<R: ExtensionRequest>(
     tags: &TaggedFields,
 ) -> Option<Result<R, Refused>> {
     let message = R::from_tags(tags)?;
-    Some(match request.may(Operation::Alter, Resource::Cluster) {
-        true => {
-            message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string())))
-        }
-        false => Err(denied("Alter")),
+    Some(if request.may(Operation::Alter, Resource::Cluster) {
+        message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string())))
+    } else {
+        Err(denied("Alter"))
     })
 }
 

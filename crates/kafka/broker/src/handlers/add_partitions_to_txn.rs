@@ -90,10 +90,7 @@ fn one(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Result
         });
         return Box::pin(std::future::ready(results));
     }
-    match transaction.verify_only {
-        true => verify(request, transaction),
-        false => add(request, transaction),
-    }
+    if transaction.verify_only { verify(request, transaction) } else { add(request, transaction) }
 }
 
 fn add(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Results {
@@ -102,9 +99,10 @@ fn add(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Result
         transactional_id: transactional_id.clone(),
         producer: producer(transaction),
         partitions: partitions(&transaction.topics),
-        client_version: match request.version >= BATCHED_FROM {
-            true => TransactionVersion::V2,
-            false => TransactionVersion::V0,
+        client_version: if request.version >= BATCHED_FROM {
+            TransactionVersion::V2
+        } else {
+            TransactionVersion::V0
         },
     };
     let knows_fenced = request.version >= PRODUCER_FENCED_FROM;

@@ -51,9 +51,10 @@ fn from_wire(request: &Request, message: ConsumerGroupHeartbeatRequest) -> Consu
         .topic_partitions
         .map(|topics| topics.into_iter().map(|topic| (topic.topic_id, topic.partitions)).collect());
     // It takes a system call.
-    let random = match message.member_id.is_empty() {
-        true => Uuid(request.broker.env.random().uuid()),
-        false => Uuid::ZERO,
+    let random = if message.member_id.is_empty() {
+        Uuid(request.broker.env.random().uuid())
+    } else {
+        Uuid::ZERO
     };
     ConsumerHeartbeat {
         group_id: message.group_id,
@@ -71,9 +72,10 @@ fn from_wire(request: &Request, message: ConsumerGroupHeartbeatRequest) -> Consu
             id: request.client_id.clone(),
             host: java_address(request.client_address.ip()),
         },
-        principal: match request.access.is_restricted() {
-            true => Str::from(request.principal.to_string()),
-            false => Str::new(),
+        principal: if request.access.is_restricted() {
+            Str::from(request.principal.to_string())
+        } else {
+            Str::new()
         },
         random,
     }

@@ -35,9 +35,10 @@ pub(crate) async fn handle(
             let (mut result, index) =
                 (DeleteRecordsPartitionResult::default(), partition.partition_index);
             result.partition_index = index;
-            let found = match may_delete {
-                true => find(&request, &topic.name, index),
-                false => Err(ErrorCode::TopicAuthorizationFailed),
+            let found = if may_delete {
+                find(&request, &topic.name, index)
+            } else {
+                Err(ErrorCode::TopicAuthorizationFailed)
             };
             match found {
                 Ok(replica) => {

@@ -36,9 +36,10 @@ async fn end(request: &Request, message: EndTxnRequest) -> Result<ProducerIdAndE
         broker.holds.commits_allowed(&broker.env).await;
     }
     let _deciding = message.committed.then(|| broker.holds.deciding.enter());
-    let client_version = match request.version >= EPOCH_BUMP_FROM {
-        true => TransactionVersion::V2,
-        false => TransactionVersion::V0,
+    let client_version = if request.version >= EPOCH_BUMP_FROM {
+        TransactionVersion::V2
+    } else {
+        TransactionVersion::V0
     };
     let mut ask = EndTxn {
         transactional_id: message.transactional_id,

@@ -35,9 +35,10 @@ pub(crate) async fn handle(
             ResourceType::BrokerLogger => alter_loggers(&request, resource, validate_only),
             ResourceType::Broker => {
                 broker_settings::check_sender(&request, &any_changes(resource))?;
-                match uncordons_fenced_broker(&request, resource) {
-                    true => Ok(()),
-                    false => check_broker(&config, resource),
+                if uncordons_fenced_broker(&request, resource) {
+                    Ok(())
+                } else {
+                    check_broker(&config, resource)
                 }
             }
             ResourceType::ClientMetrics => check_subscription(resource),

@@ -14,16 +14,17 @@ const BATCHED_FROM: i16 = 3;
 /// result is that of the request.
 pub(crate) async fn handle(request: Request, message: LeaveGroupRequest) -> LeaveGroupResponse {
     let is_batch = request.version >= BATCHED_FROM;
-    let members = match is_batch {
-        true => message
+    let members = if is_batch {
+        message
             .members
             .into_iter()
             .map(|member| Leaving {
                 member_id: member.member_id,
                 group_instance_id: member.group_instance_id,
             })
-            .collect(),
-        false => vec![Leaving { member_id: message.member_id, group_instance_id: None }],
+            .collect()
+    } else {
+        vec![Leaving { member_id: message.member_id, group_instance_id: None }]
     };
     let group_id = message.group_id.clone();
     let leave = LeaveGroup { group_id: message.group_id, members };

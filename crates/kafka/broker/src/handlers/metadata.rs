@@ -57,9 +57,10 @@ pub(crate) async fn handle(mut request: Request, message: MetadataRequest) -> Me
 
 /// What the client may do with the cluster; nothing is told to one that may not describe it.
 pub(super) fn cluster_operations(context: &RequestContext) -> i32 {
-    match context.access.tenant().is_none() && context.may(Describe, Resource::Cluster) {
-        true => context.authorized_operations(Resource::Cluster),
-        false => 0,
+    if context.access.tenant().is_none() && context.may(Describe, Resource::Cluster) {
+        context.authorized_operations(Resource::Cluster)
+    } else {
+        0
     }
 }
 

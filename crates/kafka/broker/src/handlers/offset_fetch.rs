@@ -124,9 +124,10 @@ fn named(
     topic: OffsetFetchRequestTopics,
 ) -> Result<FetchTopic, OffsetFetchResponseTopics> {
     let OffsetFetchRequestTopics { name, topic_id, partition_indexes, .. } = topic;
-    let known = match request.version < TOPIC_IDS_FROM {
-        true => Some(&name),
-        false => request.image.topics.by_id(topic_id).map(|topic| &topic.name),
+    let known = if request.version < TOPIC_IDS_FROM {
+        Some(&name)
+    } else {
+        request.image.topics.by_id(topic_id).map(|topic| &topic.name)
     };
     let error = match known {
         Some(known) if request.may(Operation::Describe, Resource::Topic(known)) => {

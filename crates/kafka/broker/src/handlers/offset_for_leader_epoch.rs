@@ -24,13 +24,16 @@ pub(crate) async fn handle(
     let topics = message.topics.into_iter().map(|topic| {
         let may_describe =
             is_broker || request.may(Operation::Describe, Resource::Topic(&topic.topic));
-        let partitions = topic.partitions.iter().map(|asked| match may_describe {
-            true => end_of(&request, &topic.topic, asked),
-            false => EpochEndOffset {
-                error_code: ErrorCode::TopicAuthorizationFailed.code(),
-                partition: asked.partition,
-                ..EpochEndOffset::default()
-            },
+        let partitions = topic.partitions.iter().map(|asked| {
+            if may_describe {
+                end_of(&request, &topic.topic, asked)
+            } else {
+                EpochEndOffset {
+                    error_code: ErrorCode::TopicAuthorizationFailed.code(),
+                    partition: asked.partition,
+                    ..EpochEndOffset::default()
+                }
+            }
         });
         OffsetForLeaderTopicResult {
             partitions: partitions.collect(),

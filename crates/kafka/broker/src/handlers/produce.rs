@@ -60,12 +60,13 @@ pub(crate) fn handle(
     let must_ask = !matches!(transaction(&request, &message), Transaction::None)
         || Unfit::may_be_found(&request, &message)
         || partitions == 0;
-    let rest = match must_ask {
-        true => Rest::Everything(message),
-        false => match append(&request, message, Verification::default(), Unfit::default()) {
+    let rest = if must_ask {
+        Rest::Everything(message)
+    } else {
+        match append(&request, message, Verification::default(), Unfit::default()) {
             Handled::Done(reply) => return Handled::Done(reply),
             Handled::Waits(appended) => Rest::Acknowledgements(appended),
-        },
+        }
     };
     // Names are slices of the frame, and would keep all its records in memory during the wait.
     request.context.client_id = request.client_id.detach();
@@ -145,9 +146,10 @@ fn append(
         let is_refused = |topic: &TopicProduceResponse| {
             topic.partition_responses.iter().any(|partition| partition.error_code != 0)
         };
-        return Handled::Done(match responses.iter().any(is_refused) {
-            true => Reply::Close("a produce request with acks=0 failed"),
-            false => Reply::Silence,
+        return Handled::Done(if responses.iter().any(is_refused) {
+            Reply::Close("a produce request with acks=0 failed")
+        } else {
+            Reply::Silence
         });
     }
     let node_endpoints = hints.produce_endpoints(request);
@@ -439,9 +441,10 @@ fn resolve(request: &Request, topic: &TopicProduceData) -> Result<Str, ErrorCode
     // Brokers carry out the links in that topic with their own permissions.
     let is_denied =
         *name == *config::MIRROR_STATE_TOPIC && !request.may(Operation::Alter, Resource::Cluster);
-    match !is_denied && request.may(Operation::Write, Resource::Topic(&name)) {
-        true => Ok(name),
-        false => Err(ErrorCode::TopicAuthorizationFailed),
+    if !is_denied && request.may(Operation::Write, Resource::Topic(&name)) {
+        Ok(name)
+    } else {
+        Err(ErrorCode::TopicAuthorizationFailed)
     }
 }
 

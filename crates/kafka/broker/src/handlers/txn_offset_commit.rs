@@ -180,10 +180,7 @@ fn check_topic(
 ) -> Option<CommitTopic> {
     let by_id = request.version >= TOPIC_IDS_FROM;
     let topics = &request.image.topics;
-    let known = match by_id {
-        true => topics.by_id(asked.topic_id),
-        false => topics.by_name(&asked.name),
-    };
+    let known = if by_id { topics.by_id(asked.topic_id) } else { topics.by_name(&asked.name) };
     let name = if by_id { known.map(|topic| &topic.name) } else { Some(&asked.name) };
     let may_read = |name: &Str| request.may(Operation::Read, Resource::Topic(name));
     let found = match (name, known) {

@@ -86,9 +86,10 @@ impl<'a> Fetch<'a> {
         let kind = if settings.is_queue { Kind::Queue } else { Kind::Plain };
         let target = |partition: &TopicIdPartition| Target {
             partition: *partition,
-            shared: match may_read(request, partition.topic_id) {
-                true => broker.share_partition(&request.image, &ask.group_id, *partition, kind),
-                false => Err(ErrorCode::TopicAuthorizationFailed),
+            shared: if may_read(request, partition.topic_id) {
+                broker.share_partition(&request.image, &ask.group_id, *partition, kind)
+            } else {
+                Err(ErrorCode::TopicAuthorizationFailed)
             },
         };
         let mut targets: Vec<Target> = ask.partitions.iter().map(target).collect();
@@ -299,9 +300,10 @@ impl<'a> Fetch<'a> {
     fn acquire_ask(&self, left: i64) -> Acquire {
         Acquire {
             member: self.ask.member.clone(),
-            mode: match self.ask.has_record_limit {
-                true => AcquireMode::RecordLimit,
-                false => AcquireMode::BatchOptimized,
+            mode: if self.ask.has_record_limit {
+                AcquireMode::RecordLimit
+            } else {
+                AcquireMode::BatchOptimized
             },
             batch_size: self.ask.batch_size,
             max_records: left,

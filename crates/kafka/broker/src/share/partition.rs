@@ -403,11 +403,12 @@ impl SharedPartition {
         state: &ReadState,
         start_offset: i64,
     ) -> std::result::Result<Phase, ErrorCode> {
-        let phase = match self.is_queue {
-            true => Served::new(broker, &self.key.group_id, state, start_offset)
-                .map(|served| Phase::Queue(Box::new(served))),
-            false => SharePartition::new(self.leader_epoch, state, start_offset)
-                .map(|machine| Phase::Active(Box::new(machine))),
+        let phase = if self.is_queue {
+            Served::new(broker, &self.key.group_id, state, start_offset)
+                .map(|served| Phase::Queue(Box::new(served)))
+        } else {
+            SharePartition::new(self.leader_epoch, state, start_offset)
+                .map(|machine| Phase::Active(Box::new(machine)))
         };
         phase.map_err(|error| {
             tracing::error!(key = ?self.key, "invalid share partition state: {error}");

@@ -77,9 +77,10 @@ impl GroupSettings {
                 record_lock_duration_ms: record_lock_duration_ms.into(),
                 renew_enabled: !is("share.renew.acknowledge.enable", "false"),
             },
-            visibility: match is("share.isolation.level", "read_committed") {
-                true => Visibility::LastStable,
-                false => Visibility::HighWatermark,
+            visibility: if is("share.isolation.level", "read_committed") {
+                Visibility::LastStable
+            } else {
+                Visibility::HighWatermark
             },
             reset: value("share.auto.offset.reset")
                 .and_then(|value| OffsetReset::read(value.trim()))

@@ -27,9 +27,10 @@ impl Handle {
         let unresolved = self.unresolved(&entities).await;
         let validate_only = request.validate_only;
         let wanted = AlterClientQuotas { alterations, unresolved, validate_only };
-        let altered = match context.may_on_own_cluster(Operation::AlterConfigs) {
-            true => self.ask(None, move |ctx| ctx.machine.alter_client_quotas(&wanted)).await,
-            false => Err(Error::standard(Reason::ClusterAuthorizationFailed)),
+        let altered = if context.may_on_own_cluster(Operation::AlterConfigs) {
+            self.ask(None, move |ctx| ctx.machine.alter_client_quotas(&wanted)).await
+        } else {
+            Err(Error::standard(Reason::ClusterAuthorizationFailed))
         };
         let altered: AlterClientQuotasResult = altered.unwrap_or_else(|error| {
             entities.into_iter().map(|entity| (entity, Err(error.clone()))).collect()

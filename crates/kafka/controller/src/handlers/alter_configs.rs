@@ -50,19 +50,18 @@ impl Handle {
             validate_only: request.validate_only,
             is_forwarded: context.is_forwarded,
         };
-        let altered = match wanted.resources.is_empty() {
-            true => Ok(Vec::new()),
-            false => {
-                let context = context.clone();
-                self.ask(None, move |ctx| {
-                    let mut wanted = wanted;
-                    let denied = take_denied(&context, ctx.machine.image(), &mut wanted.resources);
-                    let mut decision = ctx.machine.legacy_alter_configs(&wanted)?;
-                    decision.response.extend(denied);
-                    Ok(decision)
-                })
-                .await
-            }
+        let altered = if wanted.resources.is_empty() {
+            Ok(Vec::new())
+        } else {
+            let context = context.clone();
+            self.ask(None, move |ctx| {
+                let mut wanted = wanted;
+                let denied = take_denied(&context, ctx.machine.image(), &mut wanted.resources);
+                let mut decision = ctx.machine.legacy_alter_configs(&wanted)?;
+                decision.response.extend(denied);
+                Ok(decision)
+            })
+            .await
         };
         let responses = match altered {
             Ok(altered) => {

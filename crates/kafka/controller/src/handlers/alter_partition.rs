@@ -53,12 +53,11 @@ impl Handle {
 }
 
 fn proposal(proposed: &Proposed, with_epochs: bool) -> PartitionProposal {
-    let new_isr = match with_epochs {
-        true => {
-            let members = proposed.new_isr_with_epochs.iter();
-            members.map(|member| (member.broker_id, member.broker_epoch)).collect()
-        }
-        false => proposed.new_isr.iter().map(|id| (*id, -1)).collect(),
+    let new_isr = if with_epochs {
+        let members = proposed.new_isr_with_epochs.iter();
+        members.map(|member| (member.broker_id, member.broker_epoch)).collect()
+    } else {
+        proposed.new_isr.iter().map(|id| (*id, -1)).collect()
     };
     PartitionProposal {
         index: proposed.partition_index,

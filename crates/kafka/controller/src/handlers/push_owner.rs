@@ -51,15 +51,14 @@ pub(super) fn stamp(
         return Err(refuse(ErrorCode::InvalidConfig, message.to_owned()));
     }
     // Whoever may alter the cluster's ACLs can have any principal's permissions anyway.
-    let needs = match principal == own && host == own_host {
-        true => vec![
+    let needs = if principal == own && host == own_host {
+        vec![
             (Operation::Read, Resource::Topic(topic), format!("Read on topic {topic}")),
             (Operation::Read, Resource::Group(&resource.name), "Read on its group".to_owned()),
-        ],
-        false => {
-            let what = format!("Alter on the cluster if it sets {PRINCIPAL} or {HOST}");
-            vec![(Operation::Alter, Resource::Cluster, what)]
-        }
+        ]
+    } else {
+        let what = format!("Alter on the cluster if it sets {PRINCIPAL} or {HOST}");
+        vec![(Operation::Alter, Resource::Cluster, what)]
     };
     match needs.into_iter().find(|(operation, resource, _)| !context.may(*operation, *resource)) {
         Some((_, resource, what)) => {

@@ -46,9 +46,10 @@ impl Handle {
                 });
                 UpdateFeaturesResponse {
                     error_message: None,
-                    results: match context.version <= PER_FEATURE_RESULTS {
-                        true => results.collect(),
-                        false => Vec::new(),
+                    results: if context.version <= PER_FEATURE_RESULTS {
+                        results.collect()
+                    } else {
+                        Vec::new()
                     },
                     ..UpdateFeaturesResponse::default()
                 }

@@ -10,9 +10,12 @@ impl ClassicGroup {
     pub(crate) fn heartbeat(&mut self, request: &Heartbeat, ctx: &mut Context<'_>) {
         let valid = self
             .validate_member(&request.member_id, request.group_instance_id.as_ref())
-            .and_then(|()| match request.generation_id == self.generation_id {
-                true => Ok(()),
-                false => Err(Error::IllegalGeneration),
+            .and_then(|()| {
+                if request.generation_id == self.generation_id {
+                    Ok(())
+                } else {
+                    Err(Error::IllegalGeneration)
+                }
             });
         let result = valid.and_then(|()| {
             if let Some(member) = self.members.get(&request.member_id) {

@@ -12,9 +12,10 @@ impl ClassicGroup {
             member_id: member.id.clone(),
             group_instance_id: member.group_instance_id.clone(),
             client: member.client.clone(),
-            metadata: match self.is_stable() {
-                true => member.metadata(&protocol_name).cloned().unwrap_or_default(),
-                false => wire::Bytes::new(),
+            metadata: if self.is_stable() {
+                member.metadata(&protocol_name).cloned().unwrap_or_default()
+            } else {
+                wire::Bytes::new()
             },
             assignment: member.assignment.clone(),
         });

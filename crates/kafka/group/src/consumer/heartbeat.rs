@@ -38,9 +38,10 @@ impl ConsumerGroup {
         records: &mut Vec<Record>,
         ctx: &mut Context<'_>,
     ) -> Result<ConsumerBeat, Error> {
-        let member_id = match request.member_id.is_empty() {
-            true => Str::from(request.random.to_string()),
-            false => request.member_id.detach(),
+        let member_id = if request.member_id.is_empty() {
+            Str::from(request.random.to_string())
+        } else {
+            request.member_id.detach()
         };
         self.check_room(&member_id, request.instance_id.as_ref(), ctx.settings.consumer.max_size)?;
         let owned = request.owned.as_deref();
@@ -225,14 +226,13 @@ impl ConsumerGroup {
             // If the member replaces another one, the records already have its target.
             let has_target = self.targets.contains_key(&candidate.member_id)
                 || (is_own && subject.replaces.is_some());
-            let target = match has_target && partitions == *candidate.target {
-                true => Arc::clone(&candidate.target),
-                false => {
-                    let target = Arc::new(partitions);
-                    let value = Some(Arc::clone(&target));
-                    records.push(self.record(Part::Target(candidate.member_id.clone(), value)));
-                    target
-                }
+            let target = if has_target && partitions == *candidate.target {
+                Arc::clone(&candidate.target)
+            } else {
+                let target = Arc::new(partitions);
+                let value = Some(Arc::clone(&target));
+                records.push(self.record(Part::Target(candidate.member_id.clone(), value)));
+                target
             };
             if is_own {
                 own = target;

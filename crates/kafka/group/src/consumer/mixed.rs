@@ -36,10 +36,8 @@ impl ConsumerGroup {
             return Err(refused(Error::InconsistentGroupProtocol));
         }
         let is_new = request.member_id.is_empty();
-        let member_id = match is_new {
-            true => Str::from(request.random.to_string()),
-            false => request.member_id.detach(),
-        };
+        let member_id =
+            if is_new { Str::from(request.random.to_string()) } else { request.member_id.detach() };
         self.check_room(&member_id, request.group_instance_id.as_ref(), settings.max_size)
             .and_then(|()| self.check_protocols(request))
             .map_err(refused)?;

@@ -30,10 +30,8 @@ impl ConsumerGroup {
         if !transactional && !speaks_classic && !request.knows_member_epochs {
             return Err(Error::UnsupportedVersion);
         }
-        let stale = || match speaks_classic {
-            true => Error::IllegalGeneration,
-            false => Error::StaleMemberEpoch,
-        };
+        let stale =
+            || if speaks_classic { Error::IllegalGeneration } else { Error::StaleMemberEpoch };
         if epoch == member.epoch() {
             return Ok(());
         }

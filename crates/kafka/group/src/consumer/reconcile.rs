@@ -35,9 +35,10 @@ impl Step<'_> {
             }
             MemberState::Stable => Ok(current.clone()),
             MemberState::UnrevokedPartitions if self.still_owns(&current.revoking) => {
-                match self.has_subscription_changed {
-                    true => Ok(self.without_unsubscribed(current)),
-                    false => Ok(current.clone()),
+                if self.has_subscription_changed {
+                    Ok(self.without_unsubscribed(current))
+                } else {
+                    Ok(current.clone())
                 }
             }
             MemberState::UnrevokedPartitions | MemberState::UnreleasedPartitions => {
@@ -97,9 +98,10 @@ impl Step<'_> {
         let topic_ids: BTreeSet<&Uuid> =
             self.target.keys().chain(current.assigned.keys()).collect();
         for topic_id in topic_ids {
-            let target = match self.subscribed.contains(topic_id) {
-                true => self.target.get(topic_id).unwrap_or(&nothing),
-                false => &nothing,
+            let target = if self.subscribed.contains(topic_id) {
+                self.target.get(topic_id).unwrap_or(&nothing)
+            } else {
+                &nothing
             };
             for (index, since) in current.assigned.get(topic_id).into_iter().flatten() {
                 let side = if target.contains(index) { &mut assigned } else { &mut revoking };
@@ -131,10 +133,8 @@ impl Step<'_> {
             let topic = assigned.entry(topic_id).or_default();
             topic.extend(indexes.into_iter().map(|index| (index, self.target_epoch)));
         }
-        let state = match has_unreleased {
-            true => MemberState::UnreleasedPartitions,
-            false => MemberState::Stable,
-        };
+        let state =
+            if has_unreleased { MemberState::UnreleasedPartitions } else { MemberState::Stable };
         Current {
             epoch: self.target_epoch,
             previous_epoch: current.epoch,

@@ -70,9 +70,10 @@ impl ConsumerGroup {
         let existing = self.static_member(instance_id);
         let existing = existing.and_then(|owner| Some((owner, self.existing(owner)?)));
         let Some((owner, subject)) = existing else {
-            return match arrival.joins {
-                true => Ok(self.existing(member_id).unwrap_or_else(|| new_subject(member_id))),
-                false => Err(Error::UnknownInstanceId(instance_id.clone())),
+            return if arrival.joins {
+                Ok(self.existing(member_id).unwrap_or_else(|| new_subject(member_id)))
+            } else {
+                Err(Error::UnknownInstanceId(instance_id.clone()))
             };
         };
         if !arrival.joins {

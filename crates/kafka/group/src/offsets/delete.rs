@@ -19,16 +19,15 @@ impl State {
         let DeleteOffsets { group_id, topics } = request;
         let mut results = Vec::with_capacity(topics.len());
         for (name, partitions) in topics {
-            let result = match group.is_subscribed_to(&name) {
-                true => Err(Error::GroupSubscribedToTopic),
-                false => {
-                    let present = partitions.iter().filter(|index| {
-                        self.offsets.get(&group_id, &name, **index).is_some()
-                            || self.offsets.is_pending(&group_id, &name, **index)
-                    });
-                    records.extend(present.map(|index| tombstone(&group_id, &name, *index)));
-                    Ok(())
-                }
+            let result = if group.is_subscribed_to(&name) {
+                Err(Error::GroupSubscribedToTopic)
+            } else {
+                let present = partitions.iter().filter(|index| {
+                    self.offsets.get(&group_id, &name, **index).is_some()
+                        || self.offsets.is_pending(&group_id, &name, **index)
+                });
+                records.extend(present.map(|index| tombstone(&group_id, &name, *index)));
+                Ok(())
             };
             results.push(DeletedTopic { name, partitions, result });
         }

@@ -34,9 +34,10 @@ impl State {
     /// The offsets of a group. With `require_stable` they include writes that are not committed
     /// yet.
     pub(crate) fn fetch_offsets(&self, request: &FetchOffsets) -> Vec<FetchedTopic> {
-        let committed = match request.require_stable {
-            true => BTreeMap::new(),
-            false => self.uncommitted.offsets_before(&request.group_id),
+        let committed = if request.require_stable {
+            BTreeMap::new()
+        } else {
+            self.uncommitted.offsets_before(&request.group_id)
         };
         let view = View { state: self, request, committed };
         match &request.topics {

@@ -267,14 +267,15 @@ fn check_epoch(current: &Current, epoch: i32) -> Result<(), Error> {
     if epoch == JOINING || epoch == known || epoch == previous && epoch < known {
         return Ok(());
     }
-    let what = match epoch > known {
-        true => format!(
+    let what = if epoch > known {
+        format!(
             "a greater member epoch ({epoch}) than the one known by the group coordinator ({known})"
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             "a smaller member epoch ({epoch}) than the one known by the group coordinator ({known}), \
              and it does not match the previous member epoch ({previous})"
-        ),
+        )
     };
     Err(Error::FencedMemberEpoch(format!(
         "The share group member has {what}. The member must abandon all its partitions and rejoin."

@@ -71,9 +71,10 @@ pub(crate) fn heartbeat(
     hashes: &mut TopicHashes,
     ctx: &mut Context<'_>,
 ) {
-    let result = match request.is_leave() {
-        true => leave(state, request, hashes, ctx),
-        false => stay(state, request, hashes, ctx),
+    let result = if request.is_leave() {
+        leave(state, request, hashes, ctx)
+    } else {
+        stay(state, request, hashes, ctx)
     };
     match result {
         Ok(beat) => ctx.out.answer_committed(Response::ShareHeartbeat(Ok(beat))),

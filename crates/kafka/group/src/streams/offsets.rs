@@ -57,9 +57,10 @@ impl StreamsGroup {
             Some(member_id) => member_id,
         };
         let (member, _) = self.members.get(member_id).ok_or(Error::UnknownMemberId)?;
-        match member.current().member_epoch == member_epoch {
-            true => Ok(()),
-            false => Err(Error::StaleMemberEpoch),
+        if member.current().member_epoch == member_epoch {
+            Ok(())
+        } else {
+            Err(Error::StaleMemberEpoch)
         }
     }
 }

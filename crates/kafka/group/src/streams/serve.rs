@@ -27,9 +27,10 @@ pub(crate) fn heartbeat(
 ) {
     let (group_id, member_id) = (request.group_id.detach(), request.member_id.detach());
     let mut records = Vec::new();
-    let result = match request.leaves() {
-        true => leave(state, &request),
-        false => go_on(state, request, hashes, &mut records, ctx),
+    let result = if request.leaves() {
+        leave(state, &request)
+    } else {
+        go_on(state, request, hashes, &mut records, ctx)
     };
     match result {
         Ok((beat, effects)) => {

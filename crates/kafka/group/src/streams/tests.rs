@@ -163,9 +163,10 @@ impl World {
         let status = GroupStatus { is_stored: self.group.is_some(), is_delayed: self.is_delayed };
         let mut fresh = StreamsGroup::new("g".into());
         let group = self.group.as_mut().unwrap_or(&mut fresh);
-        let (beat, effects) = match request.leaves() {
-            true => group.leave(&request)?,
-            false => group.heartbeat(request, status, &mut self.hashes, ctx)?,
+        let (beat, effects) = if request.leaves() {
+            group.leave(&request)?
+        } else {
+            group.heartbeat(request, status, &mut self.hashes, ctx)?
         };
         self.is_delayed |= effects.initial_delay_ms.is_some();
         self.take(effects);

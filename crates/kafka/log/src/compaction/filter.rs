@@ -123,9 +123,10 @@ impl Filter {
         if kept.len() as u64 == seen && !stamps && batch.is_v2() {
             return Ok(Kept::Whole);
         }
-        let horizon = match stamps {
-            true => Some(rules.now_ms.saturating_add(rules.delete_retention_ms)),
-            false => batch.delete_horizon_ms(),
+        let horizon = if stamps {
+            Some(rules.now_ms.saturating_add(rules.delete_retention_ms))
+        } else {
+            batch.delete_horizon_ms()
         };
         batch.with_records(&kept, horizon, &mut self.compressor).map(Kept::Rebuilt)
     }

@@ -98,19 +98,18 @@ pub(crate) fn cleanable(
     let limit = bounds.last_stable_offset.min(active_base_offset);
     let limit = too_young.map_or(limit, |offset| limit.min(offset)).max(first_dirty_offset);
     // The segment with the first offset that must stay is left alone as a whole.
-    let first_uncleanable_offset = match limit > active_base_offset {
-        true => active_base_offset,
-        false => starting_at(closed, limit)
+    let first_uncleanable_offset = if limit > active_base_offset {
+        active_base_offset
+    } else {
+        starting_at(closed, limit)
             .first()
             .filter(|piece| limit < active_base_offset || piece.base_offset > limit)
-            .map_or(active_base_offset, |piece| piece.base_offset),
+            .map_or(active_base_offset, |piece| piece.base_offset)
     };
     let bytes = |pieces: &[Piece]| pieces.iter().map(|piece| piece.size).sum::<u64>();
     let end = first_uncleanable_offset.max(first_dirty_offset);
-    let dirty = match end > first_dirty_offset {
-        true => starting_at(closed, first_dirty_offset),
-        false => &[],
-    };
+    let dirty =
+        if end > first_dirty_offset { starting_at(closed, first_dirty_offset) } else { &[] };
     let dirty = &dirty[..dirty.partition_point(|piece| piece.base_offset < end)];
     let clean = &closed[..closed.partition_point(|piece| piece.base_offset < first_dirty_offset)];
     let cleanable_bytes = bytes(dirty);

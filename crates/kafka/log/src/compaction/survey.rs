@@ -49,14 +49,12 @@ impl Survey {
                 self.bounds.cleaned_up_to
             );
         }
-        let dirty = match first_dirty_offset <= active.base_offset {
-            true => {
-                let after =
-                    closed.partition_point(|segment| segment.base_offset <= first_dirty_offset);
-                let holds = first_dirty_offset < active.base_offset;
-                &closed[if holds { after.saturating_sub(1) } else { after }..]
-            }
-            false => &[],
+        let dirty = if first_dirty_offset <= active.base_offset {
+            let after = closed.partition_point(|segment| segment.base_offset <= first_dirty_offset);
+            let holds = first_dirty_offset < active.base_offset;
+            &closed[if holds { after.saturating_sub(1) } else { after }..]
+        } else {
+            &[]
         };
         let pieces: Vec<Piece> = closed.iter().map(|segment| piece(segment)).collect();
         Ok(plan::cleanable(

@@ -70,10 +70,7 @@ impl Home {
     /// Lets the log directory count this replica, or not any more.
     pub(crate) fn count(&self, counted: bool) {
         if self.counted.swap(counted, Ordering::AcqRel) != counted {
-            match counted {
-                true => self.dir.replica_added(),
-                false => self.dir.replica_removed(),
-            }
+            if counted { self.dir.replica_added() } else { self.dir.replica_removed() }
         }
     }
 

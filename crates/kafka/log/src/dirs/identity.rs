@@ -197,15 +197,12 @@ fn check(
     }
     match (&meta.cluster_id, &*cluster_id) {
         (Some(found), Some(expected)) if found != expected => {
-            let remedy = match asked_for {
-                true => {
-                    "the directory belongs to another cluster: start the node with that cluster \
+            let remedy = if asked_for {
+                "the directory belongs to another cluster: start the node with that cluster \
                      ID, or point log.dirs at this cluster's directory"
-                }
-                false => {
-                    "the directories in log.dirs belong to different clusters: remove the other \
+            } else {
+                "the directories in log.dirs belong to different clusters: remove the other \
                      cluster's directories from the log.dirs setting"
-                }
             };
             mismatch("cluster.id", found.clone(), expected.clone(), remedy)
         }

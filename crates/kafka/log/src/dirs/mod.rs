@@ -126,9 +126,10 @@ impl LogDirs {
         let Identity { cluster_id, is_new, dirs } = identity::establish(env, &options)?;
         let mut previous_broker_epoch = None;
         let dirs = dirs.into_iter().map(|mut found| {
-            let clean = match found.lock.is_ok() {
-                true => identity::take_clean_mark(env.files(), &found.path),
-                false => Ok(None),
+            let clean = if found.lock.is_ok() {
+                identity::take_clean_mark(env.files(), &found.path)
+            } else {
+                Ok(None)
             };
             let clean = clean.unwrap_or_else(|error| {
                 found.lock = Err(error);
@@ -460,13 +461,14 @@ impl Work {
         let of = |offsets: &HashMap<TopicPartition, i64>| offsets.get(&topic_partition).copied();
         // The checkpoints of this directory speak of the log in use, or else of the future one.
         let is_meant = kind == ReplicaKind::Current || !self.current.contains(&topic_partition);
-        let (recovery_point, log_start_offset, high_watermark) = match is_meant {
-            true => (
+        let (recovery_point, log_start_offset, high_watermark) = if is_meant {
+            (
                 of(&self.recovery_points).unwrap_or(0),
                 of(&self.log_start_offsets).unwrap_or(0),
                 of(&self.high_watermarks).unwrap_or(0),
-            ),
-            false => (0, 0, 0),
+            )
+        } else {
+            (0, 0, 0)
         };
         let is_current = kind == ReplicaKind::Current;
         let known = Known {

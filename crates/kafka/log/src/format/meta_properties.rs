@@ -102,9 +102,10 @@ impl MetaProperties {
         if let Some(node_id) = &self.node_id {
             let _ = writeln!(text, "{id}={node_id}");
         }
-        let _ = match self.has_encrypted_logs {
-            true => writeln!(text, "{VERSION}={VERSION_ENCRYPTED}"),
-            false => writeln!(text, "{VERSION}={}", self.version),
+        let _ = if self.has_encrypted_logs {
+            writeln!(text, "{VERSION}={VERSION_ENCRYPTED}")
+        } else {
+            writeln!(text, "{VERSION}={}", self.version)
         };
         text.into_bytes()
     }

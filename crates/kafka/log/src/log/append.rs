@@ -43,12 +43,11 @@ impl Log {
         self.home().check_open()?;
         let header = batch.header();
         self.check_continues(&header, self.log_end_offset())?;
-        let marker = match header.is_control() {
-            false => None,
-            true => {
-                let bytes = batch.to_bytes();
-                BatchView::first(&bytes)?.map(|view| marker_of(&view)).transpose()?.flatten()
-            }
+        let marker = if header.is_control() {
+            let bytes = batch.to_bytes();
+            BatchView::first(&bytes)?.map(|view| marker_of(&view)).transpose()?.flatten()
+        } else {
+            None
         };
         let incoming = Incoming::of(&header);
         let rolled = self.prepare(&incoming, now_ms)?;

@@ -72,9 +72,10 @@ impl Log {
             let offset = segments.first().base_offset;
             let producers = producers_at(&segments, &snapshots, offset)?;
             // Its snapshot goes with the segment.
-            match segments.first().is_discarded() {
-                true => Err(Error::MovedToTieredStorage { offset }),
-                false => Ok(TieredState { log_start_offset, offset, epochs, producers }),
+            if segments.first().is_discarded() {
+                Err(Error::MovedToTieredStorage { offset })
+            } else {
+                Ok(TieredState { log_start_offset, offset, epochs, producers })
             }
         }
     }

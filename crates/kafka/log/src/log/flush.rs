@@ -146,9 +146,10 @@ impl Log {
     /// Comes before the recovery point rises without a flush: only a log whose recovery point is 0
     /// loads with a torn `partition.metadata`.
     pub(crate) fn prepare_recovery_point(&self, offset: i64) -> Result<(), Error> {
-        match self.recovery_point == 0 && offset > 0 && self.topic_id.is_some() {
-            true => sync_topic_id(self.home()),
-            false => Ok(()),
+        if self.recovery_point == 0 && offset > 0 && self.topic_id.is_some() {
+            sync_topic_id(self.home())
+        } else {
+            Ok(())
         }
     }
 

@@ -25,9 +25,10 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     let listing = Listing::read(&home)?;
     let topic_id = if listing.has_metadata { read_topic_id(&home, &known)? } else { None };
     let mut segments = open_segments(&home, &listing, &known)?;
-    let epochs = match listing.has_leader_epochs {
-        true => read_leader_epochs(&home, &segments)?,
-        false => LeaderEpochs::default(),
+    let epochs = if listing.has_leader_epochs {
+        read_leader_epochs(&home, &segments)?
+    } else {
+        LeaderEpochs::default()
     };
     let mut recovery = Recovery::new(&home, &known, epochs, listing.snapshots);
     let end = find_end(&home, &known, &mut recovery, &mut segments)?;
@@ -47,9 +48,10 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     // A closed segment is the last one again if its successor was never written.
     segments.last().map_or(Ok(()), |last| last.unshare())?;
     let first = segments.first().map_or(0, |segment| segment.base_offset);
-    let log_start_offset = match known.settings.tiered {
-        true => known.log_start_offset,
-        false => known.log_start_offset.max(first),
+    let log_start_offset = if known.settings.tiered {
+        known.log_start_offset
+    } else {
+        known.log_start_offset.max(first)
     };
     let whole = known.clean && !recovery.damaged;
     if recovery.damaged {
@@ -134,11 +136,10 @@ fn open_segments(
 ) -> Result<Vec<Arc<Segment>>, Error> {
     let mut segments = Vec::with_capacity(listing.segments.len());
     let bases: Vec<i64> = listing.segments.keys().copied().collect();
-    let recovered = match known.clean {
-        true => i64::MAX,
-        false => {
-            bases.iter().copied().rfind(|base| *base <= known.recovery_point).unwrap_or(i64::MIN)
-        }
+    let recovered = if known.clean {
+        i64::MAX
+    } else {
+        bases.iter().copied().rfind(|base| *base <= known.recovery_point).unwrap_or(i64::MIN)
     };
     for (&base_offset, files) in &listing.segments {
         let path = home.segment_file(SegmentFile::Log, base_offset);

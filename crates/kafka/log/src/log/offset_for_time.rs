@@ -102,18 +102,17 @@ fn find(
     log_start_offset: i64,
 ) -> Result<Option<TimestampOffset>, Error> {
     let size = segment.size();
-    let below = match segment.is_suspect() {
-        true => None,
-        false => {
-            let io = segment.io(SegmentFile::TimeIndex);
-            let found = segment.times.search(io, |entry| entry.timestamp < timestamp);
-            match found {
-                Err(Error::Corrupt { .. }) => {
-                    segment.distrust();
-                    None
-                }
-                found => found?.1,
+    let below = if segment.is_suspect() {
+        None
+    } else {
+        let io = segment.io(SegmentFile::TimeIndex);
+        let found = segment.times.search(io, |entry| entry.timestamp < timestamp);
+        match found {
+            Err(Error::Corrupt { .. }) => {
+                segment.distrust();
+                None
             }
+            found => found?.1,
         }
     };
     let below = below.map_or(0, |entry| segment.base_offset + i64::from(entry.offset));

@@ -233,9 +233,10 @@ impl<'a> Recovery<'a> {
         recovery_point: i64,
     ) -> Result<(Arc<Segment>, Active, i64, bool), Error> {
         segment.unshare_indexes()?;
-        let resume = match recovery_point > segment.base_offset {
-            true => find_resume(segment, recovery_point)?,
-            false => None,
+        let resume = if recovery_point > segment.base_offset {
+            find_resume(segment, recovery_point)?
+        } else {
+            None
         };
         let start = match &resume {
             None => segment.base_offset,
@@ -481,10 +482,11 @@ impl<'a> Pass<'a> {
     }
 
     fn take_in(&mut self, batch: &BatchView<'_>, state: &mut Recovery<'_>) -> Result<(), Error> {
-        let interval = match std::mem::take(&mut self.indexed) {
+        let interval = if std::mem::take(&mut self.indexed) {
             // The entry is there, and counting begins with this batch.
-            true => u32::MAX,
-            false => self.index_interval_bytes,
+            u32::MAX
+        } else {
+            self.index_interval_bytes
         };
         self.active.appended(&self.segment, batch, self.position, interval)?;
         let epoch = batch.partition_leader_epoch();

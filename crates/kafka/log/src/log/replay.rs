@@ -28,12 +28,13 @@ pub(crate) fn producers(
         if segment.base_offset >= to || size == 0 {
             continue;
         }
-        let start = match segment.base_offset < from {
-            true => match segment.locate(from, size) {
+        let start = if segment.base_offset < from {
+            match segment.locate(from, size) {
                 Err(Error::Corrupt { .. }) => 0,
                 found => found?.map_or(size, |batch| batch.position),
-            },
-            false => 0,
+            }
+        } else {
+            0
         };
         match of_segment(producers, segment, start, size, to) {
             Err(error @ Error::Corrupt { .. }) => {

@@ -158,11 +158,12 @@ impl Scrubbing {
             && last_offset >= base_offset
             && segment.can_hold(last_offset)
             && next_segment.is_none_or(|next| last_offset < next.base_offset);
-        match belongs {
-            true => Ok(()),
-            false => Err(format!(
+        if belongs {
+            Ok(())
+        } else {
+            Err(format!(
                 "offsets {base_offset} to {last_offset} are out of order or outside the segment"
-            )),
+            ))
         }
     }
 }

@@ -49,16 +49,18 @@ pub struct TieredState {
 impl LogReader {
     /// The first offset that may be read from the local segments.
     pub fn local_log_start_offset(&self) -> i64 {
-        match self.is_tiered.load(Ordering::Acquire) {
-            true => self.segments.load().first().base_offset.max(self.log_start_offset()),
-            false => self.log_start_offset(),
+        if self.is_tiered.load(Ordering::Acquire) {
+            self.segments.load().first().base_offset.max(self.log_start_offset())
+        } else {
+            self.log_start_offset()
         }
     }
 
     pub(super) fn check_local(&self, segments: &Segments, offset: i64) -> Result<(), Error> {
-        match offset < segments.first().base_offset && self.is_tiered.load(Ordering::Acquire) {
-            true => Err(Error::MovedToTieredStorage { offset }),
-            false => Ok(()),
+        if offset < segments.first().base_offset && self.is_tiered.load(Ordering::Acquire) {
+            Err(Error::MovedToTieredStorage { offset })
+        } else {
+            Ok(())
         }
     }
 

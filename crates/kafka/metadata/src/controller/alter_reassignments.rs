@@ -204,15 +204,16 @@ fn ongoing(index: i32, partition: &Partition) -> Option<OngoingReassignment> {
 /// completed.
 fn check_replication_factor(partition: &Partition, wanted: usize) -> Result<()> {
     let stays = |id: &&i32| !partition.removing_replicas.contains(id);
-    let current = match partition.is_reassigning() {
-        true => partition
+    let current = if partition.is_reassigning() {
+        partition
             .replicas
             .iter()
             .chain(&partition.adding_replicas)
             .filter(stays)
             .collect::<BTreeSet<_>>()
-            .len(),
-        false => partition.replicas.len(),
+            .len()
+    } else {
+        partition.replicas.len()
     };
     if current == wanted {
         return Ok(());

@@ -62,9 +62,10 @@ impl Controller {
         for alteration in &request.alterations {
             let entity = &alteration.entity;
             // As in Kafka, the second mention of an entity fails, while the first one may succeed.
-            let altered = match results.contains_key(entity) {
-                true => Err(duplicate(entity)),
-                false => self.alter_quota(alteration, &request.unresolved),
+            let altered = if results.contains_key(entity) {
+                Err(duplicate(entity))
+            } else {
+                self.alter_quota(alteration, &request.unresolved)
             };
             results.insert(entity, altered.map(|mut new| records.append(&mut new)));
         }

@@ -128,13 +128,15 @@ impl Controller {
         self.apply_tenant_bounds(&topic.name, &mut configs);
         self.choose_encryption_key(&topic.name, &mut configs)?;
         let resource = ConfigResource::topic(topic.name.clone());
-        let config_records = match configs.is_empty() {
-            true => Vec::new(),
-            false => self.set_configs_of_new_resource(&resource, &configs, is_forwarded)?,
+        let config_records = if configs.is_empty() {
+            Vec::new()
+        } else {
+            self.set_configs_of_new_resource(&resource, &configs, is_forwarded)?
         };
-        let mut partitions = match topic.assignments.is_empty() {
-            true => self.place_partitions(topic, random)?,
-            false => self.assign_partitions(topic)?,
+        let mut partitions = if topic.assignments.is_empty() {
+            self.place_partitions(topic, random)?
+        } else {
+            self.assign_partitions(topic)?
         };
         partitions.iter_mut().for_each(|partition| partition.leader_epoch = leader_epoch);
         let added = [(Counted::Topics, 1), (Counted::Partitions, partitions.len())];

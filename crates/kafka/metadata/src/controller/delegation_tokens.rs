@@ -101,9 +101,10 @@ impl Controller {
     }
 
     fn check_tokens_supported(&self) -> Result<()> {
-        match self.metadata_version().is_delegation_token_supported() {
-            true => Ok(()),
-            false => Err(Error::standard(Reason::UnsupportedVersion)),
+        if self.metadata_version().is_delegation_token_supported() {
+            Ok(())
+        } else {
+            Err(Error::standard(Reason::UnsupportedVersion))
         }
     }
 
@@ -128,9 +129,10 @@ fn is_expired(token: &DelegationToken, now_ms: i64) -> bool {
 }
 
 fn check_renewer(token: &DelegationToken, by: &str) -> Result<()> {
-    match *token.owner == *by || token.renewers.iter().any(|renewer| **renewer == *by) {
-        true => Ok(()),
-        false => Err(Error::standard(Reason::DelegationTokenOwnerMismatch)),
+    if *token.owner == *by || token.renewers.iter().any(|renewer| **renewer == *by) {
+        Ok(())
+    } else {
+        Err(Error::standard(Reason::DelegationTokenOwnerMismatch))
     }
 }
 

@@ -82,9 +82,12 @@ impl Controller {
             return Err(Reason::NotLeaderOrFollower);
         }
         // A replica that was in a lost directory may lead from the one it is in now.
-        let may_lead = |id| match id == broker_id && is_online {
-            true => self.image.cluster.is_active(id),
-            false => self.may_lead(partition, id),
+        let may_lead = |id| {
+            if id == broker_id && is_online {
+                self.image.cluster.is_active(id)
+            } else {
+                self.may_lead(partition, id)
+            }
         };
         let default_directory = |id| self.default_directory(id);
         let change = PartitionChange {

@@ -165,9 +165,10 @@ impl Controller {
                 let state = self.heartbeats.broker(id);
                 let offset = state.and_then(|state| state.controlled_shutdown_offset);
                 // All active brokers must know the new leaders before this broker stops.
-                match offset.is_none_or(|at| at <= self.heartbeats.lowest_active_offset()) {
-                    true => BrokerControlState::ShutdownNow,
-                    false => BrokerControlState::ControlledShutdown,
+                if offset.is_none_or(|at| at <= self.heartbeats.lowest_active_offset()) {
+                    BrokerControlState::ShutdownNow
+                } else {
+                    BrokerControlState::ControlledShutdown
                 }
             }
             BrokerControlState::ShutdownNow => BrokerControlState::ShutdownNow,
@@ -233,9 +234,10 @@ impl Controller {
     pub fn unreachable_broker_has_left(&self, id: i32, epoch: i64, now: Millis) -> Option<Millis> {
         let silence = self.heartbeats.silence(id, epoch, now)?;
         // Another controller heard it last, up to one heartbeat before this one began.
-        let before = match self.heartbeats.is_unheard(id, epoch) {
-            true => self.settings.broker_heartbeat_interval_ms(),
-            false => 0,
+        let before = if self.heartbeats.is_unheard(id, epoch) {
+            self.settings.broker_heartbeat_interval_ms()
+        } else {
+            0
         };
         let allowed = self.settings.unreachable_broker_timeout_ms();
         Some(allowed.saturating_sub(silence + before))

@@ -97,10 +97,7 @@ impl Controller {
 
     /// Returns the kind of election that a topic allows when no replica is in sync.
     pub(super) fn election_of(&self, topic: &str) -> Election {
-        match self.is_unclean_election_enabled(topic) {
-            true => Election::Unclean,
-            false => Election::Online,
-        }
+        if self.is_unclean_election_enabled(topic) { Election::Unclean } else { Election::Online }
     }
 
     /// Returns new leaders and ISRs for the partitions for which `selects` is true (kafka-semantics

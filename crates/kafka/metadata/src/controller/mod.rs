@@ -177,10 +177,7 @@ impl Controller {
 }
 
 fn check_record_count(records: &[MetadataRecord]) -> Result<()> {
-    match records.len() > RECORDS_PER_REQUEST_MAX {
-        true => Err(too_large()),
-        false => Ok(()),
-    }
+    if records.len() > RECORDS_PER_REQUEST_MAX { Err(too_large()) } else { Ok(()) }
 }
 
 fn too_large() -> Error {

@@ -228,9 +228,10 @@ impl Controller {
             end_points: request.endpoints.iter().map(endpoint).collect(),
             features: request.features.iter().map(feature).collect(),
             rack: request.rack.clone(),
-            log_dirs: match self.metadata_version().is_directory_assignment_supported() {
-                true => request.log_dirs.clone(),
-                false => Vec::new(),
+            log_dirs: if self.metadata_version().is_directory_assignment_supported() {
+                request.log_dirs.clone()
+            } else {
+                Vec::new()
             },
             ..RegisterBrokerRecord::default()
         }

@@ -131,13 +131,15 @@ impl BrokerRegistration {
             rack: self.rack.clone(),
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
-            log_dirs: match version.is_directory_assignment_supported() {
-                true => self.directories.clone(),
-                false => Vec::new(),
+            log_dirs: if version.is_directory_assignment_supported() {
+                self.directories.clone()
+            } else {
+                Vec::new()
             },
-            cordoned_log_dirs: match version.is_cordoned_log_dirs_supported() {
-                true => self.cordoned_directories.clone(),
-                false => None,
+            cordoned_log_dirs: if version.is_cordoned_log_dirs_supported() {
+                self.cordoned_directories.clone()
+            } else {
+                None
             },
             ..Default::default()
         }

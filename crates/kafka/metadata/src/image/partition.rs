@@ -151,9 +151,10 @@ impl Partition {
             leader_recovery_state: self.leader_recovery_state.value(),
             leader_epoch: self.leader_epoch,
             partition_epoch: self.partition_epoch,
-            directories: match options.metadata_version.is_directory_assignment_supported() {
-                true => self.directories.to_vec(),
-                false => Vec::new(),
+            directories: if options.metadata_version.is_directory_assignment_supported() {
+                self.directories.to_vec()
+            } else {
+                Vec::new()
             },
             eligible_leader_replicas: unless_empty(&self.eligible_leader_replicas),
             last_known_elr: unless_empty(&self.last_known_elr),

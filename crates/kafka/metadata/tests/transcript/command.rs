@@ -77,14 +77,15 @@ fn str(text: &str) -> Str {
 fn controller_registration(world: &mut World, line: &str) -> Vec<String> {
     let words = Words::of(line);
     let controller_id = parse(words.plain[0]);
-    let decision = match line.starts_with("unregister") {
-        true => world.controller.unregister_controller(controller_id),
-        false => world.controller.register_controller(&metadata::controller::RegisterController {
+    let decision = if line.starts_with("unregister") {
+        world.controller.unregister_controller(controller_id)
+    } else {
+        world.controller.register_controller(&metadata::controller::RegisterController {
             controller_id,
             incarnation_id: Uuid([1; 16]),
             endpoints: Vec::new(),
             features: vec![(str("metadata.version"), 7, words.number("newest", 33))],
-        }),
+        })
     };
     world.decide(decision, |()| vec!["ok".to_owned()])
 }
@@ -385,9 +386,10 @@ fn alter_partition(world: &mut World, words: &Words<'_>) -> Vec<String> {
         None => (parse(word), -1),
     };
     let isr = words.get("isr").unwrap_or_default();
-    let state = match words.has("recovering") {
-        true => LeaderRecoveryState::Recovering,
-        false => LeaderRecoveryState::Recovered,
+    let state = if words.has("recovering") {
+        LeaderRecoveryState::Recovering
+    } else {
+        LeaderRecoveryState::Recovered
     };
     let proposal = PartitionProposal {
         index,

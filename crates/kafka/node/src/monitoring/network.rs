@@ -85,10 +85,7 @@ fn write_threads(sources: &Sources, text: &mut Text) {
     let sum = busy.iter().sum();
     let (before, elapsed) = sources.earlier().busy.compare(sources.env.now(), &sum);
     let all = elapsed.as_secs_f64() * busy.len() as f64;
-    let share = match all > 0.0 {
-        true => sum.saturating_sub(before).as_secs_f64() / all,
-        false => 0.0,
-    };
+    let share = if all > 0.0 { sum.saturating_sub(before).as_secs_f64() / all } else { 0.0 };
     let idle = (1.0 - share).clamp(0.0, 1.0);
     text.one(&table::NETWORK_IDLE, [], idle);
     text.one(&table::HANDLER_IDLE, [], idle);

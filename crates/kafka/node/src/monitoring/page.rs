@@ -46,10 +46,7 @@ impl Page {
     ) {
         let mut begun = false;
         for some in things.chunks(256) {
-            let mut family = match begun {
-                true => self.text.more(metric),
-                false => self.text.family(metric),
-            };
+            let mut family = if begun { self.text.more(metric) } else { self.text.family(metric) };
             for thing in some {
                 if let Some((labels, value)) = sample(thing) {
                     family.sample(labels, value);

@@ -25,9 +25,7 @@ pub(crate) fn write(sources: &Sources, text: &mut Text) {
     let now = sources.env.now();
     let end = status.log_end_offset;
     let (before, elapsed) = sources.earlier().metadata_end.compare(now, &end);
-    let rate = match elapsed.is_zero() {
-        true => 0.0,
-        false => (end - before).max(0) as f64 / elapsed.as_secs_f64(),
-    };
+    let rate =
+        if elapsed.is_zero() { 0.0 } else { (end - before).max(0) as f64 / elapsed.as_secs_f64() };
     text.one(&table::APPEND_RATE, [], rate);
 }

@@ -20,9 +20,10 @@ fn copy_dir(from: &Files, to: &Files, dir: &Path) {
     to.create_dir_all(dir).unwrap();
     for entry in from.read_dir(dir).unwrap() {
         let path = dir.join(entry.name);
-        match entry.is_dir {
-            true => copy_dir(from, to, &path),
-            false => to.write_atomically(&path, &from.read(&path).unwrap()).unwrap(),
+        if entry.is_dir {
+            copy_dir(from, to, &path)
+        } else {
+            to.write_atomically(&path, &from.read(&path).unwrap()).unwrap()
         }
     }
 }

@@ -109,10 +109,8 @@ pub(super) fn check_end(
 ) -> Result<(), ProducerError> {
     let Some(known) = known else { return Ok(()) };
     let TransactionEnd { producer_id, producer_epoch: epoch, marker, transaction_version } = *end;
-    let is_stale = match transaction_version >= EPOCH_BUMP {
-        true => epoch <= known.epoch,
-        false => epoch < known.epoch,
-    };
+    let is_stale =
+        if transaction_version >= EPOCH_BUMP { epoch <= known.epoch } else { epoch < known.epoch };
     // The coordinator repeats a marker after a crash, or if it missed the answer. No epoch is above
     // the largest one, so with it a marker may also end an open transaction.
     let is_repeated = transaction_version >= EPOCH_BUMP

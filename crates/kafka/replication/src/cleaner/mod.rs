@@ -268,10 +268,11 @@ impl Cleaner {
         self.env.give_way();
         let now = self.env.now().saturating_duration_since(self.began);
         let rest = self.state().pace.work(bytes, now);
-        match rest.is_zero() {
+        if rest.is_zero() {
             // The thread may be told to end.
-            true => tokio::task::yield_now().await,
-            false => self.env.sleep(rest).await,
+            tokio::task::yield_now().await
+        } else {
+            self.env.sleep(rest).await
         }
     }
 

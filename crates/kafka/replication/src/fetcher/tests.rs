@@ -72,10 +72,7 @@ impl Network {
     async fn travel(&self) -> Result<(), NoAnswer> {
         let random = self.env.random();
         self.env.sleep(Duration::from_millis(random.u64() % 5)).await;
-        match random.u64() % 100 < self.lost {
-            true => Err(NoAnswer("lost".to_owned())),
-            false => Ok(()),
-        }
+        if random.u64() % 100 < self.lost { Err(NoAnswer("lost".to_owned())) } else { Ok(()) }
     }
 
     /// Takes note of what a fetch changes in its session.

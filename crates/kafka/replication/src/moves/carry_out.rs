@@ -50,10 +50,7 @@ impl Replicas {
                 copied => copied?,
             };
             has_room = true;
-            let event = match copied.caught_up {
-                true => Event::CaughtUp,
-                false => Event::Behind,
-            };
+            let event = if copied.caught_up { Event::CaughtUp } else { Event::Behind };
             match phase.on(event) {
                 Step::Copy => {}
                 Step::Assign => answer = Some(a.assign()?),
@@ -98,9 +95,10 @@ impl Replicas {
         } else {
             tokio::select! {
                 biased;
-                accepted = accepted(answer) => Some(match accepted {
-                    true => Event::Accepted,
-                    false => Event::Superseded,
+                accepted = accepted(answer) => Some(if accepted {
+                    Event::Accepted
+                } else {
+                    Event::Superseded
                 }),
                 () = parked.woken() => None,
             }

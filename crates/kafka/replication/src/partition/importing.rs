@@ -139,9 +139,10 @@ fn stamp(
         }
         batch.io_slices().iter().for_each(|slice| stamped.extend_from_slice(slice));
     }
-    match stamped.len() == records.len() {
-        true => Ok(stamped.into()),
-        false => Err(records::Error::Record("the last batch is incomplete")),
+    if stamped.len() == records.len() {
+        Ok(stamped.into())
+    } else {
+        Err(records::Error::Record("the last batch is incomplete"))
     }
 }
 

@@ -41,11 +41,10 @@ impl Input<'_> {
             let from = self.offset;
             self.offset = from.max(table.next_offset().min(piece.offsets.end));
             let Some((range, next_offset)) = slice else { continue };
-            let aborted = match table.is_transactional {
-                true => {
-                    self.tiering.aborted_in(self.partition, self.log, from..next_offset).await?
-                }
-                false => Vec::new(),
+            let aborted = if table.is_transactional {
+                self.tiering.aborted_in(self.partition, self.log, from..next_offset).await?
+            } else {
+                Vec::new()
             };
             return Ok(Some((bytes.slice(range.start as usize..range.end as usize), aborted)));
         }

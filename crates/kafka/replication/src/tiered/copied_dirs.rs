@@ -55,9 +55,10 @@ fn read(files: &Files, dir: &Path) -> io::Result<Provenance> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Provenance::Unrecorded),
         written => written?,
     };
-    Ok(match written == content(files, &path)?.as_bytes() {
-        true => Provenance::Original,
-        false => Provenance::Copied,
+    Ok(if written == content(files, &path)?.as_bytes() {
+        Provenance::Original
+    } else {
+        Provenance::Copied
     })
 }
 

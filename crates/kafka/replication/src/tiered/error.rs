@@ -97,16 +97,18 @@ impl Failure {
     }
 
     pub(super) fn for_client(&self) -> RemoteError {
-        match self.is_corrupt() {
-            true => RemoteError::Corrupt(self.to_string()),
-            false => RemoteError::Unavailable(self.to_string()),
+        if self.is_corrupt() {
+            RemoteError::Corrupt(self.to_string())
+        } else {
+            RemoteError::Unavailable(self.to_string())
         }
     }
 
     pub(super) fn report(&self, action: std::fmt::Arguments<'_>) {
-        match self.is_expected() {
-            true => tracing::debug!("cannot {action}: {self}"),
-            false => tracing::warn!("cannot {action}: {self}"),
+        if self.is_expected() {
+            tracing::debug!("cannot {action}: {self}")
+        } else {
+            tracing::warn!("cannot {action}: {self}")
         }
     }
 }

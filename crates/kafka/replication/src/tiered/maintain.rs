@@ -35,9 +35,10 @@ impl Term {
     ) -> Result<parking_lot::MutexGuard<'_, State>, Failure> {
         let state = partition.lock();
         state.log.check_online()?;
-        match Self::of(partition, &state) == self && state.log.settings().tiered {
-            true => Ok(state),
-            false => Err(Failure::Superseded),
+        if Self::of(partition, &state) == self && state.log.settings().tiered {
+            Ok(state)
+        } else {
+            Err(Failure::Superseded)
         }
     }
 }
@@ -275,9 +276,10 @@ fn decide(
     if !term.is_leader {
         return Ok(work);
     }
-    let limits = match cleanup.delete {
-        true => Limits { bytes: cleanup.retention_bytes, ms: cleanup.retention_ms },
-        false => Limits::NONE,
+    let limits = if cleanup.delete {
+        Limits { bytes: cleanup.retention_bytes, ms: cleanup.retention_ms }
+    } else {
+        Limits::NONE
     };
     let bounds = Bounds { log_start, local_start, high_watermark };
     let spans = spans(&local, |segment| segment.timestamp_ms);

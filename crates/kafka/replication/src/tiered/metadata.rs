@@ -322,10 +322,7 @@ impl Tiering {
     async fn take_in(&self, source: Source, asked: Position, data: &PartitionData) -> bool {
         let is_lost = data.error_code == ErrorCode::OffsetOutOfRange.code()
             || data.error_code == 0 && data.diverging_epoch.epoch >= 0;
-        let restart_at = match is_lost {
-            true => self.offset_of(source, EARLIEST).await.ok(),
-            false => None,
-        };
+        let restart_at = if is_lost { self.offset_of(source, EARLIEST).await.ok() } else { None };
         let mut catalog = self.metadata.catalog.lock();
         if catalog.topic_id() != source.topic_id || catalog.position(source.index) != asked {
             return true;

@@ -123,9 +123,10 @@ impl Tiering {
                 self.due.notify_one();
             }
             let is_new = previous.is_some() && logged.is_none();
-            let pause = match self.ownership.is_pending() || is_new {
-                true => self.check_interval().min(STARTING_INTERVAL),
-                false => self.check_interval(),
+            let pause = if self.ownership.is_pending() || is_new {
+                self.check_interval().min(STARTING_INTERVAL)
+            } else {
+                self.check_interval()
             };
             self.env.sleep(pause).await;
         }

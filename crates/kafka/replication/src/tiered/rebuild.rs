@@ -103,9 +103,10 @@ impl Tiering {
         let mut candidates: Vec<_> =
             segments.finished().filter(|it| it.next_offset >= local_start).collect();
         let starts_late = self.config.load().remote_log.follower_fetch_last_tiered_offset_enable;
-        match starts_late && following.is_empty() {
-            true => candidates.sort_by_key(|segment| Reverse(segment.next_offset)),
-            false => candidates.sort_by_key(|segment| segment.next_offset),
+        if starts_late && following.is_empty() {
+            candidates.sort_by_key(|segment| Reverse(segment.next_offset))
+        } else {
+            candidates.sort_by_key(|segment| segment.next_offset)
         }
         let mut epoch_ends = BTreeMap::new();
         for segment in candidates {

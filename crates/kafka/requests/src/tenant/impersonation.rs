@@ -44,9 +44,10 @@ impl Impersonated {
     /// The brokers cannot tell whether a user of another identity provider still exists.
     pub(crate) fn check_exists(&self, image: &Image) -> Result<(), String> {
         let name = &self.principal.name;
-        match self.is_permanent || is_scram_user(image, name) {
-            true => Ok(()),
-            false => Err(format!("{name} does not exist as a SCRAM or PLAIN user")),
+        if self.is_permanent || is_scram_user(image, name) {
+            Ok(())
+        } else {
+            Err(format!("{name} does not exist as a SCRAM or PLAIN user"))
         }
     }
 }

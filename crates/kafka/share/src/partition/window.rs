@@ -167,10 +167,11 @@ impl SharePartition {
         let before = self.batches.range(..=done).next_back();
         let Some((first, batch)) = before else { return has_moved };
         let (first, ends_batch) = (*first, batch.last == done);
-        let next = match ends_batch {
+        let next = if ends_batch {
             // Offsets between batches hold no records.
-            true => self.batches.range(done + 1..).next().map_or(done + 1, |(first, _)| *first),
-            false => done + 1,
+            self.batches.range(done + 1..).next().map_or(done + 1, |(first, _)| *first)
+        } else {
+            done + 1
         };
         let gap_start = self.active_gap().filter(|_| ends_batch).map(|gap| gap.start);
         self.start_offset = self.start_offset.max(next);

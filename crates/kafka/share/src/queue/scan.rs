@@ -147,9 +147,10 @@ impl Queue {
         self.entries
             .insert(offset, Entry { record, state: State::Unplaced, delivery_count, retry_ms });
         self.keys.extend(self.settings.key(&record).map(|key| (key, offset)));
-        match stored.is_some_and(|stored| stored.delivery_state == ARCHIVING) {
-            true => self.discard(offset, Cause::Rejected),
-            false => self.place(offset),
+        if stored.is_some_and(|stored| stored.delivery_state == ARCHIVING) {
+            self.discard(offset, Cause::Rejected)
+        } else {
+            self.place(offset)
         }
         true
     }

@@ -158,9 +158,10 @@ impl Queue {
     /// Gives a record up.
     pub(super) fn discard(&mut self, offset: i64, cause: Cause) {
         self.discarded[cause as usize] += 1;
-        match self.settings.has_dead_letters {
-            true => self.set(offset, State::Saving(Outcome::Dead(cause))),
-            false => self.finish(offset),
+        if self.settings.has_dead_letters {
+            self.set(offset, State::Saving(Outcome::Dead(cause)))
+        } else {
+            self.finish(offset)
         }
     }
 

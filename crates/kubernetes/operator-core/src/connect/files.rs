@@ -131,9 +131,8 @@ pub(super) fn fetch<'a>(pass: &Pass<'a>, kind: Kind, name: &str) -> Step<&'a Obj
 /// Returns the entries of a Secret or ConfigMap whose keys match a pattern, one after the other.
 pub(super) fn entries(object: &Object, pattern: &str) -> Step<String> {
     let data = object.json["data"].as_object().into_iter().flatten();
-    let value = |(key, value): (&String, &Value)| match object.kind == SECRET {
-        true => object.secret_text(key),
-        false => Some(text(value).to_owned()),
+    let value = |(key, value): (&String, &Value)| {
+        if object.kind == SECRET { object.secret_text(key) } else { Some(text(value).to_owned()) }
     };
     let values: Option<Vec<String>> =
         data.filter(|(key, _)| matches(pattern, key)).map(value).collect();

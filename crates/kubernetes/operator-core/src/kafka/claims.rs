@@ -127,9 +127,10 @@ pub(super) fn apply(
             pass.warn("VolumeResizePending", message);
         }
     }
-    let applied = match volume.deletes_claim {
-        true => pass.apply(CLAIM, object),
-        false => pass.apply_retained(CLAIM, object),
+    let applied = if volume.deletes_claim {
+        pass.apply(CLAIM, object)
+    } else {
+        pass.apply_retained(CLAIM, object)
     };
     match applied {
         // A storage class that cannot expand volumes is no reason to stop everything else.

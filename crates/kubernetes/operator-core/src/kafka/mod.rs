@@ -91,9 +91,12 @@ fn converge(plan: &Plan<'_>) -> Step {
         network.clone()?;
     }
     let nodes = plan.nodes();
-    let objects = defer(all(nodes.iter().map(|node| match node.is_retired() {
-        true => scaling::remove(plan, node),
-        false => node::reconcile(plan, &trust, node),
+    let objects = defer(all(nodes.iter().map(|node| {
+        if node.is_retired() {
+            scaling::remove(plan, node)
+        } else {
+            node::reconcile(plan, &trust, node)
+        }
     })))?;
     let listeners = defer(report(plan, &trust, cluster_id))?;
     let objects = all([network, objects]);

@@ -12,9 +12,10 @@ use crate::pod::Metadata;
 use crate::{Kind, Step, all};
 
 pub(super) fn bootstrap_name(plan: &Plan<'_>, listener: &Listener) -> String {
-    match listener.has_services() {
-        true => format!("{}-kafka-{}-bootstrap", plan.cluster.name, listener.name),
-        false => plan.cluster.bootstrap_service(),
+    if listener.has_services() {
+        format!("{}-kafka-{}-bootstrap", plan.cluster.name, listener.name)
+    } else {
+        plan.cluster.bootstrap_service()
     }
 }
 

@@ -39,9 +39,10 @@ pub(super) fn reconcile(plan: &Plan<'_>, trust: &Trust, node: &Node<'_>) -> Step
             ));
         }
         // The kubelet starts the container once both exist, so they can follow the scheduling.
-        let files = match addresses::needs_placement(plan, node) {
-            true => remove_files(plan, node),
-            false => all([write_secret(plan, trust, node, None), write_config(plan, node, None)]),
+        let files = if addresses::needs_placement(plan, node) {
+            remove_files(plan, node)
+        } else {
+            all([write_secret(plan, trust, node, None), write_config(plan, node, None)])
         };
         all([claims, files])?;
         return pass.apply(POD, wanted);

@@ -32,9 +32,10 @@ pub(super) fn unrevised(plan: &Plan<'_>, node: &Node<'_>) -> Value {
         json!({"name": "config", "configMap": {"name": node.name}}),
         json!({"name": "secrets", "secret": {"secretName": node.name}}),
     ];
-    volumes.extend(node.pool.volumes.iter().map(|volume| match volume.is_persistent {
-        true => json!({"name": volume.name, "persistentVolumeClaim": {"claimName": node.claim_name(volume)}}),
-        false => json!({"name": volume.name, "emptyDir": {"sizeLimit": volume.size}}),
+    volumes.extend(node.pool.volumes.iter().map(|volume| if volume.is_persistent {
+        json!({"name": volume.name, "persistentVolumeClaim": {"claimName": node.claim_name(volume)}})
+    } else {
+        json!({"name": volume.name, "emptyDir": {"sizeLimit": volume.size}})
     }));
     pod["spec"] = json!({
         "hostname": node.name,

@@ -49,9 +49,8 @@ pub(crate) fn read(list: &Field<'_>) -> BTreeSet<Acl> {
 
 fn read_rule(rule: &Field<'_>) -> Option<Vec<Acl>> {
     // An invalid value must not fall back to the default, which grants more.
-    let choice = |field: Field<'_>, choices, default| match field.is_set() {
-        true => field.one_of(choices),
-        false => Some(default),
+    let choice = |field: Field<'_>, choices, default| {
+        if field.is_set() { field.one_of(choices) } else { Some(default) }
     };
     let permission = choice(rule.get("type"), PERMISSIONS, "allow");
     let target = rule.get("resource").required();

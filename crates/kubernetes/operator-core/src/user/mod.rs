@@ -145,9 +145,10 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     let is_current = |(secret, hash, _): &(&Object, String, String)| {
         secret.annotation(PASSWORD_APPLIED) == Some(hash)
     };
-    let found = match applied.as_ref().is_none_or(is_current) {
-        true => outage::describe(pass, &describe)?.unwrap_or_default(),
-        false => pass.call(&describe)?,
+    let found = if applied.as_ref().is_none_or(is_current) {
+        outage::describe(pass, &describe)?.unwrap_or_default()
+    } else {
+        pass.call(&describe)?
     };
     for (name, actual) in describe.names.iter().zip(found) {
         if name != username {

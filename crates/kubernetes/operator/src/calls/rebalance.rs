@@ -13,9 +13,10 @@ pub(super) const THROTTLE: u64 = 50_000_000;
 
 pub(super) async fn propose(io: &Io, call: Propose) -> Result<Proposal, Failure> {
     let survey = Survey::of(&io.admin(&call.cluster)?).await.map_err(kafka_error)?;
-    let (moves, blocked) = match call.drain.is_empty() {
-        true => (reassignment::balance(&survey.layout), Vec::new()),
-        false => drain(&survey, &call.drain),
+    let (moves, blocked) = if call.drain.is_empty() {
+        (reassignment::balance(&survey.layout), Vec::new())
+    } else {
+        drain(&survey, &call.drain)
     };
     let encode = |it: reassignment::Move| Move {
         topic: it.topic.to_string(),

@@ -147,13 +147,10 @@ async fn check(to: &Side<'_>, config: &Value) -> Result<Value, String> {
     let found = validate(to, config).await?;
     let errors = array(&found["configs"]).iter().flat_map(|it| array(&it["value"]["errors"]));
     let errors: Vec<&str> = errors.filter_map(Value::as_str).collect();
-    match errors.is_empty() {
-        true => Ok(found),
-        false => Err(format!(
-            "{} rejected the connector config: {}",
-            to.worker.at.url(),
-            errors.join("; ")
-        )),
+    if errors.is_empty() {
+        Ok(found)
+    } else {
+        Err(format!("{} rejected the connector config: {}", to.worker.at.url(), errors.join("; ")))
     }
 }
 

@@ -38,9 +38,10 @@ impl Confirms {
         self.results.drain(..count);
         self.confirmed += count as u64;
         let (delivery_tag, multiple) = (self.confirmed, count > 1);
-        Some(match is_accepted {
-            true => Method::BasicAck { delivery_tag, multiple },
-            false => Method::BasicNack { delivery_tag, multiple, requeue: false },
+        Some(if is_accepted {
+            Method::BasicAck { delivery_tag, multiple }
+        } else {
+            Method::BasicNack { delivery_tag, multiple, requeue: false }
         })
     }
 }

@@ -147,9 +147,10 @@ impl Connection {
     fn find_reply_consumer(&self, name: &str) -> Result<()> {
         let node = &self.client.node;
         let is_there = |(at, id)| at != node.incarnation.node || node.existing_local(id).is_some();
-        match name == names::REPLY_TO || names::parse_reply_address(name).is_some_and(is_there) {
-            true => Ok(()),
-            false => Err(not_found("queue", &self.client.vhost, name)),
+        if name == names::REPLY_TO || names::parse_reply_address(name).is_some_and(is_there) {
+            Ok(())
+        } else {
+            Err(not_found("queue", &self.client.vhost, name))
         }
     }
 

@@ -152,9 +152,10 @@ impl Output {
         }
         self.shared.unsent.fetch_add(self.frames.len(), Relaxed);
         let mut pending = self.shared.pending.lock();
-        match pending.is_empty() {
-            true => std::mem::swap(&mut *pending, &mut self.frames),
-            false => pending.extend_from_slice(&std::mem::take(&mut self.frames)),
+        if pending.is_empty() {
+            std::mem::swap(&mut *pending, &mut self.frames)
+        } else {
+            pending.extend_from_slice(&std::mem::take(&mut self.frames))
         }
         self.shared.wake.notify_one();
     }

@@ -153,9 +153,10 @@ impl WriterTask {
                     }
                     is_used = true;
                     self.taken.extend(received.drain(..));
-                    match self.limits.is_some() {
-                        true => Box::pin(self.send_limited()).await,
-                        false => self.send(self.taken.len()).await,
+                    if self.limits.is_some() {
+                        Box::pin(self.send_limited()).await
+                    } else {
+                        self.send(self.taken.len()).await
                     }
                 }
                 () = &mut idle => {

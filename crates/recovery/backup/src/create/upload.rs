@@ -87,9 +87,10 @@ impl<'a> Uploader<'a> {
                 };
                 let is_finished = matches!(event, Event::Finished);
                 self.apply(&mut partition, place, event, ends[&place])?;
-                match is_compacted && !is_finished {
-                    true => _ = aside.insert(place, partition),
-                    false => *self.partition(place) = partition,
+                if is_compacted && !is_finished {
+                    _ = aside.insert(place, partition);
+                } else {
+                    *self.partition(place) = partition
                 }
             }
             self.lock.keep().await?;
@@ -101,9 +102,10 @@ impl<'a> Uploader<'a> {
                 self.save().await?;
             }
         }
-        match is_compacted && !reader.sources.is_empty() {
-            true => self.hold.confirm(&reader.sources).await,
-            false => Ok(()),
+        if is_compacted && !reader.sources.is_empty() {
+            self.hold.confirm(&reader.sources).await
+        } else {
+            Ok(())
         }
     }
 

@@ -82,9 +82,10 @@ impl Plan {
     }
 
     async fn restore_configs(&self, stage: Stage) -> Result<Vec<String>, Error> {
-        match self.is_whole {
-            true => metadata::restore_configs(&self.cluster, &self.manifest.contents, stage).await,
-            false => Ok(Vec::new()),
+        if self.is_whole {
+            metadata::restore_configs(&self.cluster, &self.manifest.contents, stage).await
+        } else {
+            Ok(Vec::new())
         }
     }
 
@@ -108,10 +109,11 @@ impl Plan {
             }
         }
         try_all(creations).await.map_err(|error| {
-            match error.has_code(wire::ErrorCode::TopicAlreadyExists) {
+            if error.has_code(wire::ErrorCode::TopicAlreadyExists) {
                 // A client or a service has just created it, and it may still be empty.
-                true => Error::Interrupted(error.to_string()),
-                false => error,
+                Error::Interrupted(error.to_string())
+            } else {
+                error
             }
         })
     }
@@ -203,10 +205,10 @@ impl Plan {
         let count = partition.chunks.partition_point(|chunk| chunk.end < end) + 1;
         let mut reads: Vec<BoxFuture<'_, Result<(&Chunk, Bytes), Error>>> = Vec::new();
         for chunk in partition.chunks.iter().take(count) {
-            match chunk.end.min(end) + shift <= importer.end {
-                true => progress.add(chunk.size.into(), 0),
-                false => reads
-                    .push(Box::pin(async move { Ok((chunk, self.read(source, chunk).await?)) })),
+            if chunk.end.min(end) + shift <= importer.end {
+                progress.add(chunk.size.into(), 0)
+            } else {
+                reads.push(Box::pin(async move { Ok((chunk, self.read(source, chunk).await?)) }))
             }
         }
         let (mut reads, mut request) = (read_ahead(reads), Vec::new());

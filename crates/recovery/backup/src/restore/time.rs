@@ -175,9 +175,10 @@ impl Plan {
                     continue;
                 }
                 scanned.named.extend(is_named.then_some((id, epoch)));
-                match is_cut {
-                    true => _ = scanned.later.entry((id, epoch)).or_insert(time),
-                    false => _ = scanned.earlier.insert((id, epoch), time),
+                if is_cut {
+                    _ = scanned.later.entry((id, epoch)).or_insert(time);
+                } else {
+                    _ = scanned.earlier.insert((id, epoch), time);
                 }
             }
         }

@@ -68,11 +68,10 @@ pub(super) async fn copy(
 
 /// Lets the registry accept writes again.
 pub(super) async fn release(context: &Context) -> Result<(), Error> {
-    match context.store.with(&context.name, |state| state.schemas.is_some()) {
-        true => {
-            write(context, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
-        }
-        false => Ok(()),
+    if context.store.with(&context.name, |state| state.schemas.is_some()) {
+        write(context, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
+    } else {
+        Ok(())
     }
 }
 

@@ -54,11 +54,12 @@ pub(super) async fn create(
         }
     }
     for name in known.keys().filter(|name| !remote.topics.contains_key(name.as_str())) {
-        match local.topics.contains_key(name.as_str()) {
-            true => notes.not_copied.push(format!(
+        if local.topics.contains_key(name.as_str()) {
+            notes.not_copied.push(format!(
                 "topic {name} is gone from the source, or may not be described; its mirror stays"
-            )),
-            false => changes.push(Key::Topic(name).remove(&context.name)),
+            ))
+        } else {
+            changes.push(Key::Topic(name).remove(&context.name))
         }
     }
     let (settings, local) = (&Settings::of(source, &new).await?, &local);

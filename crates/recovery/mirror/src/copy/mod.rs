@@ -141,9 +141,10 @@ async fn publish(context: &Context, texts: Vec<String>) {
     for text in texts.iter().filter(|_| is_new) {
         tracing::warn!("mirror link {}: {text}", context.name);
     }
-    let change = match texts.is_empty() {
-        true => Key::Errors(&broker).remove(&context.name),
-        false => Key::Errors(&broker).put(&context.name, &Errors { time_ms, texts }),
+    let change = if texts.is_empty() {
+        Key::Errors(&broker).remove(&context.name)
+    } else {
+        Key::Errors(&broker).put(&context.name, &Errors { time_ms, texts })
     };
     if let Err(error) = context.store.write(vec![change]).await {
         tracing::debug!("mirror link {}: {error}", context.name);

@@ -42,9 +42,10 @@ pub(super) fn rewrite(path: Vec<String>, query: &mut Query) -> Result<Vec<String
     let context = named(context)?;
     let inside = |subject: &str| {
         let is_qualified = subject.starts_with(":.") || subject.starts_with(ALL_CONTEXTS);
-        match is_qualified || context == DEFAULT_CONTEXT {
-            true => subject.to_owned(),
-            false => Subject { context: &context, name: subject }.qualified(),
+        if is_qualified || context == DEFAULT_CONTEXT {
+            subject.to_owned()
+        } else {
+            Subject { context: &context, name: subject }.qualified()
         }
     };
     let mut rest = rest.to_vec();

@@ -145,9 +145,10 @@ async fn over_http(
         biased;
         reply = web::client::ask_over(env, tls, address, question, limit) => reply,
         () = leader_replaced(registry, leader, head) => {
-            return match head.is_idempotent() {
-                true => Ok(None),
-                false => Err(Error::Forwarding(NO_RESPONSE.to_owned())),
+            return if head.is_idempotent() {
+                Ok(None)
+            } else {
+                Err(Error::Forwarding(NO_RESPONSE.to_owned()))
             };
         }
     };
@@ -194,9 +195,10 @@ async fn over_topic(
     let response = tokio::select! {
         biased;
         response = pending.response() => response,
-        () = leader_replaced(registry, leader, head) => match head.is_idempotent() {
-            true => return Ok(None),
-            false => None,
+        () = leader_replaced(registry, leader, head) => if head.is_idempotent() {
+            return Ok(None);
+        } else {
+            None
         },
         () = env.sleep(RETRY_TIMEOUT) => None,
     };

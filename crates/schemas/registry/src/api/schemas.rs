@@ -90,10 +90,7 @@ fn ids(state: &State, guid: &str) -> Vec<ContextId> {
 
 /// The subjects that have the schema of the id or the GUID in the path.
 pub(super) fn owners(state: &State, call: &Call, is_guid: bool) -> Vec<String> {
-    let found = match is_guid {
-        true => by_guid(state, call),
-        false => by_id(state, call).ok(),
-    };
+    let found = if is_guid { by_guid(state, call) } else { by_id(state, call).ok() };
     let sharing = found.into_iter().flat_map(|version| state.sharing_id(version));
     sharing.map(|version| version.subject.to_string()).take(OWNERS_MAX).collect()
 }

@@ -13,9 +13,10 @@ use crate::stored::{Mode, Record};
 use crate::subject::Subject;
 
 fn check_name(call: &Call) -> Result<(), Error> {
-    match Subject::read(call.argument(0)).may_have_settings() {
-        true => Ok(()),
-        false => Err(Error::InvalidSubject(call.argument(0).to_owned())),
+    if Subject::read(call.argument(0)).may_have_settings() {
+        Ok(())
+    } else {
+        Err(Error::InvalidSubject(call.argument(0).to_owned()))
     }
 }
 
@@ -26,9 +27,10 @@ pub(super) fn get_config(
 ) -> Result<Response, Error> {
     let subject = subject_or_global(call);
     let (subject, default) = (subject.as_deref(), settings.default_level);
-    let config = match call.flag("defaultToGlobal") {
-        true => Some(state.config_in_scope(subject, default)),
-        false => state.config(subject, default),
+    let config = if call.flag("defaultToGlobal") {
+        Some(state.config_in_scope(subject, default))
+    } else {
+        state.config(subject, default)
     };
     let missing = || Error::NoOwnConfig(subject.unwrap_or_default().to_owned());
     Ok(json(&config.ok_or_else(missing)?))
@@ -68,9 +70,10 @@ fn told(mode: Option<Mode>) -> Response {
 
 pub(super) fn get_mode(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let subject = subject_or_global(call);
-    let mode = match call.flag("defaultToGlobal") {
-        true => Some(state.mode_in_scope(subject.as_deref())),
-        false => state.mode(subject.as_deref()),
+    let mode = if call.flag("defaultToGlobal") {
+        Some(state.mode_in_scope(subject.as_deref()))
+    } else {
+        state.mode(subject.as_deref())
     };
     match mode {
         Some(mode) => Ok(told(Some(mode))),
@@ -79,9 +82,10 @@ pub(super) fn get_mode(state: &State, _: &Settings, call: &Call) -> Result<Respo
 }
 
 fn check_mutable(settings: &Settings) -> Result<(), Error> {
-    match settings.mode_mutability {
-        true => Ok(()),
-        false => Err(Error::NotPermitted("Mode changes are not allowed".to_owned())),
+    if settings.mode_mutability {
+        Ok(())
+    } else {
+        Err(Error::NotPermitted("Mode changes are not allowed".to_owned()))
     }
 }
 

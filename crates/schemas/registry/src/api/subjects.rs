@@ -15,10 +15,7 @@ use crate::subject::{ALL_CONTEXTS, DEFAULT_CONTEXT, Subject};
 
 pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
     let prefix = call.query.get("subjectPrefix").unwrap_or(ALL_CONTEXTS);
-    let filter = match call.flag("deletedOnly") {
-        true => Filter::Deleted,
-        false => deleted_filter(call),
-    };
+    let filter = if call.flag("deletedOnly") { Filter::Deleted } else { deleted_filter(call) };
     let names = state.subjects(prefix, filter).map(|(subject, _)| &**subject);
     let names = names.filter(|subject| call.shows(subject));
     Ok(json(&paginate(call, names, usize::MAX)?))
@@ -26,10 +23,7 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
 
 /// What is missing when a schema is not found under a subject.
 pub(super) fn missing(state: &State, subject: &str, filter: Filter, otherwise: Error) -> Error {
-    match state.has(subject, filter) {
-        true => otherwise,
-        false => Error::SubjectNotFound(subject.to_owned()),
-    }
+    if state.has(subject, filter) { otherwise } else { Error::SubjectNotFound(subject.to_owned()) }
 }
 
 /// Looks for a schema under a subject.
@@ -65,9 +59,10 @@ fn find<'a>(
     // When it was registered, it may have got metadata and rules that it does not name.
     let mut completed = draft.clone();
     completed.inherit(&config, Some(latest), None);
-    match completed == *draft {
-        true => Ok(None),
-        false => find_as_it_is(state, subject, completed, normalize, filter),
+    if completed == *draft {
+        Ok(None)
+    } else {
+        find_as_it_is(state, subject, completed, normalize, filter)
     }
 }
 

@@ -31,9 +31,8 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
         Filter::Live => !version.is_deleted,
         Filter::Deleted => version.is_deleted,
     });
-    let numbers = versions.map(|version| match as_negative && version.is_deleted {
-        true => -version.version,
-        false => version.version,
+    let numbers = versions.map(|version| {
+        if as_negative && version.is_deleted { -version.version } else { version.version }
     });
     Ok(json(&paginate(call, numbers, usize::MAX)?))
 }

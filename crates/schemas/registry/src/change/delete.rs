@@ -44,16 +44,13 @@ pub(crate) fn delete_subject(
         }
     }
     let numbers: Vec<i32> = versions.iter().map(|version| version.version).collect();
-    let records = match permanent {
-        false => {
-            let last = Value::DeleteSubject(numbers.last().copied().unwrap_or_default());
-            vec![Record { key: Key::DeleteSubject(subject.to_owned()), value: Some(last) }]
-        }
-        true => {
-            // Later versions may refer to earlier ones.
-            let versions = numbers.iter().rev().map(|version| tombstone(subject, *version));
-            versions.chain(own_settings(state, subject)).collect()
-        }
+    let records = if permanent {
+        // Later versions may refer to earlier ones.
+        let versions = numbers.iter().rev().map(|version| tombstone(subject, *version));
+        versions.chain(own_settings(state, subject)).collect()
+    } else {
+        let last = Value::DeleteSubject(numbers.last().copied().unwrap_or_default());
+        vec![Record { key: Key::DeleteSubject(subject.to_owned()), value: Some(last) }]
     };
     Ok((records, numbers))
 }
@@ -69,9 +66,10 @@ pub(crate) fn delete_version(
     permanent: bool,
 ) -> Result<(Vec<Record>, i32), Error> {
     let Some(found) = state.find(subject, version, Filter::All) else {
-        return Err(match state.has(subject, Filter::All) {
-            true => Error::VersionNotFound(version),
-            false => Error::SubjectNotFound(subject.to_owned()),
+        return Err(if state.has(subject, Filter::All) {
+            Error::VersionNotFound(version)
+        } else {
+            Error::SubjectNotFound(subject.to_owned())
         });
     };
     let number = found.version;

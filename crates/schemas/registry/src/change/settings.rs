@@ -195,9 +195,10 @@ pub(crate) fn delete_mode(
         return Err(Error::SubjectNotFound(subject.unwrap_or_default().to_owned()));
     }
     let context = Subject::read(subject.unwrap_or_default());
-    let inside = match recursive && context.name.is_empty() {
-        true => state.subjects_with_mode(context.context),
-        false => Vec::new(),
+    let inside = if recursive && context.name.is_empty() {
+        state.subjects_with_mode(context.context)
+    } else {
+        Vec::new()
     };
     let subjects = std::iter::once(subject.map(str::to_owned)).chain(inside.into_iter().map(Some));
     Ok((subjects.map(|subject| Record::tombstone(Key::Mode(subject))).collect(), old))

@@ -32,12 +32,11 @@ fn change(state: &State, random: &Random) -> Result<Vec<Record>, Error> {
     match random.below(10) {
         0..5 => {
             let schema = pick(random, &SCHEMAS).to_owned();
-            let references = match schema.contains("items") {
-                true => {
-                    let subject = pick(random, &SUBJECTS).to_owned();
-                    vec![Reference { name: "E".to_owned(), subject, version: -1 }]
-                }
-                false => Vec::new(),
+            let references = if schema.contains("items") {
+                let subject = pick(random, &SUBJECTS).to_owned();
+                vec![Reference { name: "E".to_owned(), subject, version: -1 }]
+            } else {
+                Vec::new()
             };
             let draft = Draft { schema, references, ..Draft::default() };
             let default_level = Level::None;

@@ -195,9 +195,10 @@ impl State {
 
     /// Whether there are versions of a subject, or in the context that it names.
     pub(crate) fn has(&self, subject: &str, filter: Filter) -> bool {
-        match Subject::read(subject).name.is_empty() {
-            false => self.versions(subject).iter().any(|found| filter.takes(found.is_deleted)),
-            true => !self.versions_covered(subject, filter).is_empty(),
+        if Subject::read(subject).name.is_empty() {
+            !self.versions_covered(subject, filter).is_empty()
+        } else {
+            self.versions(subject).iter().any(|found| filter.takes(found.is_deleted))
         }
     }
 

@@ -78,10 +78,7 @@ impl TokenKeys {
         let is_right = |key: &Key| {
             key.public.verify(algorithm, token.signed.as_bytes(), &token.signature).is_some()
         };
-        match candidates.any(is_right) {
-            true => Ok(()),
-            false => Err(bad("the token signature is invalid")),
-        }
+        if candidates.any(is_right) { Ok(()) } else { Err(bad("the token signature is invalid")) }
     }
 }
 

@@ -88,11 +88,10 @@ impl TokenRules {
         let is_expected = |name: &&str| self.expected_audience.iter().any(|known| known == name);
         // As in Apache Kafka a token for somebody is not accepted by one who expects nobody.
         let is_for_all = self.expected_audience.is_empty() && token.claim("aud").is_none();
-        match is_for_all || audience.iter().any(is_expected) {
-            true => Ok(()),
-            false => {
-                Err(bad("the token audience does not match sasl.oauthbearer.expected.audience"))
-            }
+        if is_for_all || audience.iter().any(is_expected) {
+            Ok(())
+        } else {
+            Err(bad("the token audience does not match sasl.oauthbearer.expected.audience"))
         }
     }
 

@@ -160,9 +160,10 @@ impl Role {
     /// There is none.
     pub fn named(name: &str) -> Result<&'static Self, RoleError> {
         ROLES.iter().find(|role| role.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
-            match name.eq_ignore_ascii_case("AuditAdmin") {
-                true => RoleError::AuditAdmin,
-                false => RoleError::Unknown(name.to_owned()),
+            if name.eq_ignore_ascii_case("AuditAdmin") {
+                RoleError::AuditAdmin
+            } else {
+                RoleError::Unknown(name.to_owned())
             }
         })
     }
@@ -357,9 +358,10 @@ fn allow(principal: &str, operation: i8, pattern: (i8, &str, i8)) -> Acl {
 
 /// Wildcards and lists would be stored as they are, and match nothing.
 fn check_name(name: &str) -> Result<(), RoleError> {
-    match name.is_empty() || name.contains(['*', '?', ',']) {
-        true => Err(RoleError::Name(name.to_owned())),
-        false => Ok(()),
+    if name.is_empty() || name.contains(['*', '?', ',']) {
+        Err(RoleError::Name(name.to_owned()))
+    } else {
+        Ok(())
     }
 }
 

@@ -123,9 +123,10 @@ impl Rows {
                 };
                 tokio::select! {
                     biased;
-                    () = registration.query.closed.notified() => match server.is_stopping() {
-                        true => Err(ApiError::new(Code::ShuttingDown, "The server is shutting down")),
-                        false => Ok(None),
+                    () = registration.query.closed.notified() => if server.is_stopping() {
+                        Err(ApiError::new(Code::ShuttingDown, "The server is shutting down"))
+                    } else {
+                        Ok(None)
                     },
                     batch = batch => batch,
                 }

@@ -79,9 +79,10 @@ pub(super) async fn create(
     let path = format!("/connectors/{}", encode(name));
     if call(session, (Method::GET, &path), None, 404).await?.is_some() {
         let message = format!("Connector {name} already exists");
-        return match if_not_exists {
-            true => Ok(entity("warning_entity", json!({"message": message}))),
-            false => Err(ApiError::statement(message)),
+        return if if_not_exists {
+            Ok(entity("warning_entity", json!({"message": message})))
+        } else {
+            Err(ApiError::statement(message))
         };
     }
     let mut config = Map::new();

@@ -78,16 +78,20 @@ fn sources(snapshot: &Snapshot, kind: SourceKind) -> Json {
 
 async fn queries(session: &Session, snapshot: &Snapshot, is_extended: bool) -> Json {
     let cluster = session.cluster_report().await;
-    let persistent = snapshot.catalog.queries().map(|query| match is_extended {
-        true => describe::query_details(session, snapshot, query, &cluster),
-        false => describe::query_summary(query, &cluster),
+    let persistent = snapshot.catalog.queries().map(|query| {
+        if is_extended {
+            describe::query_details(session, snapshot, query, &cluster)
+        } else {
+            describe::query_summary(query, &cluster)
+        }
     });
     let push = session.server.queries.transient.of(&session.user);
     let all: Json =
         persistent.chain(push.iter().map(|query| describe::push_query(query))).collect();
-    match is_extended {
-        true => entity("query_descriptions", json!({"queryDescriptions": all})),
-        false => entity("queries", json!({"queries": all})),
+    if is_extended {
+        entity("query_descriptions", json!({"queryDescriptions": all}))
+    } else {
+        entity("queries", json!({"queries": all}))
     }
 }
 

@@ -45,9 +45,12 @@ impl Operator for Side {
         if other.is_none() && !(changed && self.join.kind.keeps(self.left)) {
             return Ok(());
         }
-        let join = |this: Option<Object>| match self.left {
-            true => self.join.apply(key, this.as_ref(), other.as_ref()),
-            false => self.join.apply(key, other.as_ref(), this.as_ref()),
+        let join = |this: Option<Object>| {
+            if self.left {
+                self.join.apply(key, this.as_ref(), other.as_ref())
+            } else {
+                self.join.apply(key, other.as_ref(), this.as_ref())
+            }
         };
         change.value = join(change.value);
         change.old = if self.send_old { join(change.old) } else { None };

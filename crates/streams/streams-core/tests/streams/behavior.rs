@@ -376,9 +376,10 @@ fn damaged_internal_records_and_extreme_times_cause_no_panic() {
         }
         *part = Some(bytes.into());
         let mut driver = TopologyTestDriver::new(&topology).unwrap();
-        let result = match topic.ends_with("changelog") {
-            true => driver.fail_over(|t| Vec::from_iter((*t == **topic).then(|| record.clone()))),
-            false => driver.pipe_raw(topic, record),
+        let result = if topic.ends_with("changelog") {
+            driver.fail_over(|t| Vec::from_iter((*t == **topic).then(|| record.clone())))
+        } else {
+            driver.pipe_raw(topic, record)
         };
         let times = [4, 30, i64::MAX - 3, i64::MAX, i64::MAX];
         let pipe = |time| driver.pipe_raw("in", raw("b", "b", time));

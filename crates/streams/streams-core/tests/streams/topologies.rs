@@ -176,9 +176,10 @@ impl Topologies {
 
     fn join(&self, line: &Line, left: &Stream, right: &Stream) -> Stream {
         let windows = JoinWindows::of_time_difference(line.duration("before"));
-        let windows = match line.has("legacy") {
-            true => windows.legacy_grace(),
-            false => windows.grace(line.duration("grace")),
+        let windows = if line.has("legacy") {
+            windows.legacy_grace()
+        } else {
+            windows.grace(line.duration("grace"))
         };
         let joined = line.with("name", StreamJoined::default(), |j, name| j.with_name(name));
         let joined = line.with("store", joined, |j, name| j.with_store_name(name));

@@ -91,9 +91,10 @@ impl Schemas {
             async move {
                 let new =
                     NewSchema { subject: &subject, schema_type, schema: &text, normalize: None };
-                let id = match registers {
-                    true => clients.0.register(new).await?,
-                    false => clients.0.look_up(new).await?.id,
+                let id = if registers {
+                    clients.0.register(new).await?
+                } else {
+                    clients.0.look_up(new).await?.id
                 };
                 clients.1.by_id(SchemaId::Id(id), Some(&subject)).await
             }

@@ -17,9 +17,10 @@ pub(crate) fn raw_record(record: client_core::Record) -> RawRecord {
         key: String::from_utf8_lossy(&header.key).into_owned(),
         value: header.value,
     };
-    let headers = match headers.is_empty() {
-        true => Default::default(),
-        false => headers.into_iter().map(header).collect(),
+    let headers = if headers.is_empty() {
+        Default::default()
+    } else {
+        headers.into_iter().map(header).collect()
     };
     RawRecord { offset, timestamp, key, value, headers }
 }

@@ -245,9 +245,10 @@ impl StreamThread {
     async fn handle(&mut self, error: StreamsError) -> Result<(), StreamsError> {
         self.instance.count(|metrics| metrics.failed_stream_threads += 1);
         let is_final = matches!(error, StreamsError::ShutdownRequested(_));
-        let response = match is_final || !self.instance.has_group() {
-            true => UncaughtErrorResponse::ShutdownClient,
-            false => self.instance.lifecycle.response_to(&error),
+        let response = if is_final || !self.instance.has_group() {
+            UncaughtErrorResponse::ShutdownClient
+        } else {
+            self.instance.lifecycle.response_to(&error)
         };
         if response == UncaughtErrorResponse::ReplaceThread {
             tracing::error!("{self} is replaced: {error}");

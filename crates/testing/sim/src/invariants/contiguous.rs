@@ -13,9 +13,10 @@ pub(super) fn check(case: &Case<'_>, found: &mut Vec<Violation>) {
             let within = |(first, last): &&(i64, i64)| (*first..=*last).contains(&next);
             kept.holes.iter().find(within).map_or(next, |(_, last)| last + 1)
         };
-        let mut next = match case.may_delete(&kept.partition) || skips {
-            true => kept.first_offset(),
-            false => kept.log_start,
+        let mut next = if case.may_delete(&kept.partition) || skips {
+            kept.first_offset()
+        } else {
+            kept.log_start
         };
         for seen in &kept.records {
             if seen.offset > next {

@@ -10,11 +10,12 @@ pub(super) fn check(case: &Case<'_>, found: &mut Vec<Violation>) {
         for (first, last) in &kept.holes {
             // If compaction removed the offsets next to a batch, they may also have belonged to the
             // corrupt batch.
-            let is_explained = match case.may_skip(&kept.partition) {
-                true => batches.iter().any(|rot| rot.offsets.0 <= *last && *first <= rot.offsets.1),
-                false => (*first..=*last).all(|offset| {
+            let is_explained = if case.may_skip(&kept.partition) {
+                batches.iter().any(|rot| rot.offsets.0 <= *last && *first <= rot.offsets.1)
+            } else {
+                (*first..=*last).all(|offset| {
                     batches.iter().any(|rot| (rot.offsets.0..=rot.offsets.1).contains(&offset))
-                }),
+                })
             };
             if !is_explained {
                 let rotten: Vec<_> = batches.iter().map(|rot| rot.offsets).collect();

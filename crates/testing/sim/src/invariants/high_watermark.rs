@@ -58,9 +58,12 @@ fn check_end(
     found: &mut Vec<Violation>,
 ) {
     // A record that was read but not acknowledged may not have been flushed yet.
-    let holds = |one: &&Served| match one.acknowledged {
-        true => case.holds(partition, one.since, at),
-        false => case.era(partition, one.since) == case.era(partition, at),
+    let holds = |one: &&Served| {
+        if one.acknowledged {
+            case.holds(partition, one.since, at)
+        } else {
+            case.era(partition, one.since) == case.era(partition, at)
+        }
     };
     let of_it = served.get(partition).into_iter().flatten();
     let before = of_it.filter(|one| one.at <= asked_at && one.offset >= end);

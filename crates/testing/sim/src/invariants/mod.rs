@@ -124,10 +124,8 @@ impl<'a> Case<'a> {
     fn new(plan: &'a Plan, history: &'a Recorded, kept: &'a [StoredPartition]) -> Self {
         let end = history.entries.last().map_or(Duration::ZERO, |entry| entry.at);
         // In a cluster, the other nodes keep what one loses.
-        let losses: Vec<Duration> = match plan.is_cluster() {
-            true => Vec::new(),
-            false => history.power_losses().collect(),
-        };
+        let losses: Vec<Duration> =
+            if plan.is_cluster() { Vec::new() } else { history.power_losses().collect() };
         let mut rotten: BTreeMap<&Partition, Rot<'_>> = BTreeMap::new();
         for Entry { at, event, .. } in &history.entries {
             match event {

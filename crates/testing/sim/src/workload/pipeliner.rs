@@ -111,9 +111,10 @@ async fn send_session(client: &Client, (topic, session): (usize, usize), produce
         let left = deliver(client, &partition, batches, deadline).await;
         let given_up = !left.is_empty();
         for batch in left {
-            let status = match batch.refused {
-                true => Status::Refused,
-                false => Status::Unknown("given up".to_owned()),
+            let status = if batch.refused {
+                Status::Refused
+            } else {
+                Status::Unknown("given up".to_owned())
             };
             batch.ids.iter().for_each(|id| client.history.settle(*id, status.clone(), None));
         }

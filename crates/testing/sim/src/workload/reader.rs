@@ -34,10 +34,8 @@ pub(super) async fn run(client: Client, topic: usize, committed: bool) {
     let plan = client.topic(topic);
     let name = Str::copy_from(&plan.name);
     while !client.stopped() {
-        let isolation = match committed {
-            true => Isolation::ReadCommitted,
-            false => Isolation::ReadUncommitted,
-        };
+        let isolation =
+            if committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
         let config = ConsumerConfig { isolation, ..config(&random) };
         let mut consumer = Consumer::new(&client.cluster, config);
         let partition = (name.clone(), random.below(plan.partitions as u64) as i32);

@@ -70,9 +70,10 @@ impl Transactor {
     /// Connects to the coordinator.
     async fn connection(&self) -> Result<Connection, Error> {
         let cluster = &self.client.cluster;
-        match self.client.plan.is_cluster() {
-            true => cluster.transaction_coordinator(&self.transactional_id).await,
-            false => cluster.any().await,
+        if self.client.plan.is_cluster() {
+            cluster.transaction_coordinator(&self.transactional_id).await
+        } else {
+            cluster.any().await
         }
     }
 

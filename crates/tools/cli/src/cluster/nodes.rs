@@ -41,9 +41,10 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         let own = replicas.remove(&broker.broker_id).unwrap_or_default();
         let why = why_it_lags(&context.admin, broker, &own.lagging).await;
         let lagging = Cell::Number(own.lagging.len() as i64);
-        let state = match broker.is_fenced {
-            true => Cell::from("down").tinted(Some(Tint::Bad)),
-            false => Cell::from("up").tinted(Some(Tint::Good)),
+        let state = if broker.is_fenced {
+            Cell::from("down").tinted(Some(Tint::Bad))
+        } else {
+            Cell::from("up").tinted(Some(Tint::Good))
         };
         rows.push(vec![
             Cell::Number(broker.broker_id.into()),

@@ -53,9 +53,12 @@ impl Reverse {
         let old = source(servers, &properties).client(&env).map_err(failed)?;
         let own = context.admin.cluster().config().bootstrap_servers.iter();
         let own: Vec<String> = own
-            .map(|(host, port)| match host.contains(':') {
-                true => format!("[{host}]:{port}"),
-                false => format!("{host}:{port}"),
+            .map(|(host, port)| {
+                if host.contains(':') {
+                    format!("[{host}]:{port}")
+                } else {
+                    format!("{host}:{port}")
+                }
             })
             .collect();
         let mut new = self.from.source(context, Some(&own.join(",")))?;

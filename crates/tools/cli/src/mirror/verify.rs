@@ -56,8 +56,5 @@ pub(super) async fn run(
     });
     let header = ["topic", "partition", "from", "to", "records", "result", "not copied"];
     table(context, &header, rows.collect())?;
-    match all.iter().all(|it| it.verdict == Verdict::Equal) {
-        true => Ok(()),
-        false => Err(Error::Ended(1)),
-    }
+    if all.iter().all(|it| it.verdict == Verdict::Equal) { Ok(()) } else { Err(Error::Ended(1)) }
 }

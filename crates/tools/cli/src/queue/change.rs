@@ -17,9 +17,10 @@ pub(super) async fn redrive(
 ) -> Result<(), Error> {
     let queue = super::offline::describe(&context.admin, name).await?;
     let plan = Redrive::plan(&context.admin, &queue, max).await.map_err(failed)?;
-    let (verb, records) = match execute {
-        true => ("Moved", plan.execute(&context.admin).await.map_err(failed)?),
-        false => ("Plan: move", plan.records.unsigned_abs()),
+    let (verb, records) = if execute {
+        ("Moved", plan.execute(&context.admin).await.map_err(failed)?)
+    } else {
+        ("Plan: move", plan.records.unsigned_abs())
     };
     let mut text = format!("{verb} {} back into queue {name}.", counted(records, "dead letter"));
     if plan.has_shared_topics {
@@ -35,9 +36,10 @@ pub(super) async fn purge(
     execute: bool,
 ) -> Result<(), Error> {
     let queue = describe(context, name).await?;
-    let (plan, what) = match dead_letters {
-        true => (Purge::plan_dead_letters(&context.admin, &queue).await, "dead letter"),
-        false => (Purge::plan(&context.admin, &queue).await, "unfinished record"),
+    let (plan, what) = if dead_letters {
+        (Purge::plan_dead_letters(&context.admin, &queue).await, "dead letter")
+    } else {
+        (Purge::plan(&context.admin, &queue).await, "unfinished record")
     };
     let plan = plan.map_err(failed)?;
     if execute {
@@ -67,9 +69,10 @@ pub(super) async fn delete(
     }
     let names =
         |topics: &[String]| if topics.is_empty() { "none".into() } else { topics.join(", ") };
-    let (verb, deleted, kept) = match execute {
-        true => ("Deleted", "Deleted topics", "Kept topics"),
-        false => ("Plan: delete", "Topics to delete", "Topics to keep"),
+    let (verb, deleted, kept) = if execute {
+        ("Deleted", "Deleted topics", "Kept topics")
+    } else {
+        ("Plan: delete", "Topics to delete", "Topics to keep")
     };
     let text = format!(
         "{verb} queue {name} with {} and {}.\n{deleted}: {}. {kept}: {}.",

@@ -113,9 +113,10 @@ pub(super) async fn peek(
     max: usize,
 ) -> Result<(), Error> {
     let queue = super::offline::describe(&context.admin, name).await?;
-    let peeked = match dead_letters {
-        true => queue_admin::peek_dead_letters(&context.admin, &queue, max).await,
-        false => queue_admin::peek(&context.admin, &queue, max).await,
+    let peeked = if dead_letters {
+        queue_admin::peek_dead_letters(&context.admin, &queue, max).await
+    } else {
+        queue_admin::peek(&context.admin, &queue, max).await
     };
     let (peeked, now_ms) = (peeked.map_err(failed)?, context.env.clock().wall_ms());
     if context.format == Format::Json {

@@ -30,10 +30,8 @@ impl Denial {
     /// Says whether it is allowed, by which rule, and how to allow it.
     pub(in super::super) async fn run(&self, context: &mut Context<'_>) -> Result<(), Error> {
         let Question { operation, target } = &self.question;
-        let name = match self.user.contains(':') {
-            true => self.user.clone(),
-            false => format!("User:{}", self.user),
-        };
+        let name =
+            if self.user.contains(':') { self.user.clone() } else { format!("User:{}", self.user) };
         let principal = name.parse::<Principal>();
         let principal = principal.map_err(|error| Error::Refused(error.to_string()))?;
         let rights = Rights::read(context).await?;

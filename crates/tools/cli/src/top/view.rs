@@ -66,9 +66,8 @@ pub(super) struct View {
 impl View {
     pub(super) fn new(before: &Sample, now: &Sample) -> Self {
         let seconds = now.at.duration_since(before.at).as_secs_f64();
-        let rate = |count: i64| match seconds > 0.0 {
-            true => (count.max(0) as f64 / seconds).round() as i64,
-            false => 0,
+        let rate = |count: i64| {
+            if seconds > 0.0 { (count.max(0) as f64 / seconds).round() as i64 } else { 0 }
         };
         Self {
             brokers: now.brokers as i64,

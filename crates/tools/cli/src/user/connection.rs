@@ -22,9 +22,8 @@ impl Connection {
     pub(super) fn new(context: &Context<'_>, user: &str, password: String) -> Self {
         let properties = &context.properties;
         let servers = context.admin.cluster().config().bootstrap_servers.iter();
-        let servers = servers.map(|(host, port)| match host.contains(':') {
-            true => format!("[{host}]:{port}"),
-            false => format!("{host}:{port}"),
+        let servers = servers.map(|(host, port)| {
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
         });
         let given = properties.get("security.protocol").unwrap_or_default();
         let protocol = if given.ends_with("SSL") { "SASL_SSL" } else { "SASL_PLAINTEXT" };

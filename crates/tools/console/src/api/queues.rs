@@ -35,9 +35,10 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
 pub(crate) async fn peek(call: Call) -> Result<Response, Error> {
     let admin = call.admin();
     let queue = queue_admin::describe(&admin, &group_id(&call)).await?;
-    let peeked = match call.flag("dead_letters") {
-        true => queue_admin::peek_dead_letters(&admin, &queue, RECORDS_MAX).await?,
-        false => queue_admin::peek(&admin, &queue, RECORDS_MAX).await?,
+    let peeked = if call.flag("dead_letters") {
+        queue_admin::peek_dead_letters(&admin, &queue, RECORDS_MAX).await?
+    } else {
+        queue_admin::peek(&admin, &queue, RECORDS_MAX).await?
     };
     let records = peeked.iter().map(|peeked| {
         let record = &peeked.record;
@@ -70,9 +71,10 @@ pub(crate) async fn redrive(mut call: Call) -> Result<Response, Error> {
 pub(crate) async fn purge(mut call: Call) -> Result<Response, Error> {
     let (Change { preview, dead_letters }, admin) = (call.json().await?, call.admin());
     let queue = queue_admin::describe(&admin, &group_id(&call)).await?;
-    let plan = match dead_letters {
-        true => Purge::plan_dead_letters(&admin, &queue).await?,
-        false => Purge::plan(&admin, &queue).await?,
+    let plan = if dead_letters {
+        Purge::plan_dead_letters(&admin, &queue).await?
+    } else {
+        Purge::plan(&admin, &queue).await?
     };
     if !preview {
         plan.execute(&admin).await?;

@@ -40,11 +40,11 @@ pub(super) async fn describe(call: &Call, rules: &[(ResourcePattern, AclRule)]) 
         permission_type: rule.permission,
     };
     let acls: Vec<Acl> = rules.iter().map(acl).collect();
-    let tenants =
-        match acls.iter().any(|acl| acl.tenant().is_some()) && !call.console.is_of_tenant() {
-            true => call.admin().describe_tenants().await.ok(),
-            false => Some(Vec::new()),
-        };
+    let tenants = if acls.iter().any(|acl| acl.tenant().is_some()) && !call.console.is_of_tenant() {
+        call.admin().describe_tenants().await.ok()
+    } else {
+        Some(Vec::new())
+    };
     // Whoever cannot list the tenants has to go by the form of the ACLs.
     let is_tenant =
         |name: &str| tenants.as_ref().is_none_or(|all| all.iter().any(|it| it.name == name));

@@ -163,9 +163,10 @@ impl Turn {
     async fn ask_model(&mut self, may_change: bool) -> Result<(), Error> {
         self.conversation.check_size()?;
         let env = self.console.cluster().env();
-        let access = match may_change {
-            true => "",
-            false => " Changes are turned off: the operator can allow them on the Security page.",
+        let access = if may_change {
+            ""
+        } else {
+            " Changes are turned off: the operator can allow them on the Security page."
         };
         let prompt =
             format!("{SYSTEM_PROMPT}{access} It is now {} (epoch ms).", env.clock().wall_ms());

@@ -200,9 +200,10 @@ impl Assistant {
     async fn tools(&self, is_modern: bool) -> Value {
         let tools = tools(may_change(&self.0).await).map(Tool::describe);
         let tools: Vec<Value> = tools.collect();
-        match is_modern {
-            true => json!({"tools": tools, "ttlMs": LIST_AGE_MAX_MS, "cacheScope": "public"}),
-            false => json!({"tools": tools}),
+        if is_modern {
+            json!({"tools": tools, "ttlMs": LIST_AGE_MAX_MS, "cacheScope": "public"})
+        } else {
+            json!({"tools": tools})
         }
     }
 

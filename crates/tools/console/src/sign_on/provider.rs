@@ -75,10 +75,11 @@ fn refusal(error: Option<&str>, description: Option<&str>) -> ProviderError {
 
 impl Provider {
     pub(super) fn new(env: &Env, settings: SignOnSettings) -> Result<Self, String> {
-        let tls = match settings.issuer.starts_with("https:") {
-            true => Connector::checked(env.files(), settings.tls.clone())
-                .map_err(|error| format!("console.oidc.ssl.*: {error}"))?,
-            false => Connector::new(settings.tls.clone()),
+        let tls = if settings.issuer.starts_with("https:") {
+            Connector::checked(env.files(), settings.tls.clone())
+                .map_err(|error| format!("console.oidc.ssl.*: {error}"))?
+        } else {
+            Connector::new(settings.tls.clone())
         };
         Ok(Self { env: env.clone(), settings: Arc::new(settings), tls, discovery: Arc::default() })
     }
@@ -226,9 +227,10 @@ impl Provider {
             NotValid::UnknownKey(_) => invalid("its key is not in the JWKS"),
         })?;
         let claims = Claims::unverified(token).map_err(|bad| invalid(&bad.reason))?;
-        match claims.text("nonce") == Ok(Some(attempt.nonce.as_str())) {
-            true => Ok(()),
-            false => Err(invalid("its nonce is that of another sign-in")),
+        if claims.text("nonce") == Ok(Some(attempt.nonce.as_str())) {
+            Ok(())
+        } else {
+            Err(invalid("its nonce is that of another sign-in"))
         }
     }
 

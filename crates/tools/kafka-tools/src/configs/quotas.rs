@@ -111,9 +111,10 @@ pub(super) async fn alter(context: &Context<'_>, changes: Changes) -> Result<(),
     let allowed = |name: &str| is_quota(name) || (!only_quotas && is_scram(name));
     let added: Vec<&str> = changes.added.iter().map(|(name, _)| name.as_str()).collect();
     let deleted: Vec<&str> = changes.deleted.iter().map(String::as_str).collect();
-    let (what, whose) = match only_quotas {
-        true => ("Only quota configs", "clients"),
-        false => ("Only quota and SCRAM credential configs", "users"),
+    let (what, whose) = if only_quotas {
+        ("Only quota configs", "clients")
+    } else {
+        ("Only quota and SCRAM credential configs", "users")
     };
     for (names, verb) in [(&added, "added"), (&deleted, "deleted")] {
         let unknown: Vec<&str> = names.iter().copied().filter(|name| !allowed(name)).collect();

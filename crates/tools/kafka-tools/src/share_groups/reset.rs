@@ -43,8 +43,9 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     if context.given.has("execute") {
         context.admin.alter_share_group_offsets(&group, &offsets).await?;
     }
-    match context.given.has("export") {
-        true => context.export_offsets(&[(group, offsets)]),
-        false => context.show_offsets(&[(group, offsets)], (15, 15)),
+    if context.given.has("export") {
+        context.export_offsets(&[(group, offsets)])
+    } else {
+        context.show_offsets(&[(group, offsets)], (15, 15))
     }
 }

@@ -121,9 +121,10 @@ fn missing() -> Error {
 
 pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
     let body = call.bytes().await?;
-    let new: NewInstance = match body.is_empty() {
-        true => NewInstance::default(),
-        false => serde_json::from_slice(&body).map_err(|e| Error::invalid_json(42204, &e))?,
+    let new: NewInstance = if body.is_empty() {
+        NewInstance::default()
+    } else {
+        serde_json::from_slice(&body).map_err(|e| Error::invalid_json(42204, &e))?
     };
     let (proxy, group) = (&call.proxy, call.argument(0));
     let name = new.name.clone().unwrap_or_else(|| {
@@ -383,9 +384,10 @@ fn undecodable(record: &ConsumedRecord, error: &Error) -> Error {
 
 pub(super) async fn commit(mut call: Call) -> Result<Response, Error> {
     let body = call.bytes().await?;
-    let wanted: Option<Offsets> = match body.is_empty() {
-        true => None,
-        false => serde_json::from_slice(&body).map_err(|error| Error::invalid_json(400, &error))?,
+    let wanted: Option<Offsets> = if body.is_empty() {
+        None
+    } else {
+        serde_json::from_slice(&body).map_err(|error| Error::invalid_json(400, &error))?
     };
     with!(call, instance);
     match wanted {

@@ -124,9 +124,10 @@ pub(super) async fn get_replica(call: Call) -> Result<Response, Error> {
     let place = ClusterLinks::of(&call).await?;
     let (topic, found) = one(&call).await?;
     let broker = call.number::<i32>(3)?;
-    match found.replica_nodes.contains(&broker) {
-        true => Ok(answer(&replica(&place, &topic, &found, broker))),
-        false => Err(Error::no_path()),
+    if found.replica_nodes.contains(&broker) {
+        Ok(answer(&replica(&place, &topic, &found, broker)))
+    } else {
+        Err(Error::no_path())
     }
 }
 

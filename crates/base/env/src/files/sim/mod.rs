@@ -388,9 +388,10 @@ impl SimFiles {
     pub(super) fn unlocked(&self, path: &Path) -> Result<(), LockError> {
         let io = |source| LockError::Io { path: path.to_owned(), source };
         let locked_path: PathBuf = names(path).map_err(io)?.iter().collect();
-        match self.disk.state().locked.contains(&locked_path) {
-            true => Err(LockError::Held { path: path.to_owned(), pid: Some(SIM_PID) }),
-            false => Ok(()),
+        if self.disk.state().locked.contains(&locked_path) {
+            Err(LockError::Held { path: path.to_owned(), pid: Some(SIM_PID) })
+        } else {
+            Ok(())
         }
     }
 

@@ -183,13 +183,14 @@ async fn rights(connection: &mut Conn, report: &mut Report) -> Result<(), MySqlE
                     REPLICATION CLIENT ON *.* TO …";
         return Err(MySqlError::Wrong(text.to_owned()));
     }
-    match has("RELOAD") {
-        true => report.good("rights", "the user can read the binlog and lock tables"),
-        false => report.warning(
+    if has("RELOAD") {
+        report.good("rights", "the user can read the binlog and lock tables")
+    } else {
+        report.warning(
             "rights",
             "without the RELOAD privilege the snapshot starts without a lock, and some changes \
              may be delivered twice",
-        ),
+        )
     }
     Ok(())
 }

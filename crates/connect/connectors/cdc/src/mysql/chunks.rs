@@ -149,9 +149,10 @@ pub(super) fn select(job: &PendingTable, mapped: &Mapped, key: &[&Column]) -> St
         conditions.push(format!("({})", greater.collect::<Vec<_>>().join(" OR ")));
     }
     conditions.extend(job.condition.as_ref().map(|condition| format!("({condition})")));
-    let conditions = match conditions.is_empty() {
-        true => String::new(),
-        false => format!(" WHERE {}", conditions.join(" AND ")),
+    let conditions = if conditions.is_empty() {
+        String::new()
+    } else {
+        format!(" WHERE {}", conditions.join(" AND "))
     };
     let [database, table] = &job.path;
     format!(

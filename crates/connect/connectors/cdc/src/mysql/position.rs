@@ -221,9 +221,8 @@ impl std::fmt::Display for Gtids {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut parts: Vec<String> = self.domains.values().cloned().collect();
         parts.extend(self.ranges.iter().map(|(name, ranges)| {
-            let ranges = ranges.iter().map(|(first, last)| match first == last {
-                true => format!(":{first}"),
-                false => format!(":{first}-{last}"),
+            let ranges = ranges.iter().map(|(first, last)| {
+                if first == last { format!(":{first}") } else { format!(":{first}-{last}") }
             });
             format!("{name}{}", ranges.collect::<String>())
         }));

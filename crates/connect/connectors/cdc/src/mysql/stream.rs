@@ -365,9 +365,10 @@ impl<'a> Stream<'a> {
             }
             _ => {}
         }
-        match transaction.is_standalone {
-            true => self.pass(&transaction),
-            false => self.transaction = Some(transaction),
+        if transaction.is_standalone {
+            self.pass(&transaction)
+        } else {
+            self.transaction = Some(transaction);
         }
         Ok(())
     }

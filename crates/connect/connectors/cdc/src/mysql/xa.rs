@@ -31,9 +31,10 @@ impl PreparedTransactions {
     pub(crate) fn insert(&mut self, xid: String, mut rows: HeldRows, start: &BinlogPosition) {
         self.remove(&xid);
         let bytes = rows.bytes();
-        let entry = match rows.is_whole() && self.bytes + bytes <= HELD_BYTES_MAX {
-            true => (Prepared::Held(rows.take()), bytes),
-            false => (Prepared::Logged(start.file.clone(), start.position), 0),
+        let entry = if rows.is_whole() && self.bytes + bytes <= HELD_BYTES_MAX {
+            (Prepared::Held(rows.take()), bytes)
+        } else {
+            (Prepared::Logged(start.file.clone(), start.position), 0)
         };
         self.bytes += entry.1;
         self.by_xid.insert(xid, entry);

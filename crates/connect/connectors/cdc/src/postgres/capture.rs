@@ -199,10 +199,8 @@ impl<'a> Selection<'a> {
                 }
                 _ => Some(self.unpublished(table)),
             };
-            let columns = match is_snapshot_only {
-                true => PublishedColumns::All,
-                false => publication.columns(table),
-            };
+            let columns =
+                if is_snapshot_only { PublishedColumns::All } else { publication.columns(table) };
             if is_snapshot_only || !table.is_unlogged {
                 capture.tables.push(CapturedTable { table: table.clone(), columns });
             }

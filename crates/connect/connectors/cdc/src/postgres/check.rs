@@ -265,9 +265,10 @@ pub(super) async fn recommend(
     let address = Address::read(env, settings)?;
     let mut connection = Connection::open(env, &address, false).await?;
     let catalog = Catalog::read(&mut connection).await?;
-    let mut names: Vec<String> = match of_schemas.contains(&setting) {
-        true => catalog.tables().map(|table| table.schema.clone()).collect(),
-        false => catalog.tables().map(CatalogTable::name).collect(),
+    let mut names: Vec<String> = if of_schemas.contains(&setting) {
+        catalog.tables().map(|table| table.schema.clone()).collect()
+    } else {
+        catalog.tables().map(CatalogTable::name).collect()
     };
     names.dedup();
     Ok(names)

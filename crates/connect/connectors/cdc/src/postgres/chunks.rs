@@ -103,9 +103,10 @@ fn select(
         conditions.push(format!("({order}) > ({})", parameters.join(", ")));
     }
     conditions.extend(job.condition.as_ref().map(|condition| format!("({condition})")));
-    let conditions = match conditions.is_empty() {
-        true => String::new(),
-        false => format!(" WHERE {}", conditions.join(" AND ")),
+    let conditions = if conditions.is_empty() {
+        String::new()
+    } else {
+        format!(" WHERE {}", conditions.join(" AND "))
     };
     let table = table.rows();
     let names = names.join(", ");

@@ -231,9 +231,10 @@ impl ColumnFormats {
 
     fn interval(&self, text: &str) -> Option<Value> {
         let interval = text::Interval::read(text)?;
-        Some(match self.intervals_as_text {
-            true => Value::text(interval.iso()),
-            false => Value::Int64(interval.total_micros()),
+        Some(if self.intervals_as_text {
+            Value::text(interval.iso())
+        } else {
+            Value::Int64(interval.total_micros())
         })
     }
 

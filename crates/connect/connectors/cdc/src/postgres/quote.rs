@@ -14,9 +14,10 @@ pub(crate) fn table(schema: &str, table: &str) -> String {
 pub(crate) fn text(text: &str) -> String {
     let quoted = text.replace('\'', "''");
     // A backslash means something only in texts that begin with E, and then always.
-    match quoted.contains('\\') {
-        true => format!(" E'{}'", quoted.replace('\\', "\\\\")),
-        false => format!("'{quoted}'"),
+    if quoted.contains('\\') {
+        format!(" E'{}'", quoted.replace('\\', "\\\\"))
+    } else {
+        format!("'{quoted}'")
     }
 }
 

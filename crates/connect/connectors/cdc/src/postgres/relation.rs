@@ -137,9 +137,10 @@ impl Describer<'_> {
             schema.default = default
                 .filter(|_| is_in_value)
                 .and_then(|expression| defaults::default(forms, &of, &form, &schema, expression));
-            let source = match is_snapshot {
-                true => source_type::in_snapshot(&of, column.type_modifier, default),
-                false => source_type::streamed(&of, column.type_modifier),
+            let source = if is_snapshot {
+                source_type::in_snapshot(&of, column.type_modifier, default)
+            } else {
+                source_type::streamed(&of, column.type_modifier)
             };
             mapped.push(Some((described.len(), form)));
             names.push(column.name.clone());
@@ -217,10 +218,7 @@ matches!(cells.get(*at), Some(Cell::Text(label)) if known.iter().all(|it| it != 
                 None => self.table.missing(*place),
             });
         }
-        match values.len() == self.names.len() {
-            true => Ok(values),
-            false => Err(PgError::malformed("row")),
-        }
+        if values.len() == self.names.len() { Ok(values) } else { Err(PgError::malformed("row")) }
     }
 
     /// Reads the cells of a message. What did not change comes from the old row if that is there.

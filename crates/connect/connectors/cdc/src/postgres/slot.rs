@@ -122,12 +122,13 @@ pub(crate) fn advice(name: &str, slot: Option<&Slot>, position: &PgPosition) -> 
     let remedy = "To take a new snapshot, set snapshot.mode to when_needed; to resume without the \
                   missing changes, drop the slot if it exists, delete the connector's offsets, and \
                   set snapshot.mode to no_data";
-    match slot.is_some_and(|slot| slot.confirmed > Some(position.confirmable())) {
-        true => format!(
+    if slot.is_some_and(|slot| slot.confirmed > Some(position.confirmable())) {
+        format!(
             "First check that no other connector has slot.name={name}; if one does, leave the \
              slot to it and give this connector its own. {remedy}"
-        ),
-        false => remedy.to_owned(),
+        )
+    } else {
+        remedy.to_owned()
     }
 }
 

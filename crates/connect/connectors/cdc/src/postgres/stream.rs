@@ -304,13 +304,12 @@ impl Stream<'_> {
             let names = relation.columns.iter().map(|column| column.name.clone()).collect();
             self.signal_table = Some((relation.id, names));
         }
-        let mapped = match self.config.takes(&relation.schema, &relation.table)? {
-            false => None,
-            true => {
-                let mut describer =
-                    Describer { connection: self.queries, types: self.types, config: self.config };
-                Some(Arc::new(describer.replicated(&relation).await?))
-            }
+        let mapped = if self.config.takes(&relation.schema, &relation.table)? {
+            let mut describer =
+                Describer { connection: self.queries, types: self.types, config: self.config };
+            Some(Arc::new(describer.replicated(&relation).await?))
+        } else {
+            None
         };
         self.relations.insert(relation.id, mapped);
         Ok(())

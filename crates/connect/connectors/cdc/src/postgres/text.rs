@@ -154,9 +154,10 @@ fn seconds(number: &str) -> Option<i64> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let part = micros(fraction)?;
     let whole_micros = whole.parse::<i64>().ok()?.checked_mul(SECOND)?;
-    Some(match whole.starts_with('-') {
-        true => whole_micros.saturating_sub(part),
-        false => whole_micros.saturating_add(part),
+    Some(if whole.starts_with('-') {
+        whole_micros.saturating_sub(part)
+    } else {
+        whole_micros.saturating_add(part)
     })
 }
 
@@ -212,9 +213,10 @@ pub(super) fn geometry(text: &str) -> Option<(Bytes, Option<i32>)> {
     let system = word(5)?.cast_signed();
     let mut plain = BytesMut::with_capacity(bytes.len() - 4);
     plain.put_u8(bytes[0]);
-    match little {
-        true => plain.put_u32_le(kind & !WITH_SYSTEM),
-        false => plain.put_u32(kind & !WITH_SYSTEM),
+    if little {
+        plain.put_u32_le(kind & !WITH_SYSTEM)
+    } else {
+        plain.put_u32(kind & !WITH_SYSTEM)
     }
     plain.extend_from_slice(&bytes[9..]);
     Some((plain.freeze(), Some(system)))

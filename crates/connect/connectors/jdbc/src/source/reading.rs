@@ -172,9 +172,10 @@ impl PartSender {
     pub(crate) async fn row(&mut self, row: Row) -> Result<(), RemoteError> {
         self.bytes += row.iter().flatten().map(Vec::len).sum::<usize>();
         self.rows.push(row);
-        match self.rows.len() >= self.rows_max || self.bytes >= PART_BYTES {
-            true => self.rows().await,
-            false => Ok(()),
+        if self.rows.len() >= self.rows_max || self.bytes >= PART_BYTES {
+            self.rows().await
+        } else {
+            Ok(())
         }
     }
 

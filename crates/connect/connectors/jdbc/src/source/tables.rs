@@ -99,27 +99,28 @@ pub(super) async fn followed(
     };
     let check_null = |columns: &[&ResultColumn]| {
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
-        match table.is_some() && config.refuses_null && columns.iter().all(|column| column.optional)
-        {
-            false => Ok(names),
-            true => Err(Error::Failed(format!(
+        if table.is_some() && config.refuses_null && columns.iter().all(|column| column.optional) {
+            Err(Error::Failed(format!(
                 "column {} of {subject} is nullable, and rows with null would be missed; make it \
                  NOT NULL, or set validate.non.null=false",
                 names.join(", ")
-            ))),
+            )))
+        } else {
+            Ok(names)
         }
     };
     if config.follows_counter() {
         let mapped =
             table.map(|table| config.counters.columns(database(config), table)).transpose()?;
         let name = mapped.flatten().and_then(<[String]>::first).unwrap_or(&config.counter);
-        let column = match name.is_empty() {
-            false => find(name)?,
-            true => columns.iter().find(|column| column.counts).ok_or_else(|| {
+        let column = if name.is_empty() {
+            columns.iter().find(|column| column.counts).ok_or_else(|| {
                 Error::Failed(format!(
                     "{subject} has no auto-increment column; set incrementing.column.name"
                 ))
-            })?,
+            })?
+        } else {
+            find(name)?
         };
         followed.counter = check_null(&[column])?.concat();
     }

@@ -154,9 +154,10 @@ impl Task {
             self.tables_to_poll.push(polled);
         }
         self.list_at = self.env.now() + Duration::from_millis(self.config.tables_interval_ms);
-        match self.tables_to_poll.is_empty() {
-            true => Err(Error::Retry("no matching table exists yet".to_owned())),
-            false => Ok(()),
+        if self.tables_to_poll.is_empty() {
+            Err(Error::Retry("no matching table exists yet".to_owned()))
+        } else {
+            Ok(())
         }
     }
 
@@ -199,13 +200,12 @@ impl Task {
             at.ok_or_else(|| Error::Failed(format!("the query result has no column {name}")))
         };
         let Some(followed) = &polled.followed else { return Ok(()) };
-        let counter = match self.config.follows_counter() {
-            true => Some(find(&followed.counter)?),
-            false => None,
-        };
-        let times = match self.config.follows_time() {
-            true => followed.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?,
-            false => Vec::new(),
+        let counter =
+            if self.config.follows_counter() { Some(find(&followed.counter)?) } else { None };
+        let times = if self.config.follows_time() {
+            followed.timestamps.iter().map(|name| find(name)).collect::<Result<_, _>>()?
+        } else {
+            Vec::new()
         };
         let fields = columns.iter().map(|column| {
             let schema = column.form.fitting(self.config.numbers).schema();
@@ -286,9 +286,12 @@ impl SourceConfig {
             None => None,
             Some(at) => {
                 let form = shape.columns[*at].form;
-                let time = text(*at).and_then(|text| match form.is_zero_date(text.as_bytes()) {
-                    true => Some(0),
-                    false => form.micros(text, &self.zone),
+                let time = text(*at).and_then(|text| {
+                    if form.is_zero_date(text.as_bytes()) {
+                        Some(0)
+                    } else {
+                        form.micros(text, &self.zone)
+                    }
                 });
                 Some(time.ok_or_else(|| wrong(*at, "time"))?)
             }

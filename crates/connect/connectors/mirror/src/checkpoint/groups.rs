@@ -175,9 +175,10 @@ impl Groups {
                 };
                 let offsets: Partitions<_> =
                     ahead.map(|(key, it)| (key.clone(), offset(it))).collect();
-                match offsets.is_empty() {
-                    true => Ok(()),
-                    false => self.target.alter_group_offsets(group, &offsets).await,
+                if offsets.is_empty() {
+                    Ok(())
+                } else {
+                    self.target.alter_group_offsets(group, &offsets).await
                 }
             };
             match committed.await {

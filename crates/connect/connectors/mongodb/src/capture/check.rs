@@ -48,9 +48,10 @@ pub(crate) async fn test(env: &Env, plan: Plan, mut format: Box<dyn Format>) -> 
     let is_captured = |it| plan.streams && matches!(plan.snapshot.command(it), Ok(Some(_)));
     let silent = namespaces.iter().filter(|(it, has_changes)| !has_changes && is_captured(it));
     let warnings: Vec<String> = silent.map(|(it, _)| reader::no_changes(it)).collect();
-    match warnings.is_empty() {
-        true => report.good("changes", "a change stream can be opened"),
-        false => report.warning("changes", warnings.join("; ")),
+    if warnings.is_empty() {
+        report.good("changes", "a change stream can be opened")
+    } else {
+        report.warning("changes", warnings.join("; "))
     }
     let (sender, mut batches) = mpsc::channel(1);
     drop(env.spawn("mongodb reader", reader::run(connection, plan, Start::Snapshot(None), sender)));

@@ -128,9 +128,10 @@ pub(super) fn any_of(
     setting: &Setting,
     is_literal: bool,
 ) -> Result<Regex, SettingError> {
-    let pattern = match is_literal {
-        true => format!(r"^(?:\Q{}\E)$", settings.list(setting)?.join(r"\E|\Q")),
-        false => format!("(?i)^(?:{})$", split(settings.required(setting)?).join("|")),
+    let pattern = if is_literal {
+        format!(r"^(?:\Q{}\E)$", settings.list(setting)?.join(r"\E|\Q"))
+    } else {
+        format!("(?i)^(?:{})$", split(settings.required(setting)?).join("|"))
     };
     Regex::new(&pattern).map_err(|error| SettingError::new(setting.name, error.to_string()))
 }

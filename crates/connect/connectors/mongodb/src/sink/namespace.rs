@@ -43,12 +43,13 @@ impl Mapper {
                     ));
                 }
             };
-            match uses_fields {
-                true => Ok(Some((side, settings.required(setting)?.trim().to_owned()))),
-                false => Err(SettingError::new(
+            if uses_fields {
+                Ok(Some((side, settings.required(setting)?.trim().to_owned())))
+            } else {
+                Err(SettingError::new(
                     setting.name,
                     "requires FieldPathNamespaceMapper in namespace.mapper",
-                )),
+                ))
             }
         };
         let mapper = Mapper {
@@ -59,11 +60,10 @@ impl Mapper {
             collection_field: field(&KEY_COLLECTION, &VALUE_COLLECTION)?,
             is_strict: settings.boolean(&MAPPER_IS_STRICT)?,
         };
-        match uses_fields && !mapper.uses_fields() {
-            true => {
-                Err(SettingError::new(MAPPER.name, "requires a namespace.mapper.*.field setting"))
-            }
-            false => Ok(mapper),
+        if uses_fields && !mapper.uses_fields() {
+            Err(SettingError::new(MAPPER.name, "requires a namespace.mapper.*.field setting"))
+        } else {
+            Ok(mapper)
         }
     }
 

@@ -206,9 +206,10 @@ impl Renamer {
             if let Bson::Document(inner) = &mut value {
                 self.apply(&format!("{path}.{new_name}"), inner)?;
             }
-            match new_name == name {
-                true => _ = document.insert(name, value),
-                false => renamed.push((new_name, value)),
+            if new_name == name {
+                _ = document.insert(name, value);
+            } else {
+                renamed.push((new_name, value))
             }
         }
         for (name, value) in renamed {

@@ -44,9 +44,10 @@ impl Projection {
 
     pub(super) fn apply(&self, document: &mut Document) {
         let paths: Vec<&[String]> = self.paths.iter().map(Vec::as_slice).collect();
-        match self.allows {
-            true => allow(document, &paths, true),
-            false => paths.into_iter().for_each(|path| block(document, path)),
+        if self.allows {
+            allow(document, &paths, true)
+        } else {
+            paths.into_iter().for_each(|path| block(document, path))
         }
     }
 }

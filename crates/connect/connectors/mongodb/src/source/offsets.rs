@@ -33,11 +33,13 @@ impl Offsets {
         };
         // The Java driver sorts the hosts. Earlier releases of Ottla did not, and added the default
         // port; a connector that has such a partition keeps it.
-        let with_port =
-            |host: &String| match host.rsplit(']').next().is_some_and(|end| end.contains(':')) {
-                true => host.clone(),
-                false => format!("{host}:27017"),
-            };
+        let with_port = |host: &String| {
+            if host.rsplit(']').next().is_some_and(|end| end.contains(':')) {
+                host.clone()
+            } else {
+                format!("{host}:27017")
+            }
+        };
         let former = of_hosts(&plan.uri.hosts.iter().map(with_port).collect::<Vec<_>>());
         let mut sorted = plan.uri.hosts.clone();
         sorted.sort();

@@ -197,9 +197,10 @@ impl Format for Records {
     }
 
     fn existing(&mut self, existing: &Existing<'_>) -> Result<Option<SourceRecord>, Error> {
-        let offset = match existing.is_last {
-            true => self.offset(existing.position)?,
-            false => offsets::copying(id(existing.document)?, existing.position)?,
+        let offset = if existing.is_last {
+            self.offset(existing.position)?
+        } else {
+            offsets::copying(id(existing.document)?, existing.position)?
         };
         self.record(existing.document, offset)
     }

@@ -119,12 +119,8 @@ async fn forward(
         let size = held.as_ref().map_or(0, |message| message.body.len() + MESSAGE_OVERHEAD);
         let size = u32::try_from(size).unwrap_or(BYTES_MAX).min(BYTES_MAX);
         let is_full = held.is_some();
-        let event = async {
-            match is_full {
-                true => Err(connection.rest().await),
-                false => connection.event().await,
-            }
-        };
+        let event =
+            async { if is_full { Err(connection.rest().await) } else { connection.event().await } };
         tokio::select! {
             biased;
             tag = tags.recv() => match tag {

@@ -442,9 +442,10 @@ fn partitioner(settings: &Settings) -> Result<Partitioner, SettingError> {
         "DefaultPartitioner" => Ok(Partitioner::Partition),
         "FieldPartitioner" => {
             let fields = settings.list(&FIELDS)?;
-            match fields.is_empty() {
-                true => Err(SettingError::new(FIELDS.name, "is required by FieldPartitioner")),
-                false => Ok(Partitioner::Fields(fields.into_iter().map(str::to_owned).collect())),
+            if fields.is_empty() {
+                Err(SettingError::new(FIELDS.name, "is required by FieldPartitioner"))
+            } else {
+                Ok(Partitioner::Fields(fields.into_iter().map(str::to_owned).collect()))
             }
         }
         "DailyPartitioner" => time("'year'=yyyy/'month'=MM/'day'=dd", 24 * HOUR),

@@ -251,9 +251,10 @@ fn region(
     default: &str,
 ) -> Result<String, SettingError> {
     let region = optional(settings, setting)?.or(of_host.as_deref()).unwrap_or(default);
-    match region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
-        true => Ok(region.to_owned()),
-        false => Err(SettingError::new(setting.name, format!("{region:?} is not a region"))),
+    if region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
+        Ok(region.to_owned())
+    } else {
+        Err(SettingError::new(setting.name, format!("{region:?} is not a region")))
     }
 }
 
@@ -351,11 +352,10 @@ fn location(
 ) -> Result<Location, SettingError> {
     let bucket = settings.required(bucket)?.trim();
     let server = optional(settings, url)?.map_or_else(|| amazon("s3", &s3.region), str::to_owned);
-    let endpoint = match is_path_style {
-        true => {
-            format!("{}/{}", endpoint::normalize(url.name, &server, None)?, encode(bucket, b""))
-        }
-        false => endpoint::normalize(url.name, &server, Some(bucket))?,
+    let endpoint = if is_path_style {
+        format!("{}/{}", endpoint::normalize(url.name, &server, None)?, encode(bucket, b""))
+    } else {
+        endpoint::normalize(url.name, &server, Some(bucket))?
     };
     let (bucket, service) = (bucket.to_owned(), Service::S3(Box::new(s3)));
     Ok(Location { endpoint, bucket, service, tls: tls_settings(settings, ""), proxy: None })

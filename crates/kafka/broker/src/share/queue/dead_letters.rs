@@ -93,9 +93,10 @@ impl SharedPartition {
             copies_records: settings.copies_records,
             now_ms: broker.env.clock().wall_ms(),
         };
-        let (count, sources) = match route.copies_records || route.is_chained {
-            true => self.read_sources(settings, dead)?,
-            false => (dead.len(), BTreeMap::new()),
+        let (count, sources) = if route.copies_records || route.is_chained {
+            self.read_sources(settings, dead)?
+        } else {
+            (dead.len(), BTreeMap::new())
         };
         let Round { offsets, batch } =
             round(&route, &dead[..count], sources, target.batch_bytes_max);

@@ -59,12 +59,13 @@ pub(crate) fn check_dead_letter_topic(
     name: &str,
 ) -> Result<(), String> {
     let (name, prefix) = (name.trim(), &config.share.dead_letter_topic_prefix);
-    match name.is_empty() || image.tenants.local_name(name).starts_with(prefix.as_str()) {
-        true => Ok(()),
-        false => Err(format!(
+    if name.is_empty() || image.tenants.local_name(name).starts_with(prefix.as_str()) {
+        Ok(())
+    } else {
+        Err(format!(
             "The name of the dead letter topic {name} must start with '{prefix}' \
              (errors.deadletterqueue.topic.name.prefix)"
-        )),
+        ))
     }
 }
 

@@ -80,10 +80,8 @@ async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
             is_complete &= load(&broker, &image, kept);
         }
         drop((broker, image));
-        let next = match is_complete {
-            true => full_at,
-            false => full_at.min(env.now() + retry.next(env.random())),
-        };
+        let next =
+            if is_complete { full_at } else { full_at.min(env.now() + retry.next(env.random())) };
         env.sleep(PAUSE_MIN).await;
         tokio::select! {
             biased;

@@ -166,10 +166,7 @@ impl CurrentAssignment {
         Self {
             member_epoch: goal.target_epoch,
             previous_member_epoch: self.member_epoch,
-            state: match is_waiting {
-                true => MemberState::UnreleasedTasks,
-                false => MemberState::Stable,
-            },
+            state: if is_waiting { MemberState::UnreleasedTasks } else { MemberState::Stable },
             assigned,
             pending_revocation: AssignedTasks::default(),
         }

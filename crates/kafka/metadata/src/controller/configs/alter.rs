@@ -240,10 +240,7 @@ impl Controller {
         validate(&self.settings, target.resource, &all, (!target.is_new).then_some(existing))?;
         let changed: Vec<&ConfigRecord> = altered.iter().chain(deleted).collect();
         self.check_tenant_configs(target.resource, &changed, &all)?;
-        match target.is_new {
-            true => Ok(()),
-            false => self.check_existence(target.resource),
-        }
+        if target.is_new { Ok(()) } else { self.check_existence(target.resource) }
     }
 
     /// Checks a change of `cordoned.log.dirs`. The controller knows log directories by id, but the

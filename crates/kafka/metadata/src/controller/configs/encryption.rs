@@ -120,12 +120,13 @@ impl Controller {
                 broker.id
             )));
         }
-        match self.settings.server.encryption.has_key_store() {
-            true => Ok(()),
-            false => Err(invalid_config(format!(
+        if self.settings.server.encryption.has_key_store() {
+            Ok(())
+        } else {
+            Err(invalid_config(format!(
                 "{setting} needs a key store: set encryption.key.file or encryption.vault.url on \
                  all nodes."
-            ))),
+            )))
         }
     }
 

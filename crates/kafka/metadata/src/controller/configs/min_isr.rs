@@ -50,10 +50,8 @@ impl Controller {
         let is_topic = |record: &ConfigRecord| record.resource_type == ResourceType::Topic.code();
         changes
             .map(|record| {
-                let topic_name = match is_topic(record) {
-                    true => record.resource_name.clone(),
-                    false => Str::new(),
-                };
+                let topic_name =
+                    if is_topic(record) { record.resource_name.clone() } else { Str::new() };
                 MetadataRecord::ClearElr(ClearElrRecord { topic_name, ..ClearElrRecord::default() })
             })
             .collect()

@@ -230,9 +230,10 @@ impl Following {
         state: MutexGuard<'a, State>,
     ) -> Result<MutexGuard<'a, State>, AppendError> {
         let (requested, current) = (self.leader_epoch, state.replica.leader_epoch());
-        match requested == current && !state.replica.is_leader() {
-            true => Ok(state),
-            false => Err(AppendError::Fenced { requested, current }),
+        if requested == current && !state.replica.is_leader() {
+            Ok(state)
+        } else {
+            Err(AppendError::Fenced { requested, current })
         }
     }
 }

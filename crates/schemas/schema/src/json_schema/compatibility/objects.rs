@@ -48,9 +48,10 @@ impl Comparison<'_> {
         for (name, property) in &reader.properties {
             let is_new = reader.required.contains(name) && !writer.required.contains(name);
             if is_new && writer.properties.contains_key(name) {
-                let rule = match self.reader[*property].has_default {
-                    true => "REQUIRED_ATTRIBUTE_WITH_DEFAULT_ADDED",
-                    false => "REQUIRED_ATTRIBUTE_ADDED",
+                let rule = if self.reader[*property].has_default {
+                    "REQUIRED_ATTRIBUTE_WITH_DEFAULT_ADDED"
+                } else {
+                    "REQUIRED_ATTRIBUTE_ADDED"
                 };
                 findings.add(self.policy, rule, name);
             }

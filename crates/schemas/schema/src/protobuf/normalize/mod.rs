@@ -110,9 +110,8 @@ impl Normal<'_> {
         // All options are sorted together.
         field.options = self.options(&field.all_options(), scope);
         (field.default, field.json_name) = (None, None);
-        let full = |kind: &str| match is_scalar(kind) {
-            true => kind.to_owned(),
-            false => self.full_name(kind, scope),
+        let full = |kind: &str| {
+            if is_scalar(kind) { kind.to_owned() } else { self.full_name(kind, scope) }
         };
         field.kind = match &field.kind {
             Kind::Map(key, value) => Kind::Map(key.clone(), full(value)),

@@ -84,13 +84,14 @@ impl Life<'_> {
 
     fn heartbeat(&self, member_epoch: i32, says_all: bool) -> ConsumerGroupHeartbeatRequest {
         let partitions = self.holding.indexes();
-        let owned = match partitions.is_empty() {
-            true => Vec::new(),
-            false => vec![TopicPartitions {
+        let owned = if partitions.is_empty() {
+            Vec::new()
+        } else {
+            vec![TopicPartitions {
                 topic_id: self.topic_id,
                 partitions,
                 ..TopicPartitions::default()
-            }],
+            }]
         };
         ConsumerGroupHeartbeatRequest {
             group_id: self.member.group.clone(),

@@ -130,9 +130,10 @@ impl Session {
                 ..AcknowledgementBatch::default()
             });
         }
-        let answers = match partitions.is_empty() {
-            true => Ok(BTreeMap::new()),
-            false => self.send(member, partitions).await,
+        let answers = if partitions.is_empty() {
+            Ok(BTreeMap::new())
+        } else {
+            self.send(member, partitions).await
         };
         for (acquired, verdict) in verdicts {
             let told = answers.as_ref().ok().and_then(|answers| answers.get(&acquired.index));

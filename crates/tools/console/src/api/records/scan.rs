@@ -265,9 +265,10 @@ impl Scan<'_> {
 }
 
 fn keep_first(found: &mut Vec<Found>, count: usize, is_backward: bool) {
-    match is_backward {
-        true => found.sort_unstable_by_key(|found| Reverse(found.order)),
-        false => found.sort_unstable_by_key(|found| found.order),
+    if is_backward {
+        found.sort_unstable_by_key(|found| Reverse(found.order))
+    } else {
+        found.sort_unstable_by_key(|found| found.order)
     }
     found.truncate(count);
 }

@@ -304,9 +304,10 @@ impl StreamTask {
                 count: single.unwrap_or(count),
                 is_single: single.is_some(),
             });
-            let sent = match flushes.is_some() && link.has_session() {
-                true => link.flush(&sender, flushes.clone()).await,
-                false => link.step(&sender, demand.filter(|it| it.count > 0), now).await,
+            let sent = if flushes.is_some() && link.has_session() {
+                link.flush(&sender, flushes.clone()).await
+            } else {
+                link.step(&sender, demand.filter(|it| it.count > 0), now).await
             };
             if sent.is_err() || link.is_broken() {
                 broken.push(*leader);

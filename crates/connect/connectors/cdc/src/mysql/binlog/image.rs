@@ -23,9 +23,8 @@ impl<'a> Images<'a> {
     /// Takes one image; `None` if it is truncated.
     pub(crate) fn take(&mut self, layout: &[Storage]) -> Option<Vec<Cell<'a>>> {
         let nulls = self.0.bytes(layout.len().div_ceil(8).max(1))?;
-        let cells = layout.iter().enumerate().map(|(at, storage)| match bit(nulls, at) {
-            true => Some(None),
-            false => storage.take(&mut self.0).map(Some),
+        let cells = layout.iter().enumerate().map(|(at, storage)| {
+            if bit(nulls, at) { Some(None) } else { storage.take(&mut self.0).map(Some) }
         });
         cells.collect()
     }

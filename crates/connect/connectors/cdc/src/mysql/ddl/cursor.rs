@@ -94,10 +94,7 @@ impl Cursor {
     /// Takes a name that may have the database before it.
     pub(super) fn table(&mut self) -> Option<(Option<String>, String)> {
         let first = self.name()?;
-        match self.sign('.') {
-            true => Some((Some(first), self.name()?)),
-            false => Some((None, first)),
-        }
+        if self.sign('.') { Some((Some(first), self.name()?)) } else { Some((None, first)) }
     }
 
     /// Takes a string literal if it is the next. Adjacent literals are one.

@@ -74,13 +74,14 @@ fn is_user(user: &str) -> bool {
 
 /// Whether a text has only unreserved characters, escapes, the delimiters of a path, and `others`.
 fn has_uri_characters(text: &str, others: &str) -> bool {
-    let is_allowed = |letter: char| match letter.is_ascii() {
-        true => {
+    let is_allowed = |letter: char| {
+        if letter.is_ascii() {
             letter.is_ascii_alphanumeric()
                 || "_-!.~'()*,;:$&+=/@%".contains(letter)
                 || others.contains(letter)
+        } else {
+            !letter.is_control() && !letter.is_whitespace()
         }
-        false => !letter.is_control() && !letter.is_whitespace(),
     };
     let is_escape = |after: &str| after.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     text.chars().all(is_allowed) && text.split('%').skip(1).all(is_escape)
