@@ -1,6 +1,5 @@
 //! The table of settings: names, types, defaults, bounds, docs, and what follows from it.
 
-mod alone;
 mod alter;
 mod client_metrics;
 mod describe;
@@ -14,6 +13,7 @@ pub mod properties;
 mod push;
 mod server;
 mod setting;
+mod standalone;
 mod static_config;
 pub mod table;
 pub mod tenant;
@@ -23,7 +23,6 @@ mod valid;
 mod value;
 mod warnings;
 
-pub use alone::{RegistryConfig, RestConfig, set_sql_environment};
 pub use alter::{Change, Operation, ROOT_LOGGER, RequestError, check_changes, edit_list};
 pub use client_metrics::{ClientMatch, ClientMetricsConfig};
 pub use describe::{
@@ -43,6 +42,7 @@ pub use server::{
     Roles, ServerConfig, ShareConfig, ThrottleConfig, TransactionConfig,
 };
 pub use setting::{DefaultValue, Effect, Importance, Kind, Mode, Setting, Synonym};
+pub use standalone::{RegistryConfig, RestConfig, set_sql_environment};
 pub use static_config::{Origin, Sources, StaticConfig, built_in};
 pub use valid::{Items, Valid};
 pub use value::{Password, Value};

@@ -12,7 +12,7 @@ use crate::foreign::{Foreign, answer_http};
 use crate::handler::{Connection, Transfers};
 use crate::open_connections::{Registration, Shard};
 use crate::server::Shared;
-use crate::strangers::Slot;
+use crate::unauthenticated::Slot;
 
 /// The pause after the system has refused to accept a connection.
 const PAUSE: Duration = Duration::from_millis(100);

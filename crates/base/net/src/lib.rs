@@ -25,10 +25,10 @@ mod memory;
 mod open_connections;
 mod output;
 mod server;
-mod strangers;
 #[cfg(test)]
 mod tests;
 mod times;
+mod unauthenticated;
 
 pub use counters::Counts;
 pub use error::StartError;

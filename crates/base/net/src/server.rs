@@ -12,8 +12,8 @@ use crate::admission::Admission;
 use crate::log_gate::LogGate;
 use crate::memory::{ReplyMemory, RequestMemory};
 use crate::open_connections::Shard;
-use crate::strangers::Strangers;
 use crate::times::RequestTimes;
+use crate::unauthenticated::Strangers;
 use crate::{Counts, Handler, Limits, ListenerLimits, ListenerSpec, SecurityProtocol, StartError};
 
 /// What all connections of a server share.

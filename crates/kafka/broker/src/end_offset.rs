@@ -34,7 +34,7 @@ impl RemoteRequest for RemoteEndOffset {
     const PURPOSE: Purpose = Purpose::EndOffsets;
 
     fn waiting(broker: &Broker) -> &Waiting<Self> {
-        &broker.questions.end_offsets
+        &broker.remote_requests.end_offsets
     }
 
     fn fits(&self, others: &[Self]) -> bool {

@@ -4,6 +4,7 @@
 //! `handlers/` holds one file per API, where wire types end; `error_map` is the one table from the
 //! engines' errors to Kafka's error codes.
 
+mod authorization;
 mod auto_create;
 mod broker_settings;
 mod codecs;
@@ -31,7 +32,6 @@ mod push;
 mod remote_metadata_topic;
 mod replica_log;
 mod request;
-mod rights;
 mod schemas;
 mod share;
 mod state;

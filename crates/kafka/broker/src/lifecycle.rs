@@ -187,7 +187,7 @@ impl Lifecycle {
                     Some(done) => leaving = Some(done),
                     None => return,
                 },
-                () = self.broker.news.notified() => {}
+                () = self.broker.heartbeat_due.notified() => {}
                 () = env.sleep(wait) => {}
             }
             let answer = self.beat(leaving.is_some()).await;

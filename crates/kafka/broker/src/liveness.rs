@@ -49,7 +49,7 @@ impl RemoteRequest for Probe {
     const PURPOSE: Purpose = Purpose::Liveness;
 
     fn waiting(broker: &Broker) -> &Waiting<Self> {
-        &broker.questions.probes.waiting
+        &broker.remote_requests.probes.waiting
     }
 
     fn fits(&self, _: &[Self]) -> bool {
@@ -81,7 +81,7 @@ impl Broker {
     ) -> Vec<i32> {
         let registered = brokers.into_iter().filter_map(|id| image.cluster.broker(id));
         let asked: Vec<_> = registered.map(|it| (it, self.ask_broker(it.id, Probe))).collect();
-        let (probes, deadline) = (&self.questions.probes, self.env.now() + ANSWER_MAX);
+        let (probes, deadline) = (&self.remote_requests.probes, self.env.now() + ANSWER_MAX);
         let mut dead = Vec::new();
         for (broker, answer) in asked {
             let confirmed = async {

@@ -177,7 +177,7 @@ impl Broker {
         let answer = tokio::select! {
             biased;
             answer = self.peers.call(&address, purpose, request, i16::MAX, timeout) => answer,
-            () = self.view.until(is_gone) => {
+            () = self.published_image.until(is_gone) => {
                 self.peers.forget(&address, purpose);
                 return Err(ErrorCode::NetworkException);
             }

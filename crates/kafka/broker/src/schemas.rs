@@ -70,13 +70,13 @@ impl SchemaRules {
 
 /// The batches of a request that do not fit, by the positions of topic and partition.
 #[derive(Default)]
-pub(crate) struct Unfit {
+pub(crate) struct SchemaViolations {
     batches: HashMap<(usize, usize), SchemaVerdict>,
     /// Held until the other batches are appended.
     _turn: Option<OwnedMutexGuard<()>>,
 }
 
-impl Unfit {
+impl SchemaViolations {
     /// Whether a topic of the request has schemas.
     pub(crate) fn may_be_found(request: &Request, message: &ProduceRequest) -> bool {
         !Self::ruled(request, message).is_empty()

@@ -81,7 +81,7 @@ pub struct Broker {
     pub(crate) node_id: i32,
     pub(crate) cluster_id: Str,
     config: Arc<ArcSwap<ServerConfig>>,
-    pub(crate) view: View,
+    pub(crate) published_image: View,
     image: Arc<ArcSwap<Image>>,
     /// The permissions of clients.
     pub(crate) access: Access,
@@ -94,7 +94,7 @@ pub struct Broker {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) controller: Arc<dyn ToController>,
     pub(crate) peers: Peers,
-    pub(crate) questions: RemoteRequests,
+    pub(crate) remote_requests: RemoteRequests,
     pub(crate) loggers: Arc<Loggers>,
     pub(crate) auto_creation: AutoCreation,
     pub(crate) streams_topics: StreamsTopics,
@@ -110,7 +110,7 @@ pub struct Broker {
     pub(crate) telemetry: Telemetry,
     pub(crate) kraft_version: KRaftVersion,
     /// Notified when the controller should get a heartbeat before the next one is due.
-    pub(crate) news: Notify,
+    pub(crate) heartbeat_due: Notify,
     pub(crate) known_times: Mutex<KnownTimes>,
     /// Fetches that wait for data.
     pub(crate) waiting_fetches: Level,
@@ -170,16 +170,16 @@ impl Broker {
             cluster_id: parts.cluster_id,
             config: parts.config,
             image: parts.view.cell(),
-            view: parts.view,
+            published_image: parts.view,
             replicas: parts.replicas,
             controller: parts.controller,
             peers: parts.peers,
-            questions: RemoteRequests::default(),
+            remote_requests: RemoteRequests::default(),
             loggers: parts.loggers,
             auto_creation: AutoCreation::default(),
             streams_topics: StreamsTopics::default(),
             producer_ids: ProducerIds::default(),
-            news: Notify::new(),
+            heartbeat_due: Notify::new(),
             codecs: CodecPool::default(),
             known_times: Mutex::default(),
             waiting_fetches: Level::default(),
@@ -225,7 +225,7 @@ impl Broker {
 
     /// Sends a heartbeat at once, since what it says has changed (cordoned log directories).
     pub fn tell_controller(&self) {
-        self.news.notify_one();
+        self.heartbeat_due.notify_one();
     }
 
     /// Returns an id that no producer has had.
@@ -297,7 +297,7 @@ impl Broker {
 
     /// Shows clients an image whose replicas are in place.
     pub fn show(&self, image: Arc<Image>) {
-        self.view.show(image);
+        self.published_image.show(image);
     }
 
     /// Has the active controller carry out a request; returns once this broker shows the changes
@@ -308,7 +308,7 @@ impl Broker {
         context: RequestContext,
     ) -> Result<Response, NoController> {
         let answer = self.controller.send(request, context).await?;
-        self.view.catch_up(&self.env).await;
+        self.published_image.catch_up(&self.env).await;
         Ok(answer)
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wire::Str;
 
-use crate::rights::VisibleName;
+use crate::authorization::VisibleName;
 use crate::state::Broker;
 
 /// The name to ask for. The response has these entries:

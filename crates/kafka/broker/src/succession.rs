@@ -67,7 +67,7 @@ pub(crate) async fn await_successors(
     if !lost.is_empty() && !have_successors(&request.image) {
         tokio::select! {
             biased;
-            () = broker.view.until(have_successors) => {}
+            () = broker.published_image.until(have_successors) => {}
             () = broker.env.sleep(SUCCESSION_MAX) => {}
         }
     }

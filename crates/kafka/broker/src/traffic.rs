@@ -6,7 +6,7 @@
 use net::Stage;
 use wire::ApiKey;
 
-use crate::rights::VisibleName;
+use crate::authorization::VisibleName;
 use crate::state::Broker;
 
 /// The name to ask for. The response has these entries, with counts since the broker started:

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 use wire::Str;
 
-use crate::rights::VisibleName;
+use crate::authorization::VisibleName;
 
 /// The name to ask for. Its value has a line `since MS`, and one `RECORDS TOPIC CLIENT` for each
 /// client and topic; both the time and the numbers begin anew after nobody has asked for a while.

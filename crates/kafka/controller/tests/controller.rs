@@ -339,10 +339,10 @@ fn kafka_semantics_242_brokers_pass_requests_on_in_envelopes() {
             client_id: Str::from("admin"),
             address: Ipv4Addr::LOCALHOST.into(),
         };
-        let envelope = peers::seal(&request.into(), 7, &sender).unwrap();
+        let envelope = peers::wrap(&request.into(), 7, &sender).unwrap();
         let response = node.controller.handle(&context(0), envelope.into()).await;
         let Some(Response::Envelope(response)) = response else { panic!("{response:?}") };
-        let response = peers::unseal(ApiKey::CreateTopics, 7, response).unwrap();
+        let response = peers::unwrap(ApiKey::CreateTopics, 7, response).unwrap();
         let Response::CreateTopics(created) = response else { panic!("{response:?}") };
         assert_eq!(created.topics[0].error_code, 0);
         assert_eq!(node.metadata.load().topics.id("t"), Some(created.topics[0].topic_id));

@@ -85,8 +85,8 @@ impl ClusterMetadata {
             return Ok(this);
         };
         let (liveness, active) = (this.liveness.clone(), Arc::clone(&this.controller));
-        let door = ControllerHandler::new(local.clone(), liveness.clone(), &resources.identity);
-        let server = listen(env, config, listeners, Arc::new(door)).await?;
+        let handler = ControllerHandler::new(local.clone(), liveness.clone(), &resources.identity);
+        let server = listen(env, config, listeners, Arc::new(handler)).await?;
         server.accept();
         this.server = Some(server);
         let watch = BrokerWatch { env: env.clone(), peers, controller: local, active, liveness };
@@ -287,10 +287,10 @@ pub(crate) async fn listen(
     env: &Env,
     config: &ArcSwap<ServerConfig>,
     server: BoundServer,
-    door: Arc<dyn net::Handler>,
+    handler: Arc<dyn net::Handler>,
 ) -> Result<Arc<Server>, StartError> {
     let limits = settings::limits(env, &config.load()).await;
-    Ok(Arc::new(server.listen(limits, door).await?))
+    Ok(Arc::new(server.listen(limits, handler).await?))
 }
 
 async fn start_quorum(

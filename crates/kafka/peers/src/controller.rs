@@ -8,7 +8,7 @@ use quorum_node::Destination;
 use wire::messages::EnvelopeResponse;
 use wire::{ErrorCode, Request, Response};
 
-use crate::envelope::{Sender, seal, unseal};
+use crate::envelope::{Sender, unwrap, wrap};
 use crate::pool::{Address, Peers, Purpose};
 
 /// Pause before a request goes out again to the same controller.
@@ -68,15 +68,15 @@ impl ToActiveController {
         sender: &Sender,
     ) -> Result<Response, Unanswered> {
         let api = request.api_key();
-        let sealed = seal(request, version, sender).map_err(|error| {
+        let wrapped = wrap(request, version, sender).map_err(|error| {
             tracing::error!("cannot forward {api} to the controller: {error}");
             Unanswered
         })?;
-        let sealed = Request::Envelope(sealed);
+        let wrapped = Request::Envelope(wrapped);
         let deadline = self.peers.env().now() + self.timeout;
         loop {
             let to = self.leader_until(deadline).await?;
-            match self.exchange(&to, Purpose::Forwarding, &sealed, 0, deadline).await {
+            match self.exchange(&to, Purpose::Forwarding, &wrapped, 0, deadline).await {
                 Ok(Response::Envelope(response)) => {
                     if let Some(answer) = answer_of(api, version, response) {
                         return answer;
@@ -146,7 +146,7 @@ fn answer_of(
             return Some(Err(Unanswered));
         }
     }
-    let answer = unseal(api, version, response);
+    let answer = unwrap(api, version, response);
     Some(answer.map_err(|error| {
         tracing::warn!("cannot decode the active controller's response to {api}: {error}");
         Unanswered

@@ -37,7 +37,7 @@ pub struct Sender {
 
 /// What an envelope holds.
 #[derive(Clone, Debug)]
-pub struct Enclosed {
+pub struct ForwardedRequest {
     /// The request.
     pub request: Request,
     /// Its version.
@@ -52,7 +52,7 @@ pub struct Enclosed {
 ///
 /// # Errors
 /// The version cannot say what the request says.
-pub fn seal(
+pub fn wrap(
     request: &Request,
     version: i16,
     sender: &Sender,
@@ -109,12 +109,12 @@ fn bytes_of(writer: Writer) -> Result<Bytes, EncodeError> {
 ///
 /// # Errors
 /// The error to answer the envelope with: the principal or the request cannot be read.
-pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
+pub fn open(envelope: &EnvelopeRequest) -> Result<ForwardedRequest, ErrorCode> {
     let principal = envelope.request_principal.clone().unwrap_or_default();
     let (principal, is_of_tenant) =
         read_principal(principal).map_err(|_| ErrorCode::PrincipalDeserializationFailure)?;
     let address = address(&envelope.client_host_address).ok_or(ErrorCode::InvalidRequest)?;
-    let read = || -> Result<Enclosed, DecodeError> {
+    let read = || -> Result<ForwardedRequest, DecodeError> {
         let mut reader = Reader::new(envelope.request_data.clone());
         let header = RequestHeader::read(&mut reader)?;
         let version = header.request_api_version;
@@ -128,7 +128,7 @@ pub fn open(envelope: &EnvelopeRequest) -> Result<Enclosed, ErrorCode> {
             client_id: header.client_id.unwrap_or_default(),
             address,
         };
-        Ok(Enclosed { request, version, correlation_id: header.correlation_id, sender })
+        Ok(ForwardedRequest { request, version, correlation_id: header.correlation_id, sender })
     };
     read().map_err(|_| ErrorCode::InvalidRequest)
 }
@@ -146,7 +146,7 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
     }
 }
 
-impl Enclosed {
+impl ForwardedRequest {
     /// The answer to the envelope, with the answer to what was in it.
     ///
     /// # Errors
@@ -166,7 +166,7 @@ impl Enclosed {
 ///
 /// # Errors
 /// The bytes are not the answer to such a request.
-pub fn unseal(
+pub fn unwrap(
     api: ApiKey,
     version: i16,
     response: EnvelopeResponse,
@@ -196,14 +196,14 @@ mod tests {
             client_id: "admin".into(),
             address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         };
-        let envelope = seal(&request, 6, &sender).expect("an envelope");
+        let envelope = wrap(&request, 6, &sender).expect("an envelope");
         assert_eq!(&envelope.client_host_address[..], [127, 0, 0, 1]);
         let enclosed = open(&envelope).expect("a request");
         assert_eq!((enclosed.request.clone(), enclosed.version), (request, 6));
         assert_eq!(enclosed.sender, sender);
         let response = Response::from(DeleteTopicsResponse::default());
         let answer = enclosed.answer(&response).expect("an answer");
-        assert_eq!(unseal(ApiKey::DeleteTopics, 6, answer), Ok(response));
+        assert_eq!(unwrap(ApiKey::DeleteTopics, 6, answer), Ok(response));
     }
 
     #[test]

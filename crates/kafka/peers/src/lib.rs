@@ -13,6 +13,6 @@ mod quorum;
 
 pub use client_core::{Connection, Error};
 pub use controller::{ToActiveController, Unanswered};
-pub use envelope::{Enclosed, Sender, open, seal, unseal};
+pub use envelope::{ForwardedRequest, Sender, open, unwrap, wrap};
 pub use pool::{Address, Peers, Purpose};
 pub use quorum::QuorumPeers;

@@ -9,8 +9,8 @@ use records::{BatchBuilder, Compression, batches};
 use wire::Records;
 
 use crate::control::{control_batch, to_stored};
+use crate::convert::{self, Payload};
 use crate::disk_full_retry::DiskFullRetry;
-use crate::door::{self, Payload};
 use crate::error::{AppendError, Error};
 use crate::input::{Appended, Input};
 use crate::node::Node;
@@ -81,10 +81,10 @@ impl Node {
         let input_sender = self.input_sender.clone();
         let sending = async move {
             let response = response.await;
-            if let Some(id) = response.as_ref().ok().and_then(door::tags::log_id_of_response) {
+            if let Some(id) = response.as_ref().ok().and_then(convert::tags::log_id_of_response) {
                 _ = own_log_id.set(id);
             }
-            let outcome = response.and_then(door::response_from_wire);
+            let outcome = response.and_then(convert::response_from_wire);
             // The node may have stopped meanwhile.
             let _ = input_sender.send(Input::Response { request_id, outcome }).await;
         };

@@ -8,7 +8,7 @@ use quorum::message::{Request, Response};
 use quorum::{Destination, QuorumDescription, Refusal, VoterSet};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::door::{self, Caller, Payload, Refused};
+use crate::convert::{self, Caller, Payload, Refused};
 use crate::error::{AppendError, CommitError, Error};
 use crate::input::{Appended, Input};
 use crate::snapshot_source::SnapshotSource;
@@ -147,15 +147,15 @@ impl Handle {
         version: i16,
     ) -> Result<wire::Response, RequestError> {
         let log_id = self.log_id.get().copied();
-        let decoded = match log_id.zip(door::tags::log_id_of_request(request)) {
+        let decoded = match log_id.zip(convert::tags::log_id_of_request(request)) {
             Some((own, other)) if own != other => Err(Refused::Cluster),
-            _ => door::request_from_wire(request, &self.cluster_id),
+            _ => convert::request_from_wire(request, &self.cluster_id),
         };
         match decoded {
             Ok(request) => {
                 let payload = self.ask(request).await.ok_or(RequestError::Stopped)?;
-                let mut response = door::response_to_wire(payload, version);
-                door::tags::tag_response(&mut response, log_id);
+                let mut response = convert::response_to_wire(payload, version);
+                convert::tags::tag_response(&mut response, log_id);
                 Ok(response)
             }
             Err(refused) => {
@@ -164,7 +164,7 @@ impl Handle {
                 {
                     self.foreign_caller.send_replace(Some(caller));
                 }
-                door::refusal(request, refused).ok_or(RequestError::NotOurs)
+                convert::refusal(request, refused).ok_or(RequestError::NotOurs)
             }
         }
     }

@@ -7,7 +7,7 @@ use quorum::message::{Request, RequestId, Response};
 use quorum::{Refusal, SendFailure, SnapshotId};
 use tokio::sync::oneshot;
 
-use crate::door::Payload;
+use crate::convert::Payload;
 use crate::error::{AppendError, Error};
 use crate::snapshot_source::SnapshotSource;
 

@@ -10,13 +10,13 @@
 //! storage before it counts as replicated here. What a subscription gives is committed, in order,
 //! and without gaps.
 //!
-//! **Boundary.** Only `door` knows the fields of Kafka's messages; only `control`, `snapshot` and
+//! **Boundary.** Only `convert` knows the fields of Kafka's messages; only `control`, `snapshot` and
 //! `quorum_state` know those of what is stored.
 
 pub mod bootstrap;
 mod control;
+mod convert;
 mod disk_full_retry;
-mod door;
 mod error;
 mod execute;
 mod format;
@@ -39,7 +39,7 @@ mod voter_checkpoint;
 mod voter_state;
 
 pub use control::{BatchError, fetched};
-pub use door::{Caller, METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
+pub use convert::{Caller, METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
 pub use error::{AppendError, CommitError, Error};
 pub use format::{FormatOptions, InitialVoters, METADATA_LOG_DIR, format, format_unverified};
 pub use handle::{Handle, RequestError};

@@ -11,7 +11,7 @@ use records::{StampedBatch, batches};
 use wire::Records;
 
 use crate::control::summarize;
-use crate::door::{METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
+use crate::convert::{METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::error::Error;
 use crate::settings::Settings;
 

@@ -10,8 +10,8 @@ use quorum::message::Token;
 use quorum::{BOOTSTRAP_SNAPSHOT, Command, Destination, Event, Machine, Now, Refusal, VoterSet};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::convert::Payload;
 use crate::disk_full_retry::DiskFullRetry;
-use crate::door::Payload;
 use crate::error::{AppendError, Error};
 use crate::input::{Appended, Input};
 use crate::metadata_log::MetadataLog;

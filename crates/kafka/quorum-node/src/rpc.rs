@@ -7,7 +7,7 @@ use quorum::message::Request;
 use quorum::{Destination, SendFailure};
 use wire::ApiKey;
 
-use crate::door;
+use crate::convert;
 
 /// A future in a box.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -70,8 +70,8 @@ impl OutgoingRequest {
     /// # Errors
     /// [`SendFailure::UnsupportedVersion`] if the version cannot say what is to be said.
     pub fn encode(&self, version: i16) -> Result<wire::Request, SendFailure> {
-        let mut message = door::request_to_wire(&self.request, &self.cluster_id, version)?;
-        door::tags::tag_request(&mut message, version, self.log_id, &self.request);
+        let mut message = convert::request_to_wire(&self.request, &self.cluster_id, version)?;
+        convert::tags::tag_request(&mut message, version, self.log_id, &self.request);
         Ok(message)
     }
 }

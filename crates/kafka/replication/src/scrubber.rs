@@ -14,8 +14,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::fetcher::ToLeaders;
-use crate::mending::mend;
 use crate::partition::Partition;
+use crate::repair::mend;
 use crate::replicas::Replicas;
 
 /// Between two passes over everything: where there is little, it need not be read all the time.

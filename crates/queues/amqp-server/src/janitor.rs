@@ -28,7 +28,7 @@ const RETIRE_WITHIN_MS: i64 = 120_000;
 
 /// What the rest of the server leaves to the janitor.
 #[derive(Default)]
-pub(crate) struct Chores {
+pub(crate) struct PendingCleanup {
     /// When each queue with `x-expires` expires unless it is used. Every node times that by its own
     /// clock, from when it replayed the last use.
     expiries: Mutex<BTreeMap<Uuid, i64>>,
@@ -36,7 +36,7 @@ pub(crate) struct Chores {
     retired: Mutex<BTreeMap<Str, i64>>,
 }
 
-impl Chores {
+impl PendingCleanup {
     pub(crate) fn used(&self, node: &Node, queue: &Queue) {
         let is_elsewhere =
             matches!(queue.home, Home::Memory { owner, .. } if owner != node.incarnation);
@@ -71,7 +71,7 @@ impl Janitor {
             self.node.env.sleep(TICK).await;
             log(self.expire_queues().await);
             if tick % NODES_PERIOD == 0 {
-                log(self.bury_nodes().await);
+                log(self.remove_dead_nodes().await);
                 log(self.correct_own_records().await);
                 log(self.remove_groups().await);
             }
@@ -87,7 +87,7 @@ impl Janitor {
     }
 
     async fn expire_queues(&self) -> Result<()> {
-        let (node, expiries) = (&self.node, &self.node.chores.expiries);
+        let (node, expiries) = (&self.node, &self.node.cleanup.expiries);
         let is_due = |due_ms: &i64| *due_ms <= node.now_ms();
         let due: Vec<Uuid> =
             expiries.lock().iter().filter(|it| is_due(it.1)).map(|it| *it.0).collect();
@@ -114,7 +114,7 @@ impl Janitor {
 
     /// Removes the consumers and exclusive queues of this node's earlier runs, and of nodes that
     /// were not among the brokers twice in a row.
-    pub(crate) async fn bury_nodes(&mut self) -> Result<()> {
+    pub(crate) async fn remove_dead_nodes(&mut self) -> Result<()> {
         let (node, own) = (Arc::clone(&self.node), self.node.incarnation);
         let mut others = node.catalog.read().incarnations();
         others.remove(&own);
@@ -178,10 +178,10 @@ impl Janitor {
     }
 
     async fn remove_groups(&mut self) -> Result<()> {
-        let Node { catalog, chores, config, system, .. } = &*self.node;
+        let Node { catalog, cleanup, config, system, .. } = &*self.node;
         let (admin, now_ms) = (&system.admin, self.node.now_ms());
         let is_due = |(_, since_ms): &(Str, i64)| now_ms - since_ms >= RETIRE_AFTER_MS;
-        let due: Vec<_> = chores.retired.lock().clone().into_iter().filter(is_due).collect();
+        let due: Vec<_> = cleanup.retired.lock().clone().into_iter().filter(is_due).collect();
         if due.is_empty() && self.removed.is_empty() {
             return Ok(());
         }
@@ -213,7 +213,7 @@ impl Janitor {
                     continue;
                 }
             }
-            chores.retired.lock().retain(|name, at_ms| (name, *at_ms) != (&group, since_ms));
+            cleanup.retired.lock().retain(|name, at_ms| (name, *at_ms) != (&group, since_ms));
         }
         Ok(())
     }

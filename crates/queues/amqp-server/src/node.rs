@@ -18,7 +18,7 @@ use crate::account::Account;
 use crate::catalog::Catalog;
 use crate::dead_letters::DeadLetter;
 use crate::inbox::{self, Inboxes};
-use crate::janitor::Chores;
+use crate::janitor::PendingCleanup;
 use crate::local::{Local, Memory, Stored};
 use crate::server::Config;
 use crate::statistics::Statistics;
@@ -37,7 +37,7 @@ pub(crate) struct Node {
     pub(crate) statistics: Statistics,
     pub(crate) budget: Arc<Budget>,
     pub(crate) inboxes: Inboxes,
-    pub(crate) chores: Chores,
+    pub(crate) cleanup: PendingCleanup,
     pub(crate) transits: Transits,
     /// Bounded by the budget and the record locks, which its messages hold on to.
     pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
@@ -62,7 +62,7 @@ impl Node {
             statistics: Statistics::default(),
             budget: Budget::new(config.temporary_bytes_max),
             inboxes: Inboxes::default(),
-            chores: Chores::default(),
+            cleanup: PendingCleanup::default(),
             transits: Transits::default(),
             dead_letters,
             locals: Mutex::default(),
@@ -135,7 +135,7 @@ impl Node {
         match queue {
             None => self.close_local(id),
             Some(queue) => {
-                self.chores.used(self, &queue);
+                self.cleanup.used(self, &queue);
                 self.transits.serve(self, &queue);
                 self.existing_local(id).into_iter().for_each(|local| local.elect(self));
             }

@@ -142,7 +142,7 @@ impl Client {
         queue: &Queue,
         topic: &Str,
     ) -> std::result::Result<Uuid, client_core::Error> {
-        let Node { system, config, chores, .. } = &*self.node;
+        let Node { system, config, cleanup, .. } = &*self.node;
         if queue.settings.dead_letter_exchange.is_some() && names::tenant_of(&self.vhost).is_some()
         {
             dead_letters::open(&self.node, &dead_letters::transit_topic(&self.vhost)).await?;
@@ -159,7 +159,7 @@ impl Client {
             topics::ensure(&account.admin, own, 1).await?;
             topics::ensure(&system.admin, config.queue_topic(topic), partitions).await
         };
-        created.await.inspect_err(|_| chores.retire(&self.node, topic))
+        created.await.inspect_err(|_| cleanup.retire(&self.node, topic))
     }
 
     /// Returns the number of messages that were waiting. A missing queue is no error.
@@ -217,7 +217,7 @@ impl Node {
             Some(topic) => {
                 let id = self.topic_id(queue, topic).await?;
                 Box::pin(topics::delete(&account.admin, id)).await.or_exception()?;
-                self.chores.retire(self, topic);
+                self.cleanup.retire(self, topic);
             }
             None => self.close_local(queue.id),
         }

@@ -152,7 +152,7 @@ impl Server {
         });
         dead_letters::open(node, &dead_letters::TOPIC).await.or_exception()?;
         node.catalog.sync().await?;
-        janitor.bury_nodes().await?;
+        janitor.remove_dead_nodes().await?;
         if let Some(definitions) = &node.config.definitions {
             import::import(node, definitions).await?;
         }

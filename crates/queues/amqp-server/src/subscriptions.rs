@@ -83,7 +83,7 @@ impl Node {
         match local {
             // Only its own connection can use it, so no other node needs to know.
             Local::Memory(_) => {
-                self.chores.used(self, local.queue());
+                self.cleanup.used(self, local.queue());
                 local.elect(self);
                 Ok(())
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::rights::Right;
+use crate::authorization::Right;
 use crate::subject::Subject;
 
 /// Why a request is refused.

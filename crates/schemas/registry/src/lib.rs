@@ -6,6 +6,7 @@
 //! state (`change`), written to the topic, and answered once it came back from there.
 
 mod api;
+mod authorization;
 mod change;
 mod compatibility;
 mod draft;
@@ -15,7 +16,6 @@ mod leader;
 mod parsed;
 mod registry;
 mod relay;
-mod rights;
 mod settings;
 mod state;
 mod store;

@@ -12,11 +12,11 @@ use web::{Answering, Handler, Request};
 use wire::Str;
 
 use crate::api;
+use crate::authorization::Rights;
 use crate::error::Error;
 use crate::exporters::{self, Exporters};
 use crate::leader::{Candidate, Election, Identity, Leader, OtherLeader};
 use crate::relay::{self, OnRequest, Relay};
-use crate::rights::Rights;
 use crate::settings::Settings;
 use crate::store::Store;
 

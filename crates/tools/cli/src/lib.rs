@@ -2,6 +2,7 @@
 //! or as JSON for programs.
 
 mod advice;
+mod authorization;
 mod availability;
 mod backup;
 mod client_file;
@@ -14,7 +15,6 @@ mod mirror;
 mod queue;
 mod reach;
 mod record;
-mod rights;
 mod role;
 mod show;
 mod tenant;
@@ -130,7 +130,7 @@ pub enum ClusterCommand {
     WhoCan {
         /// The operation and the resource.
         #[command(flatten)]
-        question: rights::Question,
+        question: authorization::Question,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -141,7 +141,7 @@ pub enum ClusterCommand {
     WhyDenied {
         /// The user, the operation and the resource.
         #[command(flatten)]
-        denied: rights::Denial,
+        denied: authorization::Denial,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -347,7 +347,9 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Tenant { command, .. } => {
             tenant::run(command.unwrap_or(tenant::TenantCommand::List), &mut context).await
         }
-        ClusterCommand::WhoCan { question, .. } => rights::who_can(&question, &mut context).await,
+        ClusterCommand::WhoCan { question, .. } => {
+            authorization::who_can(&question, &mut context).await
+        }
         ClusterCommand::WhyDenied { denied, .. } => denied.run(&mut context).await,
         ClusterCommand::Backup { command, .. } => backup::run(command, &mut context).await,
         ClusterCommand::Mirror { command, .. } => {

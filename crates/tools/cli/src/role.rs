@@ -7,7 +7,7 @@ use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMem
 use wire::ErrorCode;
 
 use super::Context;
-use super::rights::{Tenants, acls};
+use super::authorization::{Tenants, acls};
 use super::show::{Cell, counted, printable, titled_table};
 
 /// The commands for roles.

@@ -6,4 +6,4 @@ mod order;
 mod random;
 mod replies;
 mod rig;
-mod strangers;
+mod unauthenticated;

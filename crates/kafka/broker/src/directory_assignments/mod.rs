@@ -60,7 +60,7 @@ pub async fn keep_directories_assigned(
             assignments.add(assignment);
         }
         // A replica has its directory before this broker shows the replica to clients.
-        let image = broker.view.committed();
+        let image = broker.published_image.committed();
         let sent = assignments.take(broker.node_id, &image);
         if sent.is_empty() {
             continue;

@@ -9,11 +9,11 @@ use wire::messages::{
 use wire::{ErrorCode, Str, Uuid};
 
 use super::consumer_group_heartbeat::is_enabled;
+use crate::authorization::{HIDDEN_TOPICS, may_describe_all, take_denied_groups};
 use crate::coordinators::call_shards;
 use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
-use crate::rights::{HIDDEN_TOPICS, may_describe_all, take_denied_groups};
 
 /// Member types from version 1 on.
 const CLASSIC_MEMBER: i8 = 0;

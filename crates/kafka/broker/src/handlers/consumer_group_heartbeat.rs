@@ -8,10 +8,10 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str, Uuid};
 
+use crate::authorization::may_describe_all;
 use crate::error_map;
 use crate::groups::java_address;
 use crate::request::Request;
-use crate::rights::may_describe_all;
 
 /// The first version whose members choose their own id (KIP-1082).
 const OWN_MEMBER_ID_FROM: i16 = 1;

@@ -9,10 +9,10 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::authorization::take_denied_groups;
 use crate::coordinators::call_shards;
 use crate::error_map;
 use crate::request::Request;
-use crate::rights::take_denied_groups;
 use crate::share;
 
 /// Deletes empty groups with their offsets; each shard is asked once, and for each group once.

@@ -12,10 +12,10 @@ use wire::messages::describe_configs_response::{
 use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use wire::{ErrorCode, Str};
 
+use crate::authorization::VisibleName;
 use crate::broker_settings::Refused;
 use crate::push::PUSH_STATUS;
 use crate::request::Request;
-use crate::rights::VisibleName;
 use crate::share::record_states;
 use crate::state::Broker;
 use crate::storage::{self, STORAGE};

@@ -8,11 +8,11 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::authorization::take_denied_groups;
 use crate::coordinators::call_shards;
 use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
-use crate::rights::take_denied_groups;
 
 /// The first version that says that a group does not exist (KIP-1043).
 const NOT_FOUND_FROM: i16 = 6;

@@ -20,7 +20,7 @@ use crate::extensions;
 use crate::isolation;
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
-use crate::schemas::Unfit;
+use crate::schemas::SchemaViolations;
 use crate::topic_name;
 use crate::transactions::producing::{self, BatchError, BatchPosition, Verification};
 
@@ -57,13 +57,13 @@ pub(crate) fn handle(
     // answered.
     let extra = (partitions > PARTITIONS_FREE)
         .then(|| request.connection.charge_more(partitions * PARTITION_BYTES));
-    let must_ask = !matches!(transaction(&request, &message), Transaction::None)
-        || Unfit::may_be_found(&request, &message)
+    let needs_verification = !matches!(transaction(&request, &message), Transaction::None)
+        || SchemaViolations::may_be_found(&request, &message)
         || partitions == 0;
-    let rest = if must_ask {
+    let rest = if needs_verification {
         Rest::Everything(message)
     } else {
-        match append(&request, message, Verification::default(), Unfit::default()) {
+        match append(&request, message, Verification::default(), SchemaViolations::default()) {
             Handled::Done(reply) => return Handled::Done(reply),
             Handled::Waits(appended) => Rest::Acknowledgements(appended),
         }
@@ -73,7 +73,8 @@ pub(crate) fn handle(
     Handled::Waits(async move {
         let _extra = &extra;
         let appended = match rest {
-            Rest::Everything(message) => match Box::pin(ask_and_append(&request, message)).await {
+            Rest::Everything(message) => match Box::pin(verify_and_append(&request, message)).await
+            {
                 Handled::Done(reply) => return reply,
                 Handled::Waits(appended) => appended,
             },
@@ -99,7 +100,7 @@ enum Rest {
 }
 
 /// Appends the batches that their transaction and their schemas allow.
-async fn ask_and_append(
+async fn verify_and_append(
     request: &Request,
     message: ProduceRequest,
 ) -> Handled<ProduceResponse, Unacknowledged> {
@@ -120,12 +121,12 @@ async fn ask_and_append(
             Err(error) => return Handled::Done(error_for_all(message, error)),
         },
         // Without an id nobody can say that the producer may write in its name.
-        Transaction::Nameless => {
+        Transaction::MissingId => {
             let error = ErrorCode::TransactionalIdAuthorizationFailed;
             return Handled::Done(error_for_all(message, error));
         }
     };
-    let unfit = Unfit::find(request, &message).await;
+    let unfit = SchemaViolations::find(request, &message).await;
     append(request, message, verification, unfit)
 }
 
@@ -133,7 +134,7 @@ fn append(
     request: &Request,
     message: ProduceRequest,
     verification: Verification,
-    unfit: Unfit,
+    unfit: SchemaViolations,
 ) -> Handled<ProduceResponse, Unacknowledged> {
     let (acks, timeout_ms) = (message.acks, message.timeout_ms);
     let mut produce = Produce::new(request, &message, verification, unfit);
@@ -180,7 +181,7 @@ enum Transaction<'a> {
     /// By its transactional id.
     Of(&'a Str),
     /// The request has no transactional id.
-    Nameless,
+    MissingId,
 }
 
 fn transaction<'a>(request: &Request, message: &'a ProduceRequest) -> Transaction<'a> {
@@ -194,7 +195,7 @@ fn transaction<'a>(request: &Request, message: &'a ProduceRequest) -> Transactio
                 client = &*request.client_id,
                 "transactional produce request without a transactional ID"
             );
-            Transaction::Nameless
+            Transaction::MissingId
         }
     }
 }
@@ -262,7 +263,7 @@ struct Produce<'a> {
     waiting: Vec<Waiting>,
     hints: LeaderHints,
     now_ms: i64,
-    unfit: Unfit,
+    unfit: SchemaViolations,
 }
 
 impl<'a> Produce<'a> {
@@ -270,7 +271,7 @@ impl<'a> Produce<'a> {
         request: &'a Request,
         message: &ProduceRequest,
         verification: Verification,
-        unfit: Unfit,
+        unfit: SchemaViolations,
     ) -> Self {
         Self {
             request,

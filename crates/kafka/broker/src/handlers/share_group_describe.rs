@@ -8,11 +8,11 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::authorization::{HIDDEN_TOPICS, may_describe_all, take_denied_groups};
 use crate::coordinators::call_shards;
 use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
-use crate::rights::{HIDDEN_TOPICS, may_describe_all, take_denied_groups};
 use crate::share;
 
 const ASSIGNOR: Str = Str::from_static("simple");

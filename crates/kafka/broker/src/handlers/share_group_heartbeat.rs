@@ -8,10 +8,10 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use super::share_acknowledge::is_member_id;
+use crate::authorization::may_describe_all;
 use crate::error_map;
 use crate::groups::java_address;
 use crate::request::Request;
-use crate::rights::may_describe_all;
 use crate::share;
 
 /// Answers with the member's assignment; states that it needs are created in the background.

@@ -18,11 +18,11 @@ use wire::messages::{
 use wire::topology_description::{AVAILABLE, NOT_REQUESTED, NOT_STORED, PROCESSOR, SINK, SOURCE};
 use wire::{ErrorCode, Str};
 
+use crate::authorization::{may_describe_all, take_denied_groups};
 use crate::coordinators::call_shards;
 use crate::error_map;
 use crate::groups::serves_streams;
 use crate::request::Request;
-use crate::rights::{may_describe_all, take_denied_groups};
 
 /// The text for a group whose topics the client may not see.
 const HIDDEN_TOPICS: Str = Str::from_static(

@@ -16,10 +16,10 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::authorization::may_describe_all;
 use crate::error_map;
 use crate::groups::{java_address, serves_streams};
 use crate::request::Request;
-use crate::rights::may_describe_all;
 use crate::streams_topics::StreamsTopics;
 use crate::topic_name;
 

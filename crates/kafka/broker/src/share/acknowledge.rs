@@ -11,8 +11,8 @@ use wire::{ErrorCode, Str};
 
 use super::partition::Result;
 use super::settings::GroupSettings;
+use crate::authorization::may_read;
 use crate::request::Request;
-use crate::rights::may_read;
 
 /// The acknowledgement type that renews a lock.
 const RENEW: i8 = 4;

@@ -14,9 +14,9 @@ use super::partition::{Access, Kind, SharedPartition};
 use super::queue::{Delivery, Wanted};
 use super::settings::GroupSettings;
 use super::walk::{Walked, walk};
+use crate::authorization::may_read;
 use crate::error_map;
 use crate::request::Request;
-use crate::rights::may_read;
 
 /// How long a fetch without a wait still waits for a queue that is loaded or scanned. Its empty
 /// response then means that there is no record.

@@ -47,7 +47,7 @@ macro_rules! state_question {
             const PURPOSE: Purpose = Purpose::ShareStates;
 
             fn waiting(broker: &Broker) -> &Waiting<Self> {
-                &broker.questions.share_states.$waiting
+                &broker.remote_requests.share_states.$waiting
             }
 
             /// A request is about one group.

@@ -28,7 +28,7 @@ impl RemoteRequest for RemoteMarkers {
     const PURPOSE: Purpose = Purpose::TransactionMarkers;
 
     fn waiting(broker: &Broker) -> &Waiting<Self> {
-        &broker.questions.markers
+        &broker.remote_requests.markers
     }
 
     fn fits(&self, others: &[Self]) -> bool {

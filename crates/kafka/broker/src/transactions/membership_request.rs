@@ -31,7 +31,7 @@ impl RemoteRequest for RemoteMembership {
     const PURPOSE: Purpose = Purpose::TransactionPartitions;
 
     fn waiting(broker: &Broker) -> &Waiting<Self> {
-        &broker.questions.memberships
+        &broker.remote_requests.memberships
     }
 
     fn fits(&self, others: &[Self]) -> bool {

@@ -16,11 +16,11 @@ use wire::Str;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-mod figures;
+mod metrics;
 
-use figures::Done;
+use metrics::Done;
 
-pub use figures::{CleanerFigures, cleanable_bytes};
+pub use metrics::{CleanerFigures, cleanable_bytes};
 
 /// How compaction is done: the broker's settings, which may change at any time.
 #[derive(Debug, Clone, Copy, PartialEq)]

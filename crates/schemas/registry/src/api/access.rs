@@ -4,8 +4,8 @@ use web::Method;
 
 use super::call::{Call, path_subject};
 use super::{references, schemas};
+use crate::authorization::{Right, Rights};
 use crate::error::Error;
-use crate::rights::{Right, Rights};
 use crate::state::Filter;
 use crate::store::Store;
 use crate::subject::{ALL_CONTEXTS, Subject};

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::call::{Call, path_subject, query_format};
+use crate::authorization::{Right, Rights};
 use crate::draft::Draft;
 use crate::error::Error;
-use crate::rights::{Right, Rights};
 use crate::state::{Filter, State, Version};
 use crate::store::Store;
 use crate::stored::Reference;

@@ -16,7 +16,7 @@ use super::super::Context;
 use super::super::show::counted;
 use super::ending::{Ending, Endings};
 use super::inflow::Inflow;
-use super::pace::{Pace, Signs};
+use super::pace::{Health, Throttle};
 use super::{RETRY_TIMEOUT, size, span};
 
 /// Pause between two looks at the moves.
@@ -32,7 +32,7 @@ struct Moving<'a> {
     env: Env,
     admin: Admin,
     terminal: &'a mut Terminal,
-    pace: Pace,
+    pace: Throttle,
     inflow: Inflow,
     /// The bytes per second that brokers were last told.
     limit: u64,
@@ -105,7 +105,7 @@ impl<'a> Moving<'a> {
         let (env, admin) = (context.env.clone(), context.admin.clone());
         let up = survey.brokers.iter().filter(|broker| !broker.is_fenced);
         let brokers: Vec<i32> = up.map(|broker| broker.broker_id).collect();
-        let calm = look(&env, &admin, &brokers, &under_way).await?.signs;
+        let baseline = look(&env, &admin, &brokers, &under_way).await?.health;
         throttle::limit(&admin, rate).await?;
         let progress = Progress {
             began: env.now(),
@@ -120,7 +120,7 @@ impl<'a> Moving<'a> {
             env,
             admin,
             terminal: &mut *context.terminal,
-            pace: Pace::new(rate, calm),
+            pace: Throttle::new(rate, baseline),
             inflow: Inflow::default(),
             limit: rate,
             arrived: BTreeSet::new(),
@@ -215,14 +215,15 @@ impl<'a> Moving<'a> {
 
     /// Fits the throttle to how clients fare, and to how much they write.
     async fn adapt(&mut self) -> Result<(), Error> {
-        let Seen { signs, leaders } =
+        let Seen { health, leaders } =
             look(&self.env, &self.admin, &self.brokers, &self.under_way).await?;
         let leaderless = leaders.iter().filter(|(_, leader)| **leader < 0);
         self.give_up(leaderless.map(|(key, _)| key.clone()).collect(), self.env.now());
         let sizes = sizes(&self.admin, &self.under_way).await;
         self.inflow.note(&sizes.whole, self.env.now());
         let inflow = self.inflow.largest(&self.under_way, &leaders);
-        let complaint = self.pace.adapt(signs).and_then(|_| self.pace.complaint(signs));
+        let overload_reason =
+            self.pace.adapt(health).and_then(|_| self.pace.overload_reason(health));
         let limit = self.pace.limit(inflow);
         if limit == self.limit {
             return Ok(());
@@ -234,8 +235,8 @@ impl<'a> Moving<'a> {
             self.terminal.complain(format!(
                 "throttle raised to {rate}/s: producer traffic alone is {inflow}/s"
             ));
-        } else if let Some(complaint) = complaint.filter(|_| limit < before) {
-            self.terminal.complain(format!("throttle lowered to {rate}/s: {complaint}"));
+        } else if let Some(overload_reason) = overload_reason.filter(|_| limit < before) {
+            self.terminal.complain(format!("throttle lowered to {rate}/s: {overload_reason}"));
         }
         Ok(())
     }
@@ -385,7 +386,7 @@ pub(super) async fn elect_preferred(admin: &Admin, partitions: &[Key]) -> Result
 
 /// What is seen of the cluster between two steps.
 struct Seen {
-    signs: Signs,
+    health: Health,
     /// The leader of each partition under way, or -1.
     leaders: BTreeMap<Key, i32>,
 }
@@ -417,7 +418,7 @@ async fn look(
             answer = answer.max(quickest_answer(env, admin, *id, key).await?);
         }
     }
-    Ok(Seen { signs: Signs { answer, behind }, leaders })
+    Ok(Seen { health: Health { answer, behind }, leaders })
 }
 
 /// Measures how long a broker takes to tell the end of a partition, which waits in the same queue as

@@ -11,7 +11,7 @@ const LEAST: u64 = 32;
 
 /// What is seen of the cluster while replicas are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Signs {
+pub(super) struct Health {
     /// How long the slowest broker takes to answer.
     pub(super) answer: Duration,
     /// Partitions that are not moved and lack replicas in sync.
@@ -20,35 +20,35 @@ pub(super) struct Signs {
 
 /// The throttle: halved while clients suffer, then raised step by step up to what was asked for.
 #[derive(Debug, Clone)]
-pub(super) struct Pace {
+pub(super) struct Throttle {
     asked: u64,
     rate: u64,
     /// Before the moves.
-    calm: Signs,
+    baseline: Health,
 }
 
-impl Pace {
-    /// `asked` is in bytes per second, `calm` what is seen before the first move.
-    pub(super) fn new(asked: u64, calm: Signs) -> Self {
-        Self { asked, rate: asked, calm }
+impl Throttle {
+    /// `asked` is in bytes per second, `baseline` what is seen before the first move.
+    pub(super) fn new(asked: u64, baseline: Health) -> Self {
+        Self { asked, rate: asked, baseline }
     }
 
     /// Tells why clients suffer; `None` if they do not.
-    pub(super) fn complaint(&self, signs: Signs) -> Option<String> {
-        if signs.behind > self.calm.behind {
-            let count = signs.behind - self.calm.behind;
+    pub(super) fn overload_reason(&self, health: Health) -> Option<String> {
+        if health.behind > self.baseline.behind {
+            let count = health.behind - self.baseline.behind;
             return Some(format!("the ISR of {count} other partitions shrank"));
         }
-        let limit = QUICK.max(self.calm.answer * SLOWER);
-        (signs.answer > limit).then(|| {
-            let (now, calm) = (signs.answer.as_millis(), self.calm.answer.as_millis());
-            format!("broker latency rose from {calm} ms to {now} ms")
+        let limit = QUICK.max(self.baseline.answer * SLOWER);
+        (health.answer > limit).then(|| {
+            let (now, baseline) = (health.answer.as_millis(), self.baseline.answer.as_millis());
+            format!("broker latency rose from {baseline} ms to {now} ms")
         })
     }
 
     /// Adapts the throttle. Returns the new one if it changes.
-    pub(super) fn adapt(&mut self, signs: Signs) -> Option<u64> {
-        let rate = match self.complaint(signs) {
+    pub(super) fn adapt(&mut self, health: Health) -> Option<u64> {
+        let rate = match self.overload_reason(health) {
             Some(_) => (self.rate / 2).max(self.asked / LEAST).max(1),
             None => self.rate.saturating_add(self.rate / 4 + 1).min(self.asked),
         };
@@ -70,39 +70,41 @@ impl Pace {
 mod tests {
     use super::*;
 
-    const CALM: Signs = Signs { answer: Duration::from_millis(10), behind: 1 };
+    const BASELINE: Health = Health { answer: Duration::from_millis(10), behind: 1 };
 
     #[test]
     fn moves_slow_down_while_clients_suffer_and_recover_after() {
-        let mut pace = Pace::new(64_000, CALM);
-        assert_eq!(pace.adapt(CALM), None, "it is as fast as it may be");
-        let slow = Signs { answer: Duration::from_millis(41), ..CALM };
+        let mut pace = Throttle::new(64_000, BASELINE);
+        assert_eq!(pace.adapt(BASELINE), None, "it is as fast as it may be");
+        let slow = Health { answer: Duration::from_millis(41), ..BASELINE };
         assert_eq!(pace.adapt(slow), Some(32_000));
-        let behind = Signs { behind: 3, ..CALM };
-        assert_eq!(pace.complaint(behind).unwrap(), "the ISR of 2 other partitions shrank");
+        let behind = Health { behind: 3, ..BASELINE };
+        assert_eq!(pace.overload_reason(behind).unwrap(), "the ISR of 2 other partitions shrank");
         for _ in 0..20 {
             pace.adapt(behind);
         }
         assert_eq!(pace.rate, 2_000, "moves never stop");
-        let rates: Vec<u64> = (0..40).filter_map(|_| pace.adapt(CALM)).collect();
+        let rates: Vec<u64> = (0..40).filter_map(|_| pace.adapt(BASELINE)).collect();
         assert!(rates.is_sorted() && rates.len() > 10);
         assert_eq!(rates.last(), Some(&64_000));
     }
 
     #[test]
     fn old_records_keep_half_of_the_throttle() {
-        let mut pace = Pace::new(1_000, CALM);
+        let mut pace = Throttle::new(1_000, BASELINE);
         let limits = [0, 500, 501, 9_000].map(|inflow| pace.limit(inflow));
         assert_eq!(limits, [1_000, 1_000, 1_001, 9_500]);
-        pace.adapt(Signs { behind: 3, ..CALM });
+        pace.adapt(Health { behind: 3, ..BASELINE });
         assert_eq!(pace.limit(9_000), 9_250);
     }
 
     #[test]
     fn a_few_milliseconds_are_no_suffering() {
-        let calm = Signs { answer: Duration::from_micros(200), behind: 0 };
-        let pace = Pace::new(1, calm);
-        let seen = |millis| pace.complaint(Signs { answer: Duration::from_millis(millis), ..calm });
+        let baseline = Health { answer: Duration::from_micros(200), behind: 0 };
+        let pace = Throttle::new(1, baseline);
+        let seen = |millis| {
+            pace.overload_reason(Health { answer: Duration::from_millis(millis), ..baseline })
+        };
         assert_eq!(seen(20), None);
         assert!(seen(21).is_some());
     }

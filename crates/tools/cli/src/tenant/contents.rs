@@ -8,7 +8,7 @@ use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
 use crate::Context;
-use crate::user::rights::{self, Rules};
+use crate::user::authorization::{self, Rules};
 
 const GROUP_RESOURCE: i8 = 32;
 /// The source of a value that was set for the group itself.
@@ -39,7 +39,7 @@ impl Contents {
         let configured = admin.list_config_resources(&[GROUP_RESOURCE]).await?;
         let users = admin.describe_scram(None).await?.into_iter();
         let users = users.map(|(user, all)| (user, all.iter().map(|it| it.0).collect()));
-        let mut acls = rights::all(context).await?;
+        let mut acls = authorization::all(context).await?;
         acls.retain(|(_, it)| it.principal.split_once(':').is_some_and(|it| is_own_user(it.1)));
         let mut quotas = admin.describe_quotas(&[], false).await?;
         quotas.retain(|quota| {
@@ -80,7 +80,7 @@ impl Contents {
                 admin.alter_scram(&user, vec![ScramChange::Delete { mechanism }]).await?;
             }
         }
-        rights::remove(context, &self.acls).await?;
+        authorization::remove(context, &self.acls).await?;
         for QuotaEntry { entity, values } in self.quotas {
             let ops = values.into_iter().map(|(key, _)| QuotaOp { key, value: None });
             admin.alter_quotas(entity, ops.collect()).await?;

@@ -8,7 +8,7 @@ use wire::ErrorCode;
 
 use super::{Contents, DELETED, Limits, alter, find, state};
 use crate::Context;
-use crate::rights::super_users;
+use crate::authorization::super_users;
 use crate::user::{NewPassword, check_name, check_not_reserved};
 
 const METADATA_POLL: Duration = Duration::from_millis(50);

@@ -5,9 +5,9 @@ use kafka_tools::error::Error;
 use wire::Str;
 
 use super::super::Context;
+use super::authorization::Rules;
 use super::password::NewPassword;
-use super::rights::Rules;
-use super::{check_not_reserved, has_password, is_super_user, principal, quotas, rights};
+use super::{authorization, check_not_reserved, has_password, is_super_user, principal, quotas};
 
 /// The permissions and quotas of a new user.
 #[derive(Debug, clap::Args)]
@@ -78,7 +78,7 @@ impl Create {
                 "{name} is in super.users, so ACLs would not apply to it; choose another name"
             )));
         }
-        let existing = rights::all(context).await?;
+        let existing = authorization::all(context).await?;
         let (rules, ops) = self.permissions(context, &existing).await?;
         let password = NewPassword::generate(context, name, self.save.as_deref())?;
         if let Err(error) = self.grant(context, &rules, ops).await {
@@ -91,10 +91,10 @@ impl Create {
                 .terminal
                 .complain(format!("created user {name}; client properties saved to {path}"));
         }
-        let mut older = rights::of(&existing, &principal(name));
+        let mut older = authorization::of(&existing, &principal(name));
         older.retain(|rule| !rules.contains(rule));
         if !older.is_empty() {
-            let resources = rights::summary(&older, &principal(name));
+            let resources = authorization::summary(&older, &principal(name));
             context
                 .terminal
                 .complain(format!("warning: user {name} also has existing ACLs on {resources}"));
@@ -110,7 +110,7 @@ impl Create {
     ) -> Result<(Rules, Vec<QuotaOp>), Error> {
         let (mut rules, mut ops, own) = (Vec::new(), self.quotas(), principal(&self.name));
         if let Some(like) = &self.like {
-            rules = rights::of(existing, &principal(like));
+            rules = authorization::of(existing, &principal(like));
             if rules.is_empty() {
                 let mut text = format!("{like} has no ACLs to copy");
                 if is_super_user(context, like).await? {
@@ -120,14 +120,14 @@ impl Create {
                 }
                 return Err(Error::Refused(text));
             }
-            rules.iter_mut().for_each(|(_, rule)| rights::transfer(rule, &own));
+            rules.iter_mut().for_each(|(_, rule)| authorization::transfer(rule, &own));
             for (key, value) in quotas(context, &Str::copy_from(like)).await? {
                 if !ops.iter().any(|op| op.key == key) {
                     ops.push(QuotaOp { key, value: Some(value) });
                 }
             }
         }
-        rules.extend(self.prefix.iter().flat_map(|prefix| rights::on_prefix(prefix, &own)));
+        rules.extend(self.prefix.iter().flat_map(|prefix| authorization::on_prefix(prefix, &own)));
         Ok((rules, ops))
     }
 
@@ -138,7 +138,7 @@ impl Create {
         ops: Vec<QuotaOp>,
     ) -> Result<(), Error> {
         // ACLs first: without an authorizer nothing is left behind.
-        rights::add(context, rules).await?;
+        authorization::add(context, rules).await?;
         if !ops.is_empty() {
             let entity = vec![(Str::from_static("user"), Some(Str::copy_from(&self.name)))];
             context.admin.alter_quotas(entity, ops).await?;

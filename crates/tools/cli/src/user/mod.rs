@@ -1,10 +1,10 @@
 //! `ottla user`: users with a password, permissions and quotas. It speaks only Kafka's protocol, so
 //! it also serves clusters of Apache Kafka.
 
+pub(super) mod authorization;
 mod connection;
 mod create;
 mod password;
-pub(super) mod rights;
 
 use clap::Subcommand;
 use client_core::{QuotaMatch, QuotaOp, ScramChange};
@@ -15,7 +15,7 @@ use security::LoginModule;
 use wire::Str;
 
 use super::Context;
-use super::rights::super_users;
+use super::authorization::super_users;
 use super::show::{Cell, titled_table};
 
 pub(super) use create::{check_name, parse_bytes};
@@ -193,7 +193,7 @@ async fn quotas(context: &Context<'_>, name: &Str) -> Result<Vec<(Str, f64)>, Er
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let mut users = context.admin.describe_scram(None).await?;
     users.sort();
-    let rules = rights::all(context).await?;
+    let rules = authorization::all(context).await?;
     let mut rows = Vec::new();
     for (name, mechanisms) in users {
         let has = |code| mechanisms.iter().any(|(mechanism, _)| *mechanism == code);
@@ -206,7 +206,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         let mut row = vec![
             Cell::from(&*name),
             Cell::Text(known.collect::<Vec<_>>().join(",")),
-            Cell::Text(rights::summary(&rules, &principal(&name))),
+            Cell::Text(authorization::summary(&rules, &principal(&name))),
         ];
         row.extend(QUOTAS.map(|(_, key)| quota(key)));
         rows.push(row);
@@ -221,14 +221,14 @@ async fn delete(context: &mut Context<'_>, name: &Str) -> Result<(), Error> {
     let known = context.admin.describe_scram(Some(std::slice::from_ref(name))).await?;
     let mechanisms: Vec<i8> =
         known.iter().flat_map(|(_, all)| all.iter().map(|(mechanism, _)| *mechanism)).collect();
-    let rules = rights::of(&rights::all(context).await?, &principal(name));
+    let rules = authorization::of(&authorization::all(context).await?, &principal(name));
     if mechanisms.is_empty() && rules.is_empty() {
         return Err(no_such_user(name));
     }
     for mechanism in mechanisms {
         context.admin.alter_scram(name, vec![ScramChange::Delete { mechanism }]).await?;
     }
-    rights::remove(context, &rules).await?;
+    authorization::remove(context, &rules).await?;
     let quotas = quotas(context, name).await?;
     if !quotas.is_empty() {
         let ops = quotas.into_iter().map(|(key, _)| QuotaOp { key, value: None }).collect();

@@ -3,7 +3,7 @@
 use serde_json::json;
 use web::Response;
 
-use super::rights::{Right, has, need};
+use super::authorization::{Right, has, need};
 use crate::alerts::{Part, Receiver, Settings, find, shown};
 use crate::call::{Call, json as answer};
 use crate::error::Error;

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::json;
 use web::Response;
 
-use super::rights::{Right, has, need};
+use super::authorization::{Right, has, need};
 use crate::call::{Call, json as answer};
 use crate::chat::ChatEndpoint;
 use crate::error::Error;

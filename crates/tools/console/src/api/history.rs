@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use web::Response;
 
-use super::rights::{Right, has};
+use super::authorization::{Right, has};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 use crate::metrics::{Metric, Metrics, STEP_MS, Scope, in_steps};

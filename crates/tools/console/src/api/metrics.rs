@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use web::Response;
 
-use super::rights::{Right, has};
+use super::authorization::{Right, has};
 use crate::call::{Call, json as answer};
 use crate::connectors::Connector;
 use crate::error::Error;

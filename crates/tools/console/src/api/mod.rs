@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod alerts;
 pub(crate) mod assistants;
+mod authorization;
 pub(crate) mod brokers;
 pub(crate) mod flow;
 pub(crate) mod groups;
@@ -18,7 +19,6 @@ pub(crate) mod queues;
 mod reason;
 pub(crate) mod records;
 pub(crate) mod reset;
-mod rights;
 pub(crate) mod roles;
 pub(crate) mod settings;
 pub(crate) mod sql;

@@ -178,7 +178,7 @@ impl RemoteRequest for RemoteDeadLetters {
     const PURPOSE: Purpose = Purpose::DeadLetters;
 
     fn waiting(broker: &Broker) -> &Waiting<Self> {
-        &broker.questions.dead_letters
+        &broker.remote_requests.dead_letters
     }
 
     fn fits(&self, others: &[Self]) -> bool {

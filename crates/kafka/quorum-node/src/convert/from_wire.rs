@@ -15,7 +15,7 @@ use super::errors;
 use super::{METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::control::fetched;
 
-/// Why a request was refused at the door.
+/// Why a request was rejected during conversion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
     /// Not one of the quorum's requests.
@@ -340,7 +340,7 @@ fn fetch_snapshot_response(
     Ok(Response::FetchSnapshot(FetchSnapshotResponse { result, hint }))
 }
 
-/// The answer to a request that was refused at the door.
+/// The answer to a request that was rejected during conversion.
 pub(crate) fn refusal(request: &wire::Request, refused: Refused) -> Option<wire::Response> {
     let error_code = match refused {
         Refused::NotOurs => return None,

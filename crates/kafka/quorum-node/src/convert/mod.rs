@@ -1,4 +1,4 @@
-//! The door between the quorum's terms and Kafka's messages. Nothing else in this crate knows
+//! Converts between the quorum's terms and Kafka's messages. Nothing else in this crate knows
 //! the fields of requests and responses.
 
 mod caller;
