@@ -1,4 +1,4 @@
-//! What a partition needs of its broker: the time, the cluster image, the way to the controller.
+//! Broker state that partitions use: the clock, the cluster image and the controller queues.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -21,34 +21,32 @@ use crate::partition::{Following, Partition};
 use crate::throttles::Throttles;
 use crate::tiered::Tiering;
 
-/// What the controller is to know of the directory of a replica (KIP-858).
+/// A replica's log directory, to be reported to the controller (KIP-858).
 #[derive(Debug)]
 pub struct DirectoryAssignment {
-    /// The topic.
     pub topic_id: Uuid,
-    /// The partition.
     pub index: i32,
     /// The id of the directory that the replica is in, or will be in next.
     pub directory: Uuid,
-    /// Told when the controller has written it down; dropped when it will not be.
+    /// Signaled when the controller has committed the assignment; dropped if it never will.
     pub accepted: Option<oneshot::Sender<()>>,
 }
 
-/// The queues of what the controller is asked for.
+/// The queues of requests to the controller.
 #[derive(Debug)]
 pub(crate) struct ToController {
     pub(crate) proposals: mpsc::UnboundedSender<Proposed>,
     pub(crate) assignments: mpsc::UnboundedSender<DirectoryAssignment>,
 }
 
-/// The queues in which partitions tell others what there is to do.
+/// The queues from partitions to the controller and the fetchers.
 #[derive(Debug)]
 pub(crate) struct Queues {
     pub(crate) to_controller: ToController,
     pub(crate) leader_changes: mpsc::UnboundedSender<LeaderChange>,
 }
 
-/// One for all partitions of a broker.
+/// The context shared by all partitions of a broker.
 #[derive(Debug)]
 pub(crate) struct BrokerContext {
     env: Env,
@@ -61,11 +59,11 @@ pub(crate) struct BrokerContext {
     pub(crate) throttles: Throttles,
     pub(crate) behind: Behind,
     pub(crate) isolation: Isolation,
-    /// Partitions led here whose followers may lack something.
+    /// Partitions led by this broker whose followers may be lagging.
     watched: Mutex<Vec<Weak<Partition>>>,
-    /// Notified when brokers were fenced or came back.
+    /// Notified when brokers are fenced or unfenced.
     pub(crate) brokers_changed: Notify,
-    /// Partitions whose logs are new, and may not be on the disk yet.
+    /// Partitions with new logs that may not be flushed yet.
     new_logs: Mutex<Vec<Weak<Partition>>>,
     pub(crate) tiering: OnceLock<Arc<Tiering>>,
 }
@@ -100,12 +98,12 @@ impl BrokerContext {
         }
     }
 
-    /// The cluster as clients are shown it.
+    /// The cluster image that is published to clients.
     pub(crate) fn image(&self) -> arc_swap::Guard<Arc<Image>> {
         self.image.load()
     }
 
-    /// Hands an event to a replica's machine, with the time and the brokers as they are now.
+    /// Runs an event of a replica's state machine with the current time and broker states.
     pub(crate) fn with<T>(&self, event: impl FnOnce(&Context<'_>) -> T) -> T {
         event(&Context {
             now_ms: self.elapsed_ms(),
@@ -114,18 +112,18 @@ impl BrokerContext {
         })
     }
 
-    /// The milliseconds since the broker began.
+    /// Milliseconds since the broker started.
     pub(crate) fn elapsed_ms(&self) -> i64 {
         let elapsed = self.env.now().saturating_duration_since(self.began);
         i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX)
     }
 
-    /// The partitions that [`Replicas::watch_followers`](crate::Replicas::watch_followers) looks at.
+    /// The partitions that [`Replicas::watch_followers`](crate::Replicas::watch_followers) checks.
     pub(crate) fn watched(&self) -> MutexGuard<'_, Vec<Weak<Partition>>> {
         self.watched.lock()
     }
 
-    /// The partitions whose logs [`Replicas::upkeep`](crate::Replicas::upkeep) brings onto the disk.
+    /// The partitions whose logs [`Replicas::upkeep`](crate::Replicas::upkeep) flushes.
     pub(crate) fn new_logs(&self) -> MutexGuard<'_, Vec<Weak<Partition>>> {
         self.new_logs.lock()
     }
@@ -146,24 +144,24 @@ impl BrokerContext {
         self.broker_epoch.store(epoch, Ordering::Relaxed);
     }
 
-    /// Passes on what a partition proposes. At most one proposal per partition is under way, so
-    /// the queue is bounded by the number of partitions.
+    /// Queues an ISR proposal. At most one per partition is in flight, so the queue is bounded by
+    /// the number of partitions.
     pub(crate) fn propose(&self, partition: &Partition, proposal: Option<IsrProposal>) {
         if let Some((partition, proposal)) = partition.me.upgrade().zip(proposal) {
-            // Nobody listens while the node goes down, when nothing is to be changed any more.
+            // The receiver is dropped during shutdown, when the ISR need not change.
             let _ = self.queues.to_controller.proposals.send(Proposed { partition, proposal });
         }
     }
 
-    /// Has the fetchers told that a partition has another leader, or another epoch.
+    /// Notifies the fetchers that a partition's leader or leader epoch has changed.
     pub(crate) fn leader_changed(&self, partition: &Partition, following: Option<Following>) {
         let key = (partition.topic_id(), partition.index());
-        // Nobody listens while the node goes down.
+        // The receiver is dropped during shutdown.
         let _ = self.queues.leader_changes.send(LeaderChange { key, following });
     }
 
-    /// Has the controller told in which directory a replica is. The receiver keeps the latest of
-    /// each replica, so what waits is bounded by their number.
+    /// Queues a directory assignment for the controller. The receiver keeps only the latest per
+    /// replica, so the backlog is bounded by the number of replicas.
     pub(crate) fn assign_directory(
         &self,
         partition: &Partition,
@@ -172,7 +170,7 @@ impl BrokerContext {
     ) {
         let (topic_id, index) = (partition.topic_id(), partition.index());
         let assignment = DirectoryAssignment { topic_id, index, directory, accepted };
-        // Nobody listens while the node goes down; the next start tells it again.
+        // The receiver is dropped during shutdown; the assignment is resent at the next startup.
         let _ = self.queues.to_controller.assignments.send(assignment);
     }
 }

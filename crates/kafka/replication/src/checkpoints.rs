@@ -1,7 +1,7 @@
-//! The checkpoints of the log directories: when they are written, and what they tell of replicas.
+//! Writes the offset checkpoints of the log directories.
 //!
-//! One names all replicas of its directory, so writing it costs their number; it is written only when
-//! one of them has changed since.
+//! A checkpoint lists all replicas in its directory, so the cost of a write grows with their
+//! number. It is written only after a replica has changed.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use parking_lot::MutexGuard;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// The checkpoints that tell of replicas.
+/// The checkpoints that this module writes.
 const OF_REPLICAS: [OffsetCheckpoint; 3] = [
     OffsetCheckpoint::RecoveryPoint,
     OffsetCheckpoint::LogStartOffset,
@@ -30,7 +30,7 @@ pub(crate) struct Behind {
 }
 
 impl Default for Behind {
-    /// Nobody knows what the last process wrote.
+    /// Starts with all checkpoints stale, since what the previous process wrote is unknown.
     fn default() -> Self {
         let behind = || AtomicBool::new(true);
         Self { high_watermarks: behind(), recovery_points: behind(), log_starts: behind() }
@@ -38,30 +38,29 @@ impl Default for Behind {
 }
 
 impl Behind {
-    /// A high watermark has moved. Called for every append, so the flag is only read as a rule.
+    /// Called for every append, so the common case only reads the flag.
     pub(crate) fn high_watermark_moved(&self) {
         note(&self.high_watermarks);
     }
 
-    /// More of a log is on the disk.
     pub(crate) fn recovery_point_moved(&self) {
         note(&self.recovery_points);
     }
 
-    /// A log begins elsewhere or ends earlier, or there are other logs.
+    /// Marks all checkpoints stale: a log's bounds or the set of logs have changed.
     pub(crate) fn logs_changed(&self) {
         for flag in [&self.high_watermarks, &self.recovery_points, &self.log_starts] {
             note(flag);
         }
     }
 
-    /// Tells whether a checkpoint has to be written, which counts as done from now on.
+    /// Returns whether `checkpoint` must be written, and clears its flag.
     fn take(&self, checkpoint: OffsetCheckpoint) -> bool {
         let is_behind = match checkpoint {
             OffsetCheckpoint::HighWatermark => &self.high_watermarks,
             OffsetCheckpoint::RecoveryPoint => &self.recovery_points,
             OffsetCheckpoint::LogStartOffset => &self.log_starts,
-            // The log writes it itself.
+            // The log writes this checkpoint itself.
             OffsetCheckpoint::CleanerOffset => return false,
         };
         let is_behind = is_behind.swap(false, Ordering::AcqRel);
@@ -79,7 +78,7 @@ fn note(flag: &AtomicBool) {
 }
 
 /// The replicas that have left a directory since each of its checkpoints was written. A checkpoint
-/// that this process has not written yet has no entry: it may tell of anything.
+/// that this process has not written yet has no entry: it may list any replica.
 #[derive(Debug, Default)]
 pub(crate) struct Written(HashMap<(PathBuf, OffsetCheckpoint), HashSet<TopicPartition>>);
 
@@ -104,15 +103,14 @@ impl Replicas {
         }
     }
 
-    /// Writes all checkpoints of the directories that `of` picks by their paths. Waits for the
-    /// disk.
+    /// Writes all checkpoints of the directories whose paths match `of`. Blocks on disk I/O.
     pub(crate) fn write_checkpoints(&self, of: impl Fn(&Path) -> bool) {
         for checkpoint in OF_REPLICAS {
             self.write_checkpoint(checkpoint, &of);
         }
     }
 
-    /// A replica has left a directory, whose checkpoints may still tell of it.
+    /// Records that a replica has left `dir`, whose checkpoints may still list it.
     pub(crate) fn has_left(&self, dir: &LogDir, name: &TopicPartition) {
         let mut written = self.written();
         for checkpoint in OF_REPLICAS {
@@ -122,8 +120,8 @@ impl Replicas {
         }
     }
 
-    /// Writes the checkpoints of a directory if they may still tell something of a log of that name:
-    /// it would be taken for what is true of one that is made there now.
+    /// Rewrites the checkpoints of `dir` that may still list `name`, so that stale offsets are not
+    /// applied to a new log with that name.
     pub(crate) fn forget_checkpoints(&self, dir: &LogDir, name: &TopicPartition) {
         for checkpoint in OF_REPLICAS {
             let may_mention = self.written().may_mention(dir, checkpoint, name);
@@ -138,7 +136,7 @@ impl Replicas {
         checkpoint: OffsetCheckpoint,
         of: impl Fn(&Path) -> bool,
     ) {
-        // Held while offsets are collected, too: of two writers the later one knows better.
+        // Lock before collecting offsets, so that the later of two writers has the newer ones.
         let mut written = self.written();
         let dirs = self.dirs().dirs().iter();
         let dirs = dirs.filter(|dir| !dir.is_offline() && of(dir.path()));
@@ -168,14 +166,13 @@ impl Replicas {
     }
 }
 
-/// Visits what a checkpoint says of a partition: of the log in use, and of a copy on its way to
-/// another directory.
+/// Visits the offsets to checkpoint for a partition's current log and its future log, if any.
 fn each_offset(
     partition: &Partition,
     checkpoint: OffsetCheckpoint,
     mut visit: impl FnMut(&Log, i64),
 ) {
-    // Both at once: a swap between the two would show one log twice, and the other not at all.
+    // Hold both locks: a swap in between would visit one log twice and miss the other.
     let copy = partition.future.lock();
     let state = partition.lock();
     let high_watermark = state.replica.high_watermark();
@@ -195,7 +192,7 @@ fn each_offset(
 
 fn report(dir: &Path, checkpoint: OffsetCheckpoint, error: &log::Error) {
     if error.is_for_want_of_space() {
-        // The next one is written when there is room; a start after a crash looks at more until then.
+        // Retried once there is disk space. Until then, crash recovery scans more of the logs.
         tracing::debug!(dir = %dir.display(), ?checkpoint, "no disk space to write a checkpoint");
         return;
     }

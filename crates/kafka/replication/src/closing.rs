@@ -1,4 +1,4 @@
-//! The end of a broker's replicas.
+//! Closes the replicas at broker shutdown.
 
 use std::collections::HashSet;
 use std::path::PathBuf;
@@ -12,25 +12,25 @@ use crate::flush::{ONE_BY_ONE, flush_together};
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// Logs closed at a time. They wait for the disk, which syncs many as fast as one.
+/// Logs closed in parallel. Closing blocks on the disk, which syncs many as fast as one.
 const CLOSED_AT_ONCE: usize = 16;
 
-/// After so long it is said how far the closing is.
+/// The interval between progress messages.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 impl Replicas {
-    /// Brings all logs onto the disk and marks the directories clean (kafka-storage §4.10). The
-    /// broker epoch is told to the controller at the next start; without one, since the metadata
-    /// log beside them did not end well, the stop does not count as clean.
+    /// Flushes all logs and marks the directories clean (kafka-storage §4.10). `broker_epoch` is
+    /// sent to the controller at the next startup. It is `None` if the metadata log did not close
+    /// cleanly, and the shutdown then counts as unclean.
     pub async fn close(self: Arc<Self>, broker_epoch: Option<i64>) {
         let began = self.env().now();
         let mut partitions = self.online();
-        // Otherwise no simulation of a stop could be repeated.
+        // Sorted to keep simulations deterministic.
         partitions.sort_unstable_by(|a, b| (b.topic(), b.index()).cmp(&(a.topic(), a.index())));
         let mut empty = partitions.clone();
         empty.retain(|partition| partition.lock().log.is_empty_and_unflushed());
         if empty.len() > ONE_BY_ONE {
-            // To close them would sync each one.
+            // Closing these logs would sync each one separately.
             let now_ms = self.env().clock().wall_ms();
             self.env().blocking(move || flush_together(empty.into_iter(), now_ms)).await;
         }
@@ -60,7 +60,7 @@ impl Replicas {
         tracing::debug!(logs = count, ?took, "closed all logs");
     }
 
-    /// Closes logs until none is left; the directories in which that failed.
+    /// Closes logs until none is left. Returns the directories in which a close failed.
     fn close_some(&self, left: &Mutex<Vec<Arc<Partition>>>) -> HashSet<PathBuf> {
         let mut failed = HashSet::new();
         let mut close = |log: &mut Log| {

@@ -1,4 +1,4 @@
-//! DeleteRecords: logs begin later than they did (kafka-semantics 202).
+//! DeleteRecords: advances log start offsets (kafka-semantics 202).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,17 +13,17 @@ use crate::error::AppendError;
 use crate::flush::Wanted;
 use crate::partition::Partition;
 
-/// Asks for deletion up to the high watermark.
+/// Requests deletion up to the high watermark.
 const HIGH_WATERMARK: i64 = -1;
 
-/// Moves the start of each log to an offset, or to the high watermark for -1, and tells where that
-/// is; never moves it back. It is on the disk first: Apache Kafka writes it from time to time only,
-/// so that a crash brings back what a client was told is deleted. All logs of a directory share one
-/// write.
+/// Advances each log start offset to the given offset (-1 for the high watermark) and returns that
+/// offset. A log start offset never decreases. It is persisted first, with one write per directory;
+/// Apache Kafka checkpoints it only periodically, so a crash there can undo an acknowledged
+/// deletion.
 ///
 /// # Errors
-/// By log: [`Refusal::NotLeaderOrFollower`]; [`Refusal::OffsetOutOfRange`] above the high watermark;
-/// the log directory failed.
+/// Per log: [`Refusal::NotLeaderOrFollower`]; [`Refusal::OffsetOutOfRange`] above the high
+/// watermark; the log directory failed.
 pub async fn delete_records(
     env: &Env,
     asked: Vec<(Arc<Partition>, i64)>,
@@ -34,7 +34,7 @@ pub async fn delete_records(
             Err(error) => Deletion::Answered(Err(error)),
         });
     let mut deletions: Vec<Deletion> = checked.collect();
-    // Again for a log that went to another directory while its start was kept in the first.
+    // Retry logs that moved to another directory while their start offset was being persisted.
     while deletions.iter().any(|deletion| matches!(deletion, Deletion::Asked(..))) {
         let mut kept = keep_starts(env, &deletions).await;
         deletions = deletions.into_iter().map(|deletion| deletion.carry_out(&mut kept)).collect();
@@ -47,7 +47,7 @@ pub async fn delete_records(
     answers.collect()
 }
 
-/// What is asked of one log, and then what came of it.
+/// The pending request for one log, or its result.
 enum Deletion {
     Asked(Arc<Partition>, i64),
     Answered(Result<i64, AppendError>),
@@ -63,7 +63,7 @@ impl Deletion {
     }
 }
 
-/// Starts that were kept in a directory, until their logs have taken them up.
+/// Log start offsets that are persisted in a directory but not yet applied to their logs.
 struct KeptIn {
     dir: LogDir,
     starts: BTreeMap<TopicPartition, i64>,
@@ -72,7 +72,7 @@ struct KeptIn {
 
 type Kept = BTreeMap<PathBuf, KeptIn>;
 
-/// Writes where the logs are to begin into the directories that they are in now.
+/// Persists the new log start offsets in each log's current directory.
 async fn keep_starts(env: &Env, deletions: &[Deletion]) -> Kept {
     let mut kept = Kept::new();
     for deletion in deletions {
@@ -101,7 +101,7 @@ async fn keep_starts(env: &Env, deletions: &[Deletion]) -> Kept {
     env.blocking(keep).await
 }
 
-/// Takes back the starts of logs that have gone: a later log of that name does not begin there.
+/// Rolls back the start offsets of logs that have left, so that no later log inherits them.
 async fn forget_starts(env: &Env, mut kept: Kept) {
     kept.retain(|_, of_dir| of_dir.outcome.is_ok() && !of_dir.starts.is_empty());
     if kept.is_empty() {
@@ -119,7 +119,7 @@ async fn forget_starts(env: &Env, mut kept: Kept) {
     env.blocking(forget).await;
 }
 
-/// The offset before which records can be deleted on demand: `offset`, or the high watermark for -1.
+/// Validates the requested `offset`, and resolves -1 to the high watermark.
 fn deletable_before(partition: &Partition, offset: i64) -> Result<i64, AppendError> {
     let state = partition.lock();
     if !state.replica.is_leader() {
@@ -134,7 +134,7 @@ fn deletable_before(partition: &Partition, offset: i64) -> Result<i64, AppendErr
     Ok(offset)
 }
 
-/// Moves the start of a log, if that is kept in the directory where it is now.
+/// Advances the log start offset if it was persisted in the log's current directory.
 fn advance_log_start(
     partition: &Partition,
     offset: i64,
@@ -165,7 +165,7 @@ pub(crate) async fn await_low_watermark(
         let offsets = state.offsets();
         let low =
             partition.context.with(|context| state.replica.low_watermark(offsets, context))?;
-        // A copy on its way to another directory counts as well.
+        // The future replica also counts towards the low watermark.
         let copy = partition.future.view().map(|view| view.reader.log_start_offset());
         Ok(copy.map_or(low, |copy| low.min(copy)))
     };

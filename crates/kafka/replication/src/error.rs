@@ -1,17 +1,15 @@
-//! What the replicas of a broker refuse, and why.
+//! Errors of partition lookups, appends and reads.
 
 use replica::{ProducerError, Refusal};
 
 /// Why a partition is not served here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LookupError {
-    /// No such topic or partition.
     #[error("unknown topic or partition")]
     UnknownTopicOrPartition,
-    /// It exists, but this broker has no replica of it, or does not lead it.
+    /// The partition exists, but this broker has no replica of it or is not its leader.
     #[error("this broker is not the leader of the partition")]
     NotLeaderOrFollower,
-    /// Its log directory failed.
     #[error("the log directory of the partition is offline")]
     Offline,
 }
@@ -22,10 +20,10 @@ pub enum AppendError {
     /// The partition is not served here.
     #[error(transparent)]
     Lookup(#[from] LookupError),
-    /// The replica refuses: it does not lead, or too few replicas are in sync.
+    /// The replica is not the leader, or too few replicas are in sync.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The caller leads by an epoch that has been replaced.
+    /// The caller's leader epoch is stale.
     #[error("leader epoch {requested} is fenced by the current epoch {current}")]
     Fenced {
         /// The epoch of the caller.
@@ -33,7 +31,7 @@ pub enum AppendError {
         /// The epoch of the replica.
         current: i32,
     },
-    /// Too few replicas are in sync, found out after the batch was written.
+    /// The ISR was found to be too small after the batch was written.
     #[error("the batch was written, but to fewer in-sync replicas than required")]
     NotEnoughReplicasAfterAppend,
     /// Not all in-sync replicas had the batch by the deadline; it may still be committed.
@@ -45,7 +43,7 @@ pub enum AppendError {
     /// The caller is a mirror link, and the topic is not a mirror.
     #[error("the topic is not a mirror")]
     NotMirrored,
-    /// The producer's epoch or sequence numbers do not fit.
+    /// The producer epoch or sequence number is invalid.
     #[error(transparent)]
     Producer(#[from] ProducerError),
     /// The log cannot be written.
@@ -54,7 +52,7 @@ pub enum AppendError {
 }
 
 impl AppendError {
-    /// What the client is told in words, where it is told anything.
+    /// The error message for the response, if the error has one.
     pub fn answered_message(&self) -> Option<String> {
         match self {
             Self::Log(error) if error.is_for_want_of_space() => Some(error.to_string()),
@@ -70,7 +68,7 @@ pub enum ReadError {
     /// The partition is not served here.
     #[error(transparent)]
     Lookup(#[from] LookupError),
-    /// The replica refuses: leadership, epochs, or the range of the log.
+    /// The replica rejected the read: wrong leader or epoch, or an offset out of range.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The records are in remote storage, and cannot be read from there.

@@ -1,13 +1,13 @@
-//! Who is heard of: followers ask all the time.
+//! Detects network isolation from the absence of follower fetches and controller responses.
 //!
-//! A follower that does not ask is cut off from this broker. It leaves the in-sync replicas before it
-//! has lagged for `replica.lag.time.max.ms`, so that records do not wait for it as long.
+//! A follower that stops fetching is considered unreachable. It leaves the ISR before
+//! `replica.lag.time.max.ms` has passed, so that commits are not delayed for that long.
 //!
-//! A leader whose network fails learns nothing of its successors. Clients that still reach it would
-//! wait for acknowledgements that cannot come, and for records that others have. So a broker that
-//! hears neither a controller nor a follower for a while sends them away, and they ask others for the
-//! leader. What needs no follower goes on: reading what is there, partitions without other in-sync
-//! replicas, `acks=1`.
+//! An isolated leader does not learn of its successor. Clients that still reach it would wait for
+//! acknowledgements that cannot come, and for records that only other brokers have. So a broker
+//! that has lost contact with controllers and followers rejects such requests, and clients refresh
+//! their metadata. It still serves what needs no follower: reads of existing records, partitions
+//! without other in-sync replicas, and `acks=1`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -18,23 +18,22 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::partition::{Partition, ReadAsk, ReadOutcome, Visibility};
 use crate::replicas::Replicas;
 
-/// Times are in milliseconds since the broker began.
+/// The last contact with the controller and each follower, in ms since the broker started.
 #[derive(Debug, Default)]
 pub(crate) struct Isolation {
     is_isolated: AtomicBool,
     heard_controller: AtomicI64,
-    /// The last fetch of each broker.
+    /// The time of the last fetch, by broker ID.
     heard_followers: Mutex<BTreeMap<i32, i64>>,
 }
 
 impl Isolation {
-    /// Whether this broker hears nobody.
     pub(crate) fn is_isolated(&self) -> bool {
         self.is_isolated.load(Ordering::Relaxed)
     }
 
-    /// Looks again; whether that has changed anything. A node that was the active controller itself
-    /// notices only after a while that it is not any more, so half the time is enough there.
+    /// Re-evaluates `is_isolated` and returns whether it changed. The controller timeout is half of
+    /// `silence_max`, because a node that was the active controller notices its demotion late.
     pub(crate) fn look(&self, now_ms: i64, silence_max: Duration) -> bool {
         let is_silent = |heard_ms: i64, max: Duration| {
             let silence_ms = now_ms.saturating_sub(heard_ms);
@@ -46,7 +45,7 @@ impl Isolation {
         self.is_isolated.swap(is_isolated, Ordering::Relaxed) != is_isolated
     }
 
-    /// For how long a broker has fetched nothing; 0 if it never did.
+    /// The time since a broker's last fetch; 0 if none is recorded.
     pub(crate) fn silent_ms(&self, broker_id: i32, now_ms: i64) -> i64 {
         self.followers().get(&broker_id).map_or(0, |heard_ms| now_ms.saturating_sub(*heard_ms))
     }
@@ -64,7 +63,7 @@ impl Isolation {
         followers.values().any(|heard_ms| now_ms.saturating_sub(*heard_ms) > silence_max_ms)
     }
 
-    /// This process stood still, and could hear nobody.
+    /// Resets the followers' timers after this process stalled and could not receive fetches.
     pub(crate) fn excuse_followers(&self, now_ms: i64) {
         self.followers().values_mut().for_each(|heard_ms| *heard_ms = now_ms);
     }
@@ -75,7 +74,7 @@ impl Isolation {
 }
 
 impl Replicas {
-    /// The active controller has answered this broker.
+    /// Records a response from the active controller.
     pub fn heard_controller(&self) {
         let isolation = &self.context.isolation;
         isolation.heard_controller.store(self.context.elapsed_ms(), Ordering::Relaxed);
@@ -84,19 +83,19 @@ impl Replicas {
         }
     }
 
-    /// Whether neither a controller nor a follower was heard for a while.
+    /// Whether this broker has lost contact with all controllers and followers.
     pub fn are_isolated(&self) -> bool {
         self.context.isolation.is_isolated()
     }
 
-    /// A broker has fetched from this one.
+    /// Records a fetch from a follower.
     pub fn heard_follower(&self, broker_id: i32) {
         let now_ms = self.context.elapsed_ms();
         self.context.isolation.followers().insert(broker_id, now_ms);
     }
 
-    /// To be called from time to time while no controller answers. Once no follower was heard for
-    /// `silence_max` either, clients that wait for others are told to look for another leader.
+    /// Call periodically while no controller responds. Once no follower has fetched for
+    /// `silence_max` either, requests that depend on followers fail with `NOT_LEADER_OR_FOLLOWER`.
     pub fn look_for_isolation(&self, silence_max: Duration) {
         let isolation = &self.context.isolation;
         let is_alone = self.image().cluster.brokers.len() <= 1;
@@ -115,7 +114,7 @@ impl Replicas {
 }
 
 impl Partition {
-    /// Whether this broker hears neither controllers nor followers.
+    /// Whether this broker has lost contact with all controllers and followers.
     pub(crate) fn is_isolated(&self) -> bool {
         self.context.isolation.is_isolated()
     }

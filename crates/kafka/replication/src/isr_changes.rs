@@ -1,4 +1,4 @@
-//! Changes of ISRs that leaders here ask the controller for.
+//! ISR changes that this broker's leaders propose to the controller.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use wire::Uuid;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// A change of an ISR that the controller is to be asked for.
+/// An ISR change to send to the controller.
 #[derive(Debug)]
 pub struct Proposed {
     pub(crate) partition: Arc<Partition>,
@@ -18,22 +18,19 @@ pub struct Proposed {
 }
 
 impl Proposed {
-    /// The topic.
     pub fn topic_id(&self) -> Uuid {
         self.partition.topic_id()
     }
 
-    /// The partition.
     pub fn index(&self) -> i32 {
         self.partition.index()
     }
 
-    /// The change.
     pub fn proposal(&self) -> &IsrProposal {
         &self.proposal
     }
 
-    /// Tells the leader what has come of it. It proposes the same again if nobody knows.
+    /// Passes the response to the leader, which retries the proposal if the outcome is unknown.
     pub fn answered(self, answer: AlterPartitionAnswer) {
         self.partition.on_alter_partition(&self.proposal, answer);
     }
@@ -42,11 +39,9 @@ impl Proposed {
 /// How often ISRs have changed.
 #[derive(Debug, Default)]
 pub struct IsrChanges {
-    /// Followers left an ISR.
     pub shrinks: Tally,
-    /// A follower joined one.
     pub expands: Tally,
-    /// The controller did not take a change.
+    /// Proposals that were rejected or failed.
     pub refused: Tally,
 }
 
@@ -62,14 +57,14 @@ fn millis(count: i64) -> Duration {
     Duration::from_millis(u64::try_from(count).unwrap_or(0))
 }
 
-/// Partitions looked at before others of the thread have their turn.
+/// The number of partitions checked before yielding to other tasks.
 const LOOKS: usize = 256;
 
 impl Replicas {
-    /// Looks from time to time for followers that have been behind for longer than
-    /// `replica.lag.time.max.ms`, until the task is dropped. That costs nothing for partitions whose
-    /// followers have everything. Looks at once when brokers have changed: a fenced follower that was
-    /// about to join the ISR holds up what others have.
+    /// Periodically checks for followers that have lagged for longer than
+    /// `replica.lag.time.max.ms`, until the task is dropped. Partitions whose followers are caught
+    /// up cost nothing. Also checks as soon as brokers change: a fenced follower that was about to
+    /// join the ISR holds back the high watermark.
     pub async fn watch_followers(self: Arc<Self>) {
         let (lag_max, silence_max) =
             (self.replica_lag_time_max_ms(), self.follower_silence_max_ms());
@@ -105,7 +100,7 @@ impl Replicas {
         }
     }
 
-    /// To be called when clients are shown that brokers have changed.
+    /// Call after publishing an image in which brokers have changed.
     pub fn brokers_changed(&self) {
         self.context.brokers_changed.notify_one();
     }

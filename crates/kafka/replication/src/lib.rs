@@ -1,12 +1,11 @@
 //! The replicas of this broker: append, read, wait for the high watermark.
 //!
-//! A [`Partition`] is one replica, [`Replicas`] the table of them, kept in step with the cluster
-//! image. Each job on them has a module: `fetcher` follows the leaders on other brokers,
-//! `isr_changes` tells the controller who is in sync, `isolation` knows who is heard of, `flush`
-//! brings logs onto the disk, `moves` takes replicas to other log directories, `delete_records`,
-//! `retention` and the [`Cleaner`] remove records, the [`Scrubber`] looks for bit rot, which
-//! `mending` puts right, `checkpoints` tell the next start about them, `upkeep` is done from time
-//! to time, `tiered` keeps older records in an object store, `closing` ends it all.
+//! A [`Partition`] is one replica, and [`Replicas`] is the table of them, kept in sync with the
+//! cluster image. `fetcher` replicates from leaders, `isr_changes` proposes ISR changes, and
+//! `isolation` detects network isolation. `flush` syncs logs to disk, `checkpoints` persists their
+//! offsets, `moves` moves them between log directories, and `tiered` is tiered storage.
+//! `delete_records`, `retention` and the [`Cleaner`] remove records. The [`Scrubber`] finds corrupt
+//! batches, which `repair` replaces. `upkeep` runs periodic tasks, and `closing` handles shutdown.
 
 mod broker_context;
 mod checkpoints;

@@ -1,4 +1,4 @@
-//! The replicas in figures, for metrics.
+//! Replica metrics.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use wire::Str;
 use crate::partition::Partition;
 use crate::replicas::{Replicas, Slot};
 
-/// A replica in figures.
+/// The metrics of one replica.
 #[derive(Clone, Debug)]
 pub struct PartitionFigures {
     /// First offset that may be read.
@@ -17,22 +17,21 @@ pub struct PartitionFigures {
     pub log_end_offset: i64,
     /// Everything below is on all in-sync replicas.
     pub high_watermark: i64,
-    /// Everything below is decided.
+    /// No transaction is open below this offset.
     pub last_stable_offset: i64,
     /// Bytes in all segments.
     pub size: u64,
-    /// Segments.
     pub segments: usize,
-    /// Producers the log knows.
+    /// Producers with state in the log.
     pub producers: usize,
-    /// Committed records that a follower lacks of what its leader has.
+    /// Records that the leader has committed and this follower lacks.
     pub lag: i64,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
 }
 
 impl PartitionFigures {
-    /// The figures of a partition now. Holds its lock for a few instructions.
+    /// Samples a partition's metrics. Holds its lock for a few instructions.
     pub fn of(partition: &Partition) -> Self {
         let (size, segments) = partition.view.size_and_segments();
         Self {

@@ -1,4 +1,4 @@
-//! Forgetting producers that have been silent for too long (kafka-semantics 36).
+//! Expires the state of inactive producers (kafka-semantics 36).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +7,8 @@ use crate::partition::Partition;
 use crate::replicas::Replicas;
 
 impl Replicas {
-    /// Looks for such producers at intervals (`producer.id.expiration.check.interval.ms`), until
-    /// the task is dropped.
+    /// Expires producers every `producer.id.expiration.check.interval.ms` until the task is
+    /// dropped.
     pub async fn expire_producers(self: Arc<Self>, every: Duration) {
         loop {
             self.env().sleep(every).await;

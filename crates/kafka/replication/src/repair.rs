@@ -1,7 +1,7 @@
-//! Fetching records anew that rotted on this broker's disk.
+//! Repairs corrupt batches from another replica.
 //!
-//! Replicas hold the same batches, byte for byte, so what another one has fits into the gap. Only
-//! compaction makes them differ: then the records stay unreadable here.
+//! Replicas hold byte-identical batches, so a fetched batch can overwrite the corrupt one. Only
+//! compaction makes them differ; the records then stay unreadable on this broker.
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use wire::{ErrorCode, Records, Response};
 use crate::fetcher::{FetcherId, ToLeaders};
 use crate::partition::Partition;
 
-/// How long another replica may take to answer.
+/// The timeout of a fetch from another replica.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The session epoch of a fetch without a session.
 const NO_SESSION: i32 = -1;
-/// These requests must not wait behind those of the fetchers.
+/// A separate connection, so that repairs do not queue behind the replica fetchers.
 const CONNECTION: u32 = u32::MAX;
 
-/// Puts a rotten batch back as the leader has it, or another replica in sync. If none can give it,
-/// the next look at the segment tries again.
+/// Repairs a corrupt batch from the leader or another in-sync replica. If none can provide it, the
+/// next scrub of the segment retries.
 pub(crate) async fn mend(partition: &Partition, rotten: &RottenBatch, others: &dyn ToLeaders) {
     for broker in partition.others_in_sync() {
         let from = FetcherId { leader: broker, number: CONNECTION };
@@ -39,13 +39,13 @@ pub(crate) async fn mend(partition: &Partition, rotten: &RottenBatch, others: &d
             Ok(false) => tracing::debug!(
                 "cannot repair {partition:?} from broker {broker}: its batches differ"
             ),
-            // Whoever takes a directory offline says so.
+            // A directory failure is logged where the directory is taken offline.
             Err(error) => return tracing::debug!("cannot repair {partition:?}: {error}"),
         }
     }
 }
 
-/// As many bytes as are rotten, from another replica.
+/// Fetches batches from another replica that exactly fill the corrupt byte range.
 async fn fetch(
     partition: &Partition,
     rotten: &RottenBatch,
@@ -73,8 +73,7 @@ async fn fetch(
     (bytes.len() == size).then_some(bytes)
 }
 
-/// A fetch like a consumer's: one with this broker's id would tell the leader that it lacks
-/// everything from there on.
+/// Builds a consumer fetch. In a follower fetch, the leader would take `offset` as the log end.
 fn request(partition: &Partition, offset: i64, bytes_max: i32) -> FetchRequest {
     let wanted = FetchPartition {
         partition: partition.index(),

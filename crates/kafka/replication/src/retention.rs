@@ -1,4 +1,4 @@
-//! Removing old segments from time to time (kafka-storage §5).
+//! Retention: periodically deletes old segments (kafka-storage §5).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,18 +8,18 @@ use log::{CleanupSettings, Expired, OffsetCheckpoint};
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// When retention looks at the logs.
+/// The schedule of retention checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExpiryIntervals {
-    /// `log.initial.task.delay.ms`: how long after the start for the first time.
+    /// `log.initial.task.delay.ms`: the delay before the first check.
     pub first: Duration,
     /// `log.retention.check.interval.ms`.
     pub every: Duration,
 }
 
 impl Replicas {
-    /// Removes what retention lets go, until the task is dropped. Logs that are compacted are left
-    /// to the [`Cleaner`](crate::Cleaner).
+    /// Deletes expired segments until the task is dropped. Compacted logs are left to the
+    /// [`Cleaner`](crate::Cleaner).
     pub async fn expire(self: Arc<Self>, intervals: ExpiryIntervals) {
         self.env().sleep(intervals.first).await;
         loop {
@@ -30,12 +30,12 @@ impl Replicas {
                 replicas.delete_old_segments(&partitions);
             };
             self.env().blocking(pass).await;
-            // A period of nothing would leave the thread no rest.
+            // An interval of zero would be a busy loop.
             self.env().sleep(intervals.every.max(Duration::from_millis(1))).await;
         }
     }
 
-    /// Removes what retention lets go of these logs. Waits for the disk.
+    /// Deletes the expired segments of these logs. Blocks on disk I/O.
     pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) {
         for partition in partitions {
             let now_ms = self.env().clock().wall_ms();
@@ -45,7 +45,7 @@ impl Replicas {
                 delete_old_segments(partition, now_ms)
             };
             match deleted {
-                // The log was closed meanwhile, or its directory has said that it failed.
+                // The log was closed meanwhile, or its directory's failure is already logged.
                 Ok(_) | Err(log::Error::Closed { .. } | log::Error::Offline { .. }) => {}
                 Err(error) => {
                     tracing::error!("cannot delete old segments of {partition:?}: {error}")
@@ -55,7 +55,7 @@ impl Replicas {
     }
 
     /// The retention limits of a tiered log are applied by its leader, over both tiers. The log
-    /// start is checkpointed first, because the remaining segments do not tell it.
+    /// start is checkpointed first, because it cannot be derived from the remaining segments.
     fn delete_below_log_start(
         &self,
         partition: &Partition,
@@ -78,7 +78,7 @@ impl Replicas {
     }
 }
 
-/// Removes the segments that retention lets go, none of them at or above the high watermark.
+/// Deletes the expired segments that lie entirely below the high watermark.
 fn delete_old_segments(partition: &Partition, now_ms: i64) -> Result<Expired, log::Error> {
     let cleanup = partition.settings().cleanup;
     partition.view.with_reader(|reader| reader.prepare_expiry(&cleanup, now_ms))?;

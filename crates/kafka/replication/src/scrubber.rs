@@ -1,6 +1,5 @@
-//! Looking for bit rot: closed segments are read slowly, all of them again and again, on a thread
-//! of its own. What is found is named in the server's log and not served any more, until it is
-//! mended from another replica.
+//! Detects corruption by slowly rereading all closed segments on a dedicated thread. A corrupt
+//! batch is logged, and is not served until it is repaired from another replica.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,15 +17,15 @@ use crate::partition::Partition;
 use crate::repair::mend;
 use crate::replicas::Replicas;
 
-/// Between two passes over everything: where there is little, it need not be read all the time.
+/// The pause between passes, so that a broker with little data does not reread it constantly.
 const BETWEEN_PASSES: Duration = Duration::from_secs(10);
 
-/// Reads the closed segments of a broker's logs for what is not what was written.
+/// Scans the closed segments of a broker's logs for corrupt batches.
 pub struct Scrubber {
     env: Env,
     began: Instant,
     replicas: Arc<Replicas>,
-    /// The way to other replicas.
+    /// The connections to other replicas, for repairs.
     others: Arc<dyn ToLeaders>,
     state: Mutex<State>,
     /// Wakes the thread when settings change.
@@ -41,18 +40,18 @@ struct State {
     thread: Option<Worker>,
 }
 
-/// What a [`Scrubber`] has done since the start.
+/// [`Scrubber`] metrics since startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScrubFigures {
     /// Bytes of segments that were read.
     pub bytes_read: u64,
-    /// Batches that were found not to be what was written.
+    /// Corrupt batches found.
     pub rotten_batches: u64,
 }
 
 impl Scrubber {
-    /// Starts reading at so many bytes per second (`log.scrub.bytes.per.second`); with 0 nothing is
-    /// read. Ends with [`stop`](Self::stop).
+    /// Starts scrubbing at `log.scrub.bytes.per.second` (0 disables it), until
+    /// [`stop`](Self::stop).
     pub fn start(
         env: &Env,
         replicas: Arc<Replicas>,
@@ -74,7 +73,7 @@ impl Scrubber {
         scrubber
     }
 
-    /// Goes on at another pace.
+    /// Changes the rate; 0 stops the thread.
     pub fn reconfigure(self: &Arc<Self>, bytes_per_second: f64) {
         let mut state = self.state();
         state.bytes_per_second = bytes_per_second;
@@ -94,13 +93,11 @@ impl Scrubber {
         self.changed.notify_waiters();
     }
 
-    /// Ends the thread.
     pub fn stop(&self) {
         let thread = self.state().thread.take();
         drop(thread);
     }
 
-    /// What was done since the start.
     pub fn figures(&self) -> ScrubFigures {
         ScrubFigures {
             bytes_read: self.bytes_read.load(Ordering::Relaxed),
@@ -134,7 +131,7 @@ impl Scrubber {
                     self.rest(scrubbed.bytes).await;
                 }
                 Ok(None) => return,
-                // Whoever takes a directory offline says so.
+                // A directory failure is logged where the directory is taken offline.
                 Err(error) => {
                     tracing::debug!("cannot finish scrubbing {partition:?}: {error}");
                     return;
@@ -143,14 +140,14 @@ impl Scrubber {
         }
     }
 
-    /// Rests for as long as the pace asks for, but begins anew when it changes.
+    /// Sleeps for as long as the throttle requires, or until the rate changes.
     async fn rest(&self, bytes: u64) {
         self.env.give_way();
         let changed = self.changed.notified();
         let now = self.env.now().saturating_duration_since(self.began);
         let rest = self.state().pace.work(bytes, now);
         if rest.is_zero() {
-            // The thread may be told to end.
+            // Yield so that the thread can be stopped.
             tokio::task::yield_now().await;
             return;
         }

@@ -7,19 +7,18 @@ use log::{CleanupSettings, LogSettings};
 use records::{Codec, Compression, ProduceRules, TimestampType};
 use tier::retention::Limits;
 
-/// Records of a compressed batch may take this many times `max.message.bytes` uncompressed. Well
-/// above what honest data reaches, well below what a bomb asks for (DESIGN: everything has a
-/// bound).
+/// A batch may decompress to this multiple of `max.message.bytes`, or 64 MiB if that is more: well
+/// above real data, well below a decompression bomb (DESIGN: everything has a bound).
 const EXPANSION_MAX: usize = 64;
 
-/// The settings of a topic as its replicas use them; one for all topics that are configured alike.
+/// A topic's settings as its replicas use them, shared by topics with the same configuration.
 #[derive(Debug, Clone)]
 pub struct TopicSettings {
     /// The layout of the log.
     pub log: Arc<LogSettings>,
-    /// Which old records may go.
+    /// Retention and compaction settings.
     pub cleanup: CleanupSettings,
-    /// What produced batches must obey.
+    /// Validation rules for produced batches.
     pub produce: ProduceRules,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
@@ -27,9 +26,9 @@ pub struct TopicSettings {
     pub throttled_leaders: ThrottledReplicas,
     /// `follower.replication.throttled.replicas`.
     pub throttled_followers: ThrottledReplicas,
-    /// Whether records may be deleted from the front (`cleanup.policy` has `delete`).
+    /// Whether DeleteRecords is allowed: `cleanup.policy` has `delete` or is empty.
     pub deletable: bool,
-    /// `mirror.link`: unless it is empty, only imports in its name are appended.
+    /// `mirror.link`: if not empty, only this mirror link may append.
     pub mirror_link: String,
     /// `None` without `remote.storage.enable`.
     pub tiered: Option<TieredSettings>,
@@ -56,8 +55,7 @@ pub struct BrokerDefaults {
 }
 
 impl TopicSettings {
-    /// The settings that follow from a topic's effective configuration and what the broker sets for
-    /// all topics.
+    /// Derives the settings from a topic's effective configuration and the broker's defaults.
     pub fn new(config: &LogConfig, broker: BrokerDefaults) -> Self {
         let max_message_bytes = usize::try_from(config.max_message_bytes).unwrap_or(0);
         Self {
@@ -128,7 +126,7 @@ fn log_settings(config: &LogConfig, broker: BrokerDefaults) -> LogSettings {
     }
 }
 
-/// A log that has to be compacted in time has to be rolled in time.
+/// Caps `segment.ms` at `max.compaction.lag.ms`, since only rolled segments are compacted.
 fn segment_ms(config: &LogConfig) -> i64 {
     if config.cleanup_policy.compact && config.max_compaction_lag_ms > 0 {
         config.segment_ms.min(config.max_compaction_lag_ms)

@@ -31,7 +31,7 @@ pub(crate) struct World {
     pub(crate) env: Env,
     pub(crate) partition: Arc<Partition>,
     _proposed: mpsc::UnboundedReceiver<Proposed>,
-    /// What its fetchers are told.
+    /// The leader changes sent to the fetchers.
     pub(crate) changes: mpsc::UnboundedReceiver<LeaderChange>,
     _dirs: LogDirs,
 }
@@ -93,7 +93,7 @@ impl World {
         self.append_batch(&batch);
     }
 
-    /// Appends a batch that was stamped to the log alone.
+    /// Appends a stamped batch directly to the log.
     pub(crate) fn append_batch(&self, batch: &StampedBatch) {
         self.partition.lock().log.append(batch, self.now_ms()).unwrap();
     }

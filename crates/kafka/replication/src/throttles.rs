@@ -1,7 +1,7 @@
-//! How fast throttled replicas are copied between brokers (KIP-73).
+//! Replication throttles (KIP-73).
 //!
-//! Which replicas are throttled is a setting of their topics, how fast they may be copied one of the
-//! brokers: reassignments set both, so that clients keep their share of the network.
+//! Topic settings list the throttled replicas, and broker settings give the rates. Reassignments
+//! set both, so that clients keep their share of the network.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::moves::throttle::{Throttle, Window};
 
-/// Rates for throttled replicas, as they are now.
+/// The replication throttle rates and their measurement window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ThrottleSettings {
     /// `leader.replication.throttled.rate`, in bytes per second.
@@ -25,16 +25,16 @@ pub struct ThrottleSettings {
     pub sample_ms: u64,
 }
 
-/// Tells the rates as they are now.
+/// Returns the current throttle settings.
 pub type ThrottleSettingsOf = dyn Fn() -> ThrottleSettings + Send + Sync;
 
 /// The throttles of a broker.
 #[derive(Debug)]
 pub(crate) struct Throttles {
     node_id: i32,
-    /// Of what throttled replicas are given by leaders here.
+    /// Limits the bytes that throttled leaders on this broker send.
     pub(crate) leader: RateThrottle,
-    /// Of what throttled replicas here fetch.
+    /// Limits the bytes that throttled followers on this broker fetch.
     pub(crate) follower: RateThrottle,
 }
 
@@ -66,7 +66,7 @@ impl Throttles {
     }
 }
 
-/// A rate that all replicas on one side share.
+/// A rate limit shared by all throttled leaders, or by all throttled followers.
 pub(crate) struct RateThrottle {
     began: OnceLock<Instant>,
     throttle: Mutex<Throttle>,
@@ -80,7 +80,7 @@ impl RateThrottle {
         self.lock().record(bytes, now_ms, window);
     }
 
-    /// How long to wait until more may be copied; nothing if it may now.
+    /// How long to wait before replicating more; zero if the rate is within the limit.
     pub(crate) fn pause(&self, now: Instant) -> Duration {
         let settings = (self.settings)();
         let now_ms = self.ms(now);

@@ -1,4 +1,4 @@
-//! What is done for the replicas from time to time: checkpoints, files no longer used.
+//! Periodic maintenance of replicas: checkpoints, index repair and unused files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::flush::UNFLUSHED_BYTES_MAX;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// How often what is done.
+/// The checkpoint intervals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UpkeepIntervals {
     /// `replica.high.watermark.checkpoint.interval.ms`.
@@ -20,9 +20,9 @@ pub struct UpkeepIntervals {
     pub log_start_offsets: Duration,
 }
 
-/// Files not used for about this long are closed; so often indexes are looked after.
+/// Files unused for about this long are closed. Also the interval between index repairs.
 const SWEEP: Duration = Duration::from_secs(30);
-/// How late deleted files are removed at most.
+/// The interval at which deleted files that are due are removed.
 const REMOVAL: Duration = Duration::from_secs(1);
 
 impl Replicas {
@@ -54,12 +54,12 @@ impl Replicas {
             if removal <= now {
                 removal = now + REMOVAL;
                 self.remove_deleted().await;
-                // An idle node is not to wake another thread for nothing.
+                // Avoid waking a blocking thread on an idle node.
                 if !self.context.new_logs().is_empty() {
                     self.in_background(Self::flush_new_logs).await;
                 }
-                // What was written fast would all be gone through after a crash until the time of
-                // the next checkpoint comes, however much of it is on the disk.
+                // Checkpoint early under heavy writes. Otherwise crash recovery would scan
+                // everything since the last checkpoint, even if it was flushed.
                 if self.context.flusher.have_recovery_points_moved(UNFLUSHED_BYTES_MAX) {
                     let checkpoint = OffsetCheckpoint::RecoveryPoint;
                     self.in_background(move |it| it.write_checkpoint(checkpoint, |_| true)).await;
@@ -68,12 +68,12 @@ impl Replicas {
         }
     }
 
-    /// Makes indexes anew that were seen to contradict their log, until the task is dropped. That may
-    /// take a while, and nothing else waits for it.
+    /// Rebuilds indexes that were found inconsistent with their log, until the task is dropped. A
+    /// rebuild can be slow, and nothing else waits for it.
     pub async fn mend_indexes(self: Arc<Self>) {
         loop {
             self.env().sleep(SWEEP).await;
-            // All are asked, so that none is looked at twice.
+            // `count` clears every directory's flag, so that none triggers a second pass.
             let distrusted = self.dirs().dirs().iter().filter(|dir| dir.take_distrusted());
             if distrusted.count() > 0 {
                 let mend = |replicas: &Self| {
@@ -84,7 +84,7 @@ impl Replicas {
         }
     }
 
-    /// Removes deleted files whose time has come (`file.delete.delay.ms`).
+    /// Removes deleted files once `file.delete.delay.ms` has passed.
     async fn remove_deleted(self: &Arc<Self>) {
         let now_ms = self.env().clock().wall_ms();
         if self.dirs().dirs().iter().any(|dir| dir.has_deleted(now_ms)) {
@@ -101,8 +101,7 @@ impl Replicas {
     }
 }
 
-/// Makes indexes anew that were seen to contradict the log: reads do without them until then. Waits
-/// for the disk.
+/// Rebuilds inconsistent indexes, which reads bypass until then. Blocks on disk I/O.
 fn repair_indexes(partition: &Partition) {
     loop {
         let Some(job) = RepairJob::of(&partition.lock().log) else { break };

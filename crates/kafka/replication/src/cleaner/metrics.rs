@@ -1,4 +1,4 @@
-//! What compaction has done, for those who watch it.
+//! Log cleaner metrics.
 
 use std::time::Duration;
 
@@ -9,25 +9,24 @@ use tokio::time::Instant;
 
 use crate::partition::Partition;
 
-/// What compaction has done since the start.
+/// Log cleaner metrics since startup.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CleanerFigures {
-    /// Threads that compact.
+    /// Running cleaner threads.
     pub threads: usize,
-    /// Threads that should, but could not be started.
+    /// Configured threads that failed to start.
     pub missing_threads: usize,
-    /// Logs that were compacted, each time they were.
+    /// Completed cleanings.
     pub cleanings: u64,
-    /// Bytes of their segments before.
+    /// Total segment bytes before cleaning.
     pub bytes_before: u64,
-    /// Bytes of their segments after.
+    /// Total segment bytes after cleaning.
     pub bytes_after: u64,
     /// Time since a thread last looked for a log to compact.
     pub since_last_look: Duration,
-    /// The dirtiest log that it saw: the share of it that is dirty, 0 to 1.
+    /// The highest dirty ratio in the last scan, 0 to 1.
     pub dirtiest_ratio: f64,
-    /// By how much the log that had waited longest was past `max.compaction.lag.ms` when the last
-    /// one to compact was chosen.
+    /// How far the most overdue log was past `max.compaction.lag.ms` when a log was last selected.
     pub longest_overdue: Duration,
     /// How long the last cleaning took.
     pub last_took: Duration,
@@ -37,7 +36,7 @@ pub struct CleanerFigures {
     pub last_table_utilization: f64,
 }
 
-/// Counts what is done.
+/// The counters behind [`CleanerFigures`].
 #[derive(Debug)]
 pub(super) struct Done {
     cleanings: Tally,
@@ -46,7 +45,7 @@ pub(super) struct Done {
     last: Mutex<Last>,
 }
 
-/// What was last seen and done.
+/// The results of the last scan and the last cleaning.
 #[derive(Debug)]
 struct Last {
     look: Instant,
@@ -79,7 +78,7 @@ impl Done {
         (last.look, last.dirtiest_ratio) = (now, dirtiest_ratio);
     }
 
-    /// A log is about to be compacted; the one that had waited longest was overdue by so much.
+    /// Records the longest compaction delay at the time a log is selected.
     pub(super) fn chosen(&self, overdue_ms: i64) {
         self.last().longest_overdue = Duration::from_millis(u64::try_from(overdue_ms).unwrap_or(0));
     }
@@ -116,8 +115,7 @@ impl Done {
     }
 }
 
-/// Bytes that a cleaning would cover at this time, ms since the epoch; all of the log when that cannot
-/// be told.
+/// The cleanable bytes at `now_ms` (Unix time), or the log's size if they cannot be determined.
 pub fn cleanable_bytes(partition: &Partition, now_ms: i64) -> u64 {
     let survey = Survey::of(&partition.lock().log, partition.last_stable_offset());
     match survey.cleanable(&partition.settings().cleanup, now_ms) {

@@ -1,4 +1,4 @@
-//! Compacting logs on threads of their own (kafka-storage §6).
+//! The log cleaner: compacts logs on dedicated threads (kafka-storage §6).
 
 use std::collections::HashSet;
 use std::fmt;
@@ -22,7 +22,7 @@ use metrics::Done;
 
 pub use metrics::{CleanerFigures, cleanable_bytes};
 
-/// How compaction is done: the broker's settings, which may change at any time.
+/// The broker's log cleaner settings, which may change at any time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct CleanerSettings {
     /// `log.cleaner.threads`; none without `log.cleaner.enable`.
@@ -45,7 +45,7 @@ pub struct Cleaner {
     began: Instant,
     replicas: Arc<Replicas>,
     state: Mutex<State>,
-    /// Wakes threads that rest, when settings change.
+    /// Wakes idle threads when the settings change.
     changed: Notify,
     done: Done,
 }
@@ -57,7 +57,7 @@ struct State {
     in_progress: HashSet<(Str, i32)>,
 }
 
-/// A partition as long as a thread has it.
+/// A cleaner thread's exclusive claim on a partition, released on drop.
 struct Claim<'a> {
     cleaner: &'a Cleaner,
     partition: Arc<Partition>,
@@ -94,7 +94,7 @@ impl Cleaner {
         cleaner
     }
 
-    /// Puts other settings in force: threads and pace at once, buffers with the next log.
+    /// Applies new settings: thread count and throttle at once, buffer sizes from the next log on.
     pub fn reconfigure(self: &Arc<Self>, settings: CleanerSettings) {
         let mut state = self.state();
         state.settings = settings;
@@ -117,13 +117,12 @@ impl Cleaner {
         self.changed.notify_waiters();
     }
 
-    /// Ends the threads. Logs that are being compacted stay as they are.
+    /// Stops the threads. Logs that are being compacted stay as they are.
     pub fn stop(&self) {
         let threads = std::mem::take(&mut self.state().threads);
         drop(threads);
     }
 
-    /// What was done since the start.
     pub fn figures(&self) -> CleanerFigures {
         let (threads, wanted) = {
             let state = self.state();
@@ -148,7 +147,7 @@ impl Cleaner {
         }
     }
 
-    /// Compacts one log, if one is due; whether it did.
+    /// Compacts one log if any is due. Returns whether it did.
     async fn clean_filthiest(&self) -> bool {
         let now_ms = self.env.clock().wall_ms();
         let Some((claim, cleanable)) = self.claim_filthiest(now_ms) else { return false };
@@ -178,7 +177,7 @@ impl Cleaner {
         }
     }
 
-    /// Takes the log with the most dirt of those that are due and that nobody compacts.
+    /// Claims the dirtiest log that is due and that no other thread is compacting.
     fn claim_filthiest(&self, now_ms: i64) -> Option<(Claim<'_>, Cleanable)> {
         let (mut due, mut dirtiest, mut overdue_ms) = (Vec::new(), 0.0_f64, 0);
         for partition in self.replicas.compacted() {
@@ -219,7 +218,7 @@ impl Cleaner {
     ) -> Result<Option<CleaningSummary>, Failure> {
         let options = self.options(partition, now_ms);
         let stable = partition.last_stable_offset();
-        // After the offset was read: a hold that begins later chooses offsets above it.
+        // Checked after reading `stable`: a hold that begins later chooses offsets above it.
         if self.replicas.is_compaction_held() {
             return Ok(None);
         }
@@ -263,13 +262,13 @@ impl Cleaner {
         }
     }
 
-    /// Rests for as long as the bound on reading and writing asks for.
+    /// Sleeps for as long as the I/O throttle requires.
     async fn rest(&self, bytes: u64) {
         self.env.give_way();
         let now = self.env.now().saturating_duration_since(self.began);
         let rest = self.state().pace.work(bytes, now);
         if rest.is_zero() {
-            // The thread may be told to end.
+            // Yield so that the thread can be stopped.
             tokio::task::yield_now().await
         } else {
             self.env.sleep(rest).await
@@ -301,7 +300,7 @@ impl From<log::Error> for Failure {
     }
 }
 
-/// One step, whose panic is the end of this cleaning and not of the thread.
+/// Runs one step. A panic fails this cleaning but does not end the thread.
 fn step(cleaning: &mut Cleaning) -> Result<Step, Failure> {
     match catch_unwind(AssertUnwindSafe(|| cleaning.step())) {
         Ok(Ok(step)) => Ok(step),

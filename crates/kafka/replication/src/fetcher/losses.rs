@@ -1,4 +1,4 @@
-//! Which leaders followers here have lost.
+//! Tracks the leaders that this broker's fetchers cannot reach.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use env::Instant;
 use metadata::{Image, Update};
 use parking_lot::{Mutex, MutexGuard};
 
-/// The brokers whose answers to fetches fail, with the time of the first failure.
+/// The brokers to which fetch requests fail, with the time of the first failure.
 #[derive(Debug, Default)]
 pub struct LeaderLosses(Mutex<BTreeMap<i32, Instant>>);
 
@@ -20,7 +20,7 @@ impl LeaderLosses {
     }
 
     /// Forgets the brokers that an update unfences. Such a broker may lead again before a fetcher
-    /// here has had an answer from it.
+    /// here has had a response from it.
     pub(crate) fn forget_returned(&self, update: &Update) {
         let unfenced_epoch = |image: &Image, id: i32| {
             image.cluster.broker(id).filter(|broker| !broker.fenced).map(|broker| broker.epoch)
@@ -31,7 +31,7 @@ impl LeaderLosses {
         });
     }
 
-    /// The leaders that were lost at this time or later, and have not answered since.
+    /// The leaders that became unreachable at or after `time` and have not responded since.
     pub fn since(&self, time: Instant) -> Vec<i32> {
         self.lock().iter().filter(|(_, lost)| **lost >= time).map(|(leader, _)| *leader).collect()
     }

@@ -1,9 +1,8 @@
-//! Follows the leaders on other brokers (kafka-semantics E).
+//! Replica fetchers: replicate from the leaders on other brokers (kafka-semantics E).
 //!
-//! [`Fetchers`] gives each partition that this broker follows to a fetcher: a task on a data thread
-//! that asks one leader again and again for what its partitions lack. `partitions` knows what the
-//! next request has to name, `session` is the follower's side of a fetch session (KIP-227), and `run`
-//! is the loop.
+//! [`Fetchers`] assigns each followed partition to a fetcher: a task on a data thread that fetches
+//! from one leader. `partitions` tracks what the next request must include, `session` is the
+//! follower's side of a fetch session (KIP-227), and `run` is the fetch loop.
 
 mod losses;
 mod partitions;
@@ -37,27 +36,26 @@ pub struct FetcherId {
     pub number: u32,
 }
 
-/// A request to a leader has no answer.
+/// A request to a leader got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct NoAnswer(pub String);
 
-/// A response on its way.
+/// A pending response from a leader.
 pub type LeaderAnswer = Pin<Box<dyn Future<Output = Result<Response, NoAnswer>> + Send>>;
 
-/// The way to the leaders on other brokers.
+/// The transport for requests to leaders on other brokers.
 pub trait ToLeaders: Send + Sync + fmt::Debug {
     /// Sends a request to a fetcher's leader. Each fetcher has a connection of its own, since a
     /// leader holds a fetch back until there are records.
     ///
-    /// The request has the newest version's fields; the sender fits them to the leader's.
+    /// The request has the newest version's fields; the sender adapts them to the leader's version.
     fn send(&self, fetcher: FetcherId, request: Request, timeout: Duration) -> LeaderAnswer;
 }
 
-/// How followers fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetcherSettings {
-    /// `num.replica.fetchers`; what runs keeps the number it began with.
+    /// `num.replica.fetchers`. A change applies to a partition at its next leader epoch.
     pub per_leader: u32,
     /// `replica.fetch.wait.max.ms`.
     pub wait_max: Duration,
@@ -67,33 +65,31 @@ pub struct FetcherSettings {
     pub response_max_bytes: i32,
     /// `replica.fetch.max.bytes`.
     pub partition_max_bytes: i32,
-    /// `replica.fetch.backoff.ms`: the longest pause after a failure. The first ones are shorter.
+    /// `replica.fetch.backoff.ms`: the upper bound of the exponential backoff after failures.
     pub backoff_max: Duration,
     /// `replica.socket.timeout.ms`.
     pub timeout: Duration,
 }
 
-/// A thread on which fetchers run, with the way to the leaders from there.
+/// A thread that runs fetchers, with its connections to the leaders.
 #[derive(Debug, Clone)]
 pub struct FetcherThread {
-    /// The thread.
     pub executor: Executor,
-    /// Its connections.
     pub leaders: Arc<dyn ToLeaders>,
 }
 
-/// A partition has another leader, or another leader epoch.
+/// A change of a partition's leader or leader epoch.
 #[derive(Debug)]
 pub struct LeaderChange {
     pub(crate) key: Key,
-    /// `None` if this broker leads it, has no replica of it any more, or nobody leads it.
+    /// `None` if this broker is the leader or no longer has a replica, or if there is no leader.
     pub(crate) following: Option<Following>,
 }
 
 /// A partition by topic id and index.
 pub(crate) type Key = (Uuid, i32);
 
-/// What a fetcher is told.
+/// A command to a fetcher.
 #[derive(Debug)]
 enum Order {
     Follow(Key, Following),
@@ -102,22 +98,18 @@ enum Order {
 
 /// The fetchers of a broker.
 pub struct Fetchers {
-    /// Clock and tasks.
     pub env: Env,
-    /// This broker.
     pub node_id: i32,
-    /// The epoch of its registration (KIP-903).
+    /// The epoch of this broker's registration (KIP-903).
     pub broker_epoch: i64,
-    /// Where fetchers run.
     pub threads: Vec<FetcherThread>,
-    /// How they fetch.
     pub settings: Arc<dyn Fn() -> FetcherSettings + Send + Sync>,
-    /// Where they note the leaders that they lose.
+    /// Where fetchers record unreachable leaders.
     pub losses: Arc<LeaderLosses>,
 }
 
 impl Fetchers {
-    /// Fetches what `changes` say until the task is dropped; then all fetchers end.
+    /// Assigns partitions to fetchers as `changes` arrive. Dropping the task stops all fetchers.
     pub async fn run(self, mut changes: mpsc::UnboundedReceiver<LeaderChange>) {
         let mut running: BTreeMap<FetcherId, mpsc::UnboundedSender<Order>> = BTreeMap::new();
         let mut placed: HashMap<Key, FetcherId> = HashMap::new();
@@ -132,7 +124,7 @@ impl Fetchers {
             };
             if let Some(orders) = before.filter(|_| before != next).and_then(|id| running.get(&id))
             {
-                // A fetcher that is gone has panicked, which ends the node.
+                // The send fails only if the fetcher has panicked, which stops the node.
                 let _ = orders.send(Order::Leave(key));
             }
             if let Some((id, following)) = next.zip(following) {
@@ -154,14 +146,14 @@ impl Fetchers {
     }
 }
 
-/// Without one of its fetchers a broker would seem to be well.
+/// Propagates a fetcher's panic. Otherwise the broker would look healthy without that fetcher.
 async fn pass_panic_on(running: Task<()>) {
     if let Err(error @ TaskError::Panicked { .. }) = running.await {
         std::panic::resume_unwind(Box::new(error.to_string()));
     }
 }
 
-/// The fetcher of a partition among those for its leader; always the same.
+/// Maps a partition deterministically to one of its leader's fetchers.
 fn number_of((topic, index): Key, per_leader: u32) -> u32 {
     let bytes = topic.0.iter().fold(index.unsigned_abs(), |sum, byte| {
         sum.wrapping_mul(31).wrapping_add(u32::from(*byte))

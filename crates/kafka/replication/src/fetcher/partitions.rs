@@ -1,4 +1,4 @@
-//! The partitions of one fetcher, and what of them its next request has to name.
+//! The partitions of one fetcher, and which of them its next request must include.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -11,13 +11,13 @@ use super::session::Session;
 use crate::error::AppendError;
 use crate::partition::{FetchPosition, Following};
 
-/// Why a partition is not fetched.
+/// The fetch state of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Fetched,
-    /// After a failure, until this time.
+    /// Backing off or throttled until this time.
     Paused(Instant),
-    /// Its log is being cut.
+    /// The log is being truncated.
     Cut,
 }
 
@@ -25,11 +25,11 @@ enum Stage {
 struct Followed {
     following: Following,
     stage: Stage,
-    /// What the leader was told last; `None` if the partition is not in the session.
+    /// The position last sent to the leader; `None` if the partition is not in the session.
     told: Option<FetchPosition>,
-    /// Whether the next request looks at it.
+    /// Whether the partition is queued in `due`, to be checked for the next request.
     is_due: bool,
-    /// Failures since it was last fetched.
+    /// Failures since the last successful fetch.
     failures: u32,
 }
 
@@ -40,27 +40,27 @@ struct Followed {
 pub(super) struct Partitions {
     followed: HashMap<Key, Followed>,
     due: Vec<Key>,
-    /// To be dropped from the session.
+    /// Partitions to remove from the fetch session.
     forgotten: HashSet<Key>,
     paused: BTreeSet<(Instant, Key)>,
-    /// How many are in [`Stage::Fetched`].
+    /// The number of partitions in [`Stage::Fetched`].
     fetched: usize,
 }
 
-/// The partitions that a request names.
+/// The partitions in a fetch request.
 #[derive(Debug, Default)]
 pub(super) struct Named {
     pub(super) topics: Vec<FetchTopic>,
     pub(super) forgotten: Vec<ForgottenTopic>,
-    /// Left out: an earlier leader's answer still changes their logs.
+    /// Partitions omitted because a truncation for an earlier leader is still running.
     pub(super) busy: Vec<Key>,
 }
 
 impl Partitions {
-    /// Fetches a partition, from its beginning under a new leader epoch on.
+    /// Starts fetching a partition under a new leader epoch, with fresh fetch state.
     pub(super) fn follow(&mut self, key: Key, following: Following) {
         self.leave(key);
-        // The request names it again, which replaces what the session has of it.
+        // The next request includes the partition, which replaces its entry in the session.
         self.forgotten.remove(&key);
         let stage = Stage::Fetched;
         let followed = Followed { following, stage, told: None, is_due: true, failures: 0 };
@@ -69,14 +69,13 @@ impl Partitions {
         self.fetched += 1;
     }
 
-    /// Does not fetch a partition any more.
+    /// Stops fetching a partition.
     pub(super) fn leave(&mut self, key: Key) {
-        // So that it goes out of the count and out of the session.
+        // Removes the partition from the `fetched` count and from the session.
         self.set_stage(key, Stage::Cut);
         self.followed.remove(&key);
     }
 
-    /// The partition is not fetched until `until`.
     pub(super) fn pause(&mut self, key: Key, until: Instant) {
         self.set_stage(key, Stage::Paused(until));
         if self.followed.contains_key(&key) {
@@ -84,24 +83,23 @@ impl Partitions {
         }
     }
 
-    /// The partition is not fetched until its log is cut.
+    /// Suspends fetching a partition while its log is truncated.
     pub(super) fn cut(&mut self, key: Key) {
         self.set_stage(key, Stage::Cut);
     }
 
-    /// The partition whose log was being cut, if it is still followed under that epoch.
+    /// The partition whose log was being truncated, if it is still followed under that epoch.
     pub(super) fn being_cut(&self, key: Key, leader_epoch: i32) -> Option<&Following> {
         let followed = self.followed.get(&key).filter(|followed| followed.stage == Stage::Cut)?;
         (followed.following.leader_epoch() == leader_epoch).then_some(&followed.following)
     }
 
-    /// The partition is fetched again.
     pub(super) fn resume(&mut self, key: Key) {
         self.set_stage(key, Stage::Fetched);
         self.look_at(key);
     }
 
-    /// Fetches those again whose pause is over.
+    /// Resumes the partitions whose pause has ended.
     pub(super) fn resume_paused(&mut self, now: Instant) {
         while let Some((until, key)) = self.paused.pop_first() {
             if until > now {
@@ -119,7 +117,7 @@ impl Partitions {
         self.paused.first().map(|(until, _)| *until)
     }
 
-    /// Counts a failure of a partition; how many there were since it was last fetched.
+    /// Counts a partition's failure. Returns its failures since the last successful fetch.
     pub(super) fn count_failure(&mut self, key: Key) -> u32 {
         let Some(followed) = self.followed.get_mut(&key) else { return 0 };
         followed.failures = followed.failures.saturating_add(1);
@@ -136,14 +134,14 @@ impl Partitions {
         self.fetched > 0
     }
 
-    /// The partition that an answer is about; `None` if it was not asked for as it is followed now.
+    /// The partition for a response; `None` unless it was requested in its current fetch state.
     pub(super) fn asked(&self, key: Key) -> Option<&Following> {
         let followed = self.followed.get(&key)?;
         let is_asked = followed.stage == Stage::Fetched && followed.told.is_some();
         is_asked.then_some(&followed.following)
     }
 
-    /// A partition was fetched; the next request names it if that has changed its log.
+    /// Records a successful fetch. The next request includes the partition if its position changed.
     pub(super) fn fetched(&mut self, key: Key) {
         if let Some(followed) = self.followed.get_mut(&key) {
             followed.failures = 0;
@@ -151,14 +149,14 @@ impl Partitions {
         }
     }
 
-    /// Nobody knows what the leader knows any more.
+    /// Forgets what was sent to the leader, whose session state is now unknown.
     pub(super) fn session_lost(&mut self) {
         self.forgotten.clear();
         self.followed.values_mut().for_each(|followed| followed.told = None);
     }
 
-    /// Names what the leader does not know yet: all partitions for a new session, else those that
-    /// are new or whose position has changed.
+    /// Selects the partitions for the next request: all for a full fetch, otherwise those that are
+    /// new or whose position has changed.
     pub(super) fn name(&mut self, session: Session, partition_max_bytes: i32) -> Named {
         let mut due = std::mem::take(&mut self.due);
         if session.is_full() {
@@ -195,8 +193,7 @@ impl Partitions {
         named
     }
 
-    /// Does not fetch a partition any more whose log cannot be used, or that has another leader
-    /// epoch by now.
+    /// Stops fetching a partition whose log is unusable or whose leader epoch has changed.
     pub(super) fn give_up(&mut self, key: Key, error: &AppendError) {
         if !matches!(error, AppendError::Fenced { .. }) {
             tracing::warn!("stopped replicating a partition until the next restart: {error}");

@@ -1,4 +1,4 @@
-//! Replicas whose logs do not reach into that of their leader (kafka-semantics 67).
+//! Handles followers whose fetch offset is out of the leader's range (kafka-semantics 67).
 
 use std::collections::HashMap;
 
@@ -18,7 +18,7 @@ const EARLIEST: i64 = -2;
 type Offsets = HashMap<(Str, i32), i64>;
 
 impl Fetcher {
-    /// Asks where the leader's logs begin and end, and has the replicas go on there.
+    /// Requests the leader's log start and end offsets, and resets the replicas into that range.
     pub(super) async fn enter_ranges(
         &mut self,
         partitions: Vec<(Key, Following)>,
@@ -34,7 +34,7 @@ impl Fetcher {
                 Some((start, end)) if own_end < start || own_end > end => {
                     self.cut(key, following, Cut::IntoRange(range(start, end)));
                 }
-                // It is not known, or has changed meanwhile.
+                // The leader's range is unknown, or has changed since the fetch.
                 _ => {
                     self.pause(key, settings);
                 }
@@ -65,7 +65,7 @@ impl Fetcher {
         };
         match self.leaders.send(self.id, request.into(), settings.timeout).await {
             Ok(Response::ListOffsets(response)) => offsets(response),
-            // The partitions are fetched again after a pause, and that tells what is wrong.
+            // The partitions are fetched again after a backoff, which surfaces the error.
             _ => Offsets::new(),
         }
     }

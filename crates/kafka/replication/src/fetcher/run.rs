@@ -17,10 +17,10 @@ use super::{FetcherId, FetcherSettings, Fetchers, Key, LeaderLosses, Order, ToLe
 use crate::error::AppendError;
 use crate::partition::{Cut, Fetched, Following};
 
-/// The pause after a first failure, which doubles with each further one.
+/// The initial backoff, which doubles with each further failure.
 const BACKOFF: Duration = Duration::from_millis(20);
 
-/// A log is cut.
+/// The result of a truncation.
 struct CutDone {
     key: Key,
     leader_epoch: i32,
@@ -40,7 +40,7 @@ pub(super) struct Fetcher {
     cuts: mpsc::UnboundedReceiver<CutDone>,
     pub(super) partitions: Partitions,
     session: Session,
-    /// Requests without an answer since the last answer.
+    /// Consecutive failed requests.
     failures: u32,
     losses: Arc<LeaderLosses>,
 }
@@ -70,7 +70,7 @@ impl Fetcher {
         }
     }
 
-    /// Fetches until nobody gives orders any more.
+    /// Fetches until the `orders` channel is closed.
     pub(super) async fn run(mut self) {
         loop {
             let settings = (self.settings)();
@@ -112,7 +112,7 @@ impl Fetcher {
         if named.topics.is_empty() && self.session.is_full() {
             return None;
         }
-        // Those that pause are not to wait until the leader has news of others.
+        // Shorten the long poll, so that paused partitions resume on time.
         let resumed = self.partitions.next_resumed();
         let left = resumed.map(|at| at.saturating_duration_since(self.env.now()));
         let wait = settings.wait_max.min(left.unwrap_or(settings.wait_max));
@@ -135,7 +135,7 @@ impl Fetcher {
         })
     }
 
-    /// Carries out what a response says; what is wrong with it as a whole, if anything is.
+    /// Processes a fetch response. Returns its top-level error, if any.
     async fn take_in(
         &mut self,
         response: FetchResponse,
@@ -171,7 +171,7 @@ impl Fetcher {
         None
     }
 
-    /// Carries out the answer for one partition.
+    /// Processes the response for one partition.
     fn take(
         &mut self,
         key: Key,
@@ -219,7 +219,7 @@ impl Fetcher {
         }
     }
 
-    /// Changes a log where that may wait for the disk.
+    /// Truncates a log on a blocking thread.
     pub(super) fn cut(&mut self, key: Key, following: Following, cut: Cut) {
         self.partitions.cut(key);
         let (done, clock) = (self.cutting.clone(), self.env.clock().clone());
@@ -228,11 +228,11 @@ impl Fetcher {
             // The fetcher may have ended.
             let _ = done.send(CutDone { key, leader_epoch: following.leader_epoch(), result });
         });
-        // Awaited, so that a panic in it is heard of.
+        // Awaited in a task, so that a panic is reported.
         drop(self.env.spawn("cut a log", cutting));
     }
 
-    /// Continues a log from remote storage. Until that is done it counts as being cut.
+    /// Rebuilds a log's state from remote storage. Meanwhile it counts as being truncated.
     fn rebuild(
         &mut self,
         key: Key,
@@ -243,7 +243,7 @@ impl Fetcher {
         let partition = Arc::clone(following.partition());
         let Some(tiering) = partition.context.tiering.get().filter(|_| partition.is_tiered())
         else {
-            // The topic's new settings may be on their way.
+            // The topic's new settings may not have arrived yet.
             if self.pause(key, settings) == 10 {
                 tracing::error!(
                     "cannot replicate {partition:?} without tiered storage on this broker"
@@ -295,14 +295,14 @@ impl Fetcher {
         }
     }
 
-    /// Tries a partition again after a while; how often it has failed.
+    /// Pauses a partition for a backoff. Returns its number of consecutive failures.
     pub(super) fn pause(&mut self, key: Key, settings: &FetcherSettings) -> u32 {
         let failures = self.partitions.count_failure(key);
         self.partitions.pause(key, self.env.now() + pause_after(failures, settings, &self.env));
         failures
     }
 
-    /// Pauses if the leader gave no answer; whether this fetcher goes on.
+    /// Backs off if the request failed. Returns whether the fetcher keeps running.
     async fn judge(&mut self, failed: Option<String>, settings: &FetcherSettings) -> bool {
         let leader = self.id.leader;
         let Some(reason) = failed else {
@@ -334,7 +334,7 @@ impl Fetcher {
         true
     }
 
-    /// Waits for news, but not longer than until `until`; whether this fetcher goes on.
+    /// As [`news`](Self::news), but returns at `until` at the latest.
     async fn wait_until(&mut self, until: Option<Instant>) -> bool {
         let env = self.env.clone();
         let Some(until) = until else { return self.news().await };
@@ -345,7 +345,7 @@ impl Fetcher {
         }
     }
 
-    /// Waits for an order or for the end of a cut; whether this fetcher goes on.
+    /// Handles the next command or finished truncation. Returns whether the fetcher keeps running.
     async fn news(&mut self) -> bool {
         tokio::select! {
             biased;
@@ -354,7 +354,7 @@ impl Fetcher {
                 Some(Order::Leave(key)) => self.partitions.leave(key),
                 None => return false,
             },
-            // This fetcher has a sender itself, so there is always one.
+            // The fetcher holds a sender itself, so this channel never closes.
             Some(done) = self.cuts.recv() => self.on_cut(done),
         }
         true

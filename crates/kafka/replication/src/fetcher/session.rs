@@ -1,10 +1,10 @@
 //! The follower's side of a fetch session (KIP-227; kafka-apis 35–37).
 
-/// Asks for a new session, in place of the one that the request names.
+/// Requests a new session, which replaces the one whose ID is in the request.
 const INITIAL_EPOCH: i32 = 0;
 const NO_SESSION: i32 = 0;
 
-/// The session with a leader: once there is one, requests name only what has changed.
+/// The fetch session with a leader. Once it is established, fetch requests are incremental.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Session {
     pub(super) id: i32,
@@ -12,12 +12,12 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Whether the next request has to name all partitions.
+    /// Whether the next request must be a full fetch.
     pub(super) fn is_full(self) -> bool {
         self.epoch == INITIAL_EPOCH
     }
 
-    /// The leader has answered, under this id.
+    /// Advances the session after a response with session ID `id`.
     pub(super) fn answered(&mut self, id: i32) {
         *self = match (id, self.epoch) {
             (NO_SESSION, _) => Self::default(),
@@ -26,7 +26,7 @@ impl Session {
         };
     }
 
-    /// Nobody knows what the leader knows: the next request begins a new session.
+    /// Makes the next request start a new session, since the leader's session state is unknown.
     pub(super) fn reset(&mut self) {
         self.epoch = INITIAL_EPOCH;
     }

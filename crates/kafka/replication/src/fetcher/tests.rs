@@ -1,4 +1,4 @@
-//! Replicas on three hosts, over a network that delays and loses requests and answers.
+//! Replicas on three hosts, over a network that delays and loses requests and responses.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ struct Network {
     partitions: BTreeMap<i32, Arc<Partition>>,
     /// By leader and follower.
     sessions: Mutex<HashMap<(i32, i32), Known>>,
-    /// Of a hundred messages.
+    /// The percentage of messages that are lost.
     lost: u64,
 }
 
@@ -51,7 +51,7 @@ impl ToLeaders for Wire {
                     if response.error_code == 0 {
                         response.responses = network.read_all(fetcher.leader, &fetch);
                         if !response.responses.iter().any(is_news) {
-                            // What is told then are high watermarks.
+                            // Long poll: the response may then carry only high watermarks.
                             let wait = fetch.max_wait_ms.unsigned_abs().into();
                             network.env.sleep(Duration::from_millis(wait)).await;
                             response.responses = network.read_all(fetcher.leader, &fetch);
@@ -75,7 +75,7 @@ impl Network {
         if random.u64() % 100 < self.lost { Err(NoAnswer("lost".to_owned())) } else { Ok(()) }
     }
 
-    /// Takes note of what a fetch changes in its session.
+    /// Applies a fetch request to its session.
     fn begin(&self, leader: i32, asked: &FetchRequest) -> FetchResponse {
         let follower = asked.replica_state.replica_id;
         let mut sessions = self.sessions.lock();
@@ -234,7 +234,7 @@ impl Cluster {
         }
     }
 
-    /// Produces a record; whether all replicas have it in time.
+    /// Produces a record. Returns whether all replicas have it within `wait`.
     async fn produce(&self, leader: i32, value: &str, wait: Duration) -> bool {
         let world = self.world(leader);
         let mut builder = BatchBuilder::new(0);
@@ -314,7 +314,7 @@ fn a_follower_begins_where_its_leader_does() {
     let mut cluster = Cluster::new(1, 0);
     let sim = Arc::clone(&cluster.sim);
     sim.block_on(async {
-        // Broker 1 alone has records, the first ones deleted amid a batch.
+        // Only broker 1 has records, and its log start offset is inside a batch.
         let leader = &cluster.worlds[0];
         let mut builder = BatchBuilder::new(0);
         for value in ["a", "b", "c"] {
@@ -334,7 +334,7 @@ fn a_follower_begins_where_its_leader_does() {
     });
 }
 
-/// A leader that is away: what it is asked, when, and how long the follower would wait.
+/// An unavailable leader that records each fetch request with its time and timeout.
 #[derive(Debug)]
 struct Away {
     env: Env,

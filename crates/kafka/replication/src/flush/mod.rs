@@ -1,11 +1,10 @@
-//! Bringing logs onto the disk while they are served.
+//! Flushes logs while they are served.
 //!
-//! A partition has one flush under way at most, off the request path. What is asked for meanwhile
-//! is taken up when it is done, all at once: that is the group commit which lets many appends
-//! share a sync.
+//! A partition runs at most one flush at a time, off the request path. Flushes requested meanwhile
+//! are combined into the next one. This group commit lets many appends share a sync.
 //!
-//! **Invariant:** what a flush says is on the disk is there with the names of its files, since no
-//! other flush of the same log runs beside it.
+//! **Invariant:** data that a flush reports as durable also has durable directory entries, since
+//! flushes of one log never run concurrently.
 
 mod new_logs;
 
@@ -21,28 +20,28 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::partition::{Partition, State};
 pub(crate) use new_logs::{ONE_BY_ONE, flush_together};
 
-/// A log that has this many bytes above its recovery point is flushed whole in the background: it
-/// bounds what a start after a crash has to look at, and what the system has to write at once.
+/// A log with this many bytes above its recovery point is fully flushed in the background. This
+/// bounds how much crash recovery scans, and how much the OS has to write at once.
 pub(crate) const UNFLUSHED_BYTES_MAX: u64 = 256 << 20;
 
-/// A flush that found no room is tried again this often.
+/// The retry interval for a flush that failed on a full disk.
 const ROOM_PAUSE: Duration = Duration::from_secs(1);
 
-/// What of one log is to be brought onto the disk, and whether that happens already.
+/// The pending and running flushes of one log.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Flushing {
     running: bool,
-    /// A timer runs that will ask for `records` (`flush.ms`).
+    /// Whether the `flush.ms` timer, which sets `records`, is running.
     timed: bool,
-    /// All records.
+    /// Flush all records.
     records: bool,
-    /// Segments that were closed, with their indexes.
+    /// Flush the rolled segments and their indexes.
     rolled: bool,
-    /// The whole log, so that recovery would have nothing to do.
+    /// Flush the whole log, so that recovery has nothing to do.
     everything: bool,
-    /// The last flush found no room on the disk.
+    /// The last flush failed on a full disk.
     no_room: bool,
-    /// A timer runs that will try again; until then nothing is tried.
+    /// A retry timer is running; no flush starts until it fires.
     postponed: bool,
 }
 
@@ -55,24 +54,22 @@ pub(crate) struct Wanted {
 }
 
 impl Flushing {
-    /// Segments were closed.
     pub(crate) fn want_rolled(&mut self) {
         self.rolled = true;
     }
 
-    /// Somebody waits for the records.
     pub(crate) fn want_records(&mut self) {
         self.records = true;
     }
 
-    /// The log is another one, of which little is known to be on the disk.
+    /// Requests a full flush, for a new or swapped log of which little is known to be durable.
     pub(crate) fn want_all(&mut self) {
         self.records = true;
         self.everything = true;
     }
 
-    /// Notes what an append makes due; whether its acknowledgement waits for the disk
-    /// (`flush.messages`, kafka-storage §3.6).
+    /// Requests the flushes that an append makes due. Returns whether its acknowledgement must wait
+    /// for the flush (`flush.messages`, kafka-storage §3.6).
     pub(crate) fn after_append(&mut self, log: &Log, rolled: bool) -> bool {
         let due = log.is_flush_due();
         if due || log.settings().sync_appends {
@@ -83,7 +80,6 @@ impl Flushing {
         due
     }
 
-    /// What is to be started next.
     pub(crate) fn next(&mut self, log: &mut Log, now_ms: i64) -> Wanted {
         Wanted { job: self.next_job(log, now_ms), timer: self.next_timer(log, now_ms) }
     }
@@ -107,10 +103,9 @@ impl Flushing {
         job
     }
 
-    /// How long until `flush.ms` asks for a flush, unless a timer runs already.
+    /// The time until `flush.ms` requires a flush, unless a timer is already running.
     fn next_timer(&mut self, log: &Log, now_ms: i64) -> Option<Duration> {
-        // A flush that runs, or waits for one that does, is the one the timer would ask for; when it
-        // is done the question comes again.
+        // A running or pending flush makes the timer redundant. This is rechecked when it ends.
         if self.timed || self.running || self.records {
             return None;
         }
@@ -126,7 +121,7 @@ pub(crate) struct Flusher {
     env: Env,
     /// How long flushes took, in microseconds.
     times: Mutex<Histogram>,
-    /// Bytes below recovery points that no checkpoint tells of yet, about.
+    /// Approximate bytes by which the recovery points are ahead of their checkpoints.
     unwritten_bytes: AtomicU64,
 }
 
@@ -153,7 +148,7 @@ impl Flusher {
                 partition.context.flusher.run(&partition, job, clock.wall_ms());
             }
         });
-        // Awaited, so that a panic in it is heard of: the partition would wait for it for ever.
+        // Awaited in a task, so that a panic is reported. Otherwise the partition would hang.
         drop(self.env.spawn("flush", flushed));
     }
 
@@ -181,7 +176,7 @@ impl Flusher {
         self.done(partition, job, result, now_ms);
     }
 
-    /// The time of `flush.ms` has come.
+    /// Handles the expiry of the `flush.ms` timer.
     fn on_timer(&self, partition: &Partition, now_ms: i64) {
         let mut state = partition.lock();
         state.flushing.timed = false;
@@ -193,8 +188,7 @@ impl Flusher {
         self.start(partition, wanted);
     }
 
-    /// A flush is done: records on the disk may count for the high watermark now, and who waits
-    /// for them goes on. The next one begins.
+    /// Completes a flush: may advance the high watermark, wakes waiters and starts the next flush.
     fn done(
         &self,
         partition: &Partition,
@@ -204,7 +198,7 @@ impl Flusher {
     ) {
         let mut state = partition.lock();
         state.flushing.running = false;
-        // The log of a replica that has moved meanwhile does not count any more.
+        // Ignore a flush of the old log if the replica has moved meanwhile.
         if state.log.is_of_this_log(&job) {
             match result {
                 Ok(()) => {}
@@ -238,8 +232,7 @@ impl Flusher {
         partition.on_disk(state, now_ms);
     }
 
-    /// There is no room for what a flush writes beside the records: it is tried again from time to
-    /// time, and said once.
+    /// Schedules a retry when the disk is too full for a flush's auxiliary files. Warns only once.
     fn postpone(
         &self,
         partition: &Partition,
@@ -256,7 +249,7 @@ impl Flusher {
         self.call_after(ROOM_PAUSE, "flush again", partition.me.clone(), Self::try_again);
     }
 
-    /// The time has come to look whether there is room.
+    /// Retries a flush that was postponed on a full disk.
     fn try_again(&self, partition: &Partition, now_ms: i64) {
         let mut state = partition.lock();
         state.flushing.postponed = false;
@@ -265,7 +258,7 @@ impl Flusher {
         self.start(partition, wanted);
     }
 
-    /// Whether recovery points have moved over `bytes` since this was last the case.
+    /// Whether recovery points have advanced by at least `bytes` since this last returned true.
     pub(crate) fn have_recovery_points_moved(&self, bytes: u64) -> bool {
         let have_moved = self.unwritten_bytes.load(Ordering::Relaxed) >= bytes;
         if have_moved {

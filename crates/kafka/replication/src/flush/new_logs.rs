@@ -1,5 +1,4 @@
-//! Bringing the files of new logs onto the disk. Without that, those of topics that nobody writes to
-//! would all be left to the stop of the node.
+//! Flushes new logs. Otherwise those of idle topics would all have to be flushed at shutdown.
 
 use std::sync::{Arc, Weak};
 
@@ -8,8 +7,8 @@ use log::{FlushJob, LogDir};
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// So many new logs are flushed one by one. For more of them the whole file system is told to write
-/// what it has, which takes the disk no longer than a few files.
+/// Up to this many new logs are flushed individually. For more, the whole file system is synced,
+/// which takes no longer than syncing a few files.
 pub(crate) const ONE_BY_ONE: usize = 500;
 
 impl Replicas {
@@ -20,8 +19,8 @@ impl Replicas {
         match new.len() {
             0..=ONE_BY_ONE => partitions.for_each(|partition| partition.flush_all()),
             _ => {
-                // Those with records by now would each take several syncs. The one for the others
-                // brings their names onto the disk, too.
+                // Skip logs that have records by now: each would take several syncs, and the file
+                // system sync persists their directory entries too.
                 let empty = partitions.filter(|it| it.lock().log.is_empty_and_unflushed());
                 flush_together(empty, self.env().clock().wall_ms());
             }
@@ -57,8 +56,8 @@ pub(crate) fn flush_together(partitions: impl Iterator<Item = Arc<Partition>>, n
 }
 
 impl Partition {
-    /// The flush of a log that is new and empty: only the names of its files are to be brought onto
-    /// the disk. One with records is flushed in the background.
+    /// Returns the flush job of a new, empty log, which only syncs directory entries. A log with
+    /// records is flushed in the background instead.
     fn flush_of_names(self: Arc<Self>, now_ms: i64) -> Option<(Arc<Self>, FlushJob)> {
         let mut state = self.lock();
         state.flushing.want_all();

@@ -27,10 +27,10 @@ fn one_timer_waits_for_what_is_left_of_flush_ms() {
     assert!(left <= Duration::from_millis(FLUSH_MS as u64));
     assert_eq!(next_timer(&mut state, now_ms), Some(left));
     assert_eq!(next_timer(&mut state, now_ms), None, "one runs already");
-    // It wakes too early, since the clock was set back: it waits for the rest, and not for nothing.
+    // The timer fires early because the clock was set back: it is set for the remaining time.
     state.flushing.timed = false;
     assert_eq!(next_timer(&mut state, deadline_ms - 1), Some(Duration::from_millis(1)));
-    // What is wanted or under way is what a timer would ask for.
+    // A pending or running flush makes the timer redundant.
     for (records, running) in [(true, false), (false, true)] {
         (state.flushing.timed, state.flushing.records) = (false, records);
         state.flushing.running = running;
@@ -77,15 +77,14 @@ fn a_flush_without_room_is_tried_again_by_itself() {
     assert!(!world.partition.lock().flushing.no_room);
 }
 
-/// Kafka-storage 4.4: a start after a crash begins where the checkpoint says, so it is written when
-/// there is much that it does not tell of.
+/// Crash recovery starts at the checkpoint, so it is rewritten when far behind (kafka-storage 4.4).
 #[test]
 fn what_a_checkpoint_does_not_tell_of_is_counted() {
     let world = World::new();
     world.append();
     let size = world.partition.lock().log.unflushed_bytes();
     let flusher = &world.partition.context.flusher;
-    // Records alone are synced: the recovery point stays, for the sake of the indexes.
+    // Syncing only records does not advance the recovery point, which also covers the indexes.
     for (everything, moved) in [(false, false), (true, true)] {
         let wanted = {
             let mut state = world.partition.lock();

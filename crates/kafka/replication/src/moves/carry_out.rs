@@ -1,4 +1,4 @@
-//! The driver of moves: does what the phase says, off the request path.
+//! Drives replica moves through their phases, off the request path.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use super::{DirectorySettings, Move};
 use crate::partition::{Parked, Visibility};
 use crate::replicas::Replicas;
 
-/// A move into a full directory looks this often whether there is room.
+/// The retry interval for a move into a full directory.
 const ROOM_PAUSE: Duration = Duration::from_secs(1);
 
 impl Replicas {
-    /// Carries out moves one after the other until the task is dropped. As many of this run as
-    /// replicas are to move at a time (`num.replica.alter.log.dirs.threads`).
+    /// Runs moves sequentially until the task is dropped. There is one such task per concurrent
+    /// move (`num.replica.alter.log.dirs.threads`).
     pub async fn carry_out_moves(self: Arc<Self>) {
         loop {
             let next = self.moves.next().await;
@@ -77,7 +77,7 @@ impl Replicas {
 
     async fn copy_some(self: &Arc<Self>, a: &Move) -> Result<Copied, MoveError> {
         let settings = self.directory_settings();
-        // What one second allows, so that a low limit does not come in bursts.
+        // Copy at most one second's quota, so that a low limit does not cause bursts.
         let limit = u32::try_from(settings.move_bytes_per_second_max).unwrap_or(u32::MAX);
         let bytes_max = settings.copy_bytes_max.min(limit).max(1);
         let (partition, number) = (Arc::clone(&a.partition), a.number);
@@ -85,7 +85,7 @@ impl Replicas {
         self.env().blocking(move || copy_some(&partition, number, bytes_max, now_ms)).await
     }
 
-    /// Waits until records come, the controller answers, or the move is ended.
+    /// Waits until records arrive, the controller responds, or the move is cancelled.
     async fn wait(&self, a: &Move, answer: &mut Option<oneshot::Receiver<()>>) -> Option<Event> {
         let parked = Parked::new(1);
         a.partition.await_data(Visibility::LogEnd, &parked);
@@ -119,7 +119,7 @@ impl Replicas {
         })
     }
 
-    /// After the swap: names that are there to stay, checkpoints that are true again.
+    /// After the swap, syncs both log directories and rewrites their checkpoints.
     async fn clean_up(self: &Arc<Self>, a: &Move, Done { old, pause }: Done) {
         let (replicas, partition) = (Arc::clone(self), &a.partition);
         let (from, to) = (old.dir().clone(), a.target.clone());
@@ -140,8 +140,7 @@ impl Replicas {
         self.env().blocking(clean_up).await;
     }
 
-    /// Counts what was moved and waits as long as the limit asks for. A limit that changes is seen
-    /// within a sample.
+    /// Records `bytes` and sleeps as the throttle requires. A new limit applies within one sample.
     async fn slow_down(&self, bytes: u64) {
         let mut bytes = bytes;
         loop {
@@ -162,8 +161,8 @@ impl Replicas {
         }
     }
 
-    /// A move that cannot go on: a copy in a failed directory is left behind, any other waits to
-    /// be asked for again.
+    /// Abandons a failed move. A future replica in an offline directory is detached; any other is
+    /// kept until the move is requested again.
     fn give_up(&self, a: &Move, error: &MoveError) {
         tracing::error!("cannot move {:?} to {}: {error}", a.partition, a.target.path().display());
         let mut guard = a.partition.future.lock();
@@ -182,10 +181,10 @@ impl Replicas {
 }
 
 impl Move {
-    /// Tells the controller the new directory.
+    /// Sends the new directory assignment to the controller.
     fn assign(&self) -> Result<oneshot::Receiver<()>, MoveError> {
         let (accept, accepted) = oneshot::channel();
-        // Under the lock: who ends the move takes the assignment back, later than it is made.
+        // Assign under the lock, so that a cancellation's revert is queued after this assignment.
         let mut guard = self.partition.future.lock();
         match guard.as_mut() {
             Some(copy) if copy.number == self.number => copy.is_assigned = true,
@@ -203,7 +202,7 @@ impl DirectorySettings {
     }
 }
 
-/// Whether the controller has accepted the assignment; taken only once it has answered.
+/// Returns whether the controller accepted the assignment. Clears `answer` only on completion.
 async fn accepted(answer: &mut Option<oneshot::Receiver<()>>) -> bool {
     let accepted = match answer.as_mut() {
         Some(receiver) => receiver.await.is_ok(),

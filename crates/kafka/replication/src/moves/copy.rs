@@ -1,4 +1,4 @@
-//! The steps of a move. Each waits for the disk and belongs off the request path.
+//! The steps of a move. Each blocks on disk I/O and must run off the request path.
 
 use std::io;
 use std::time::Duration;
@@ -11,35 +11,33 @@ use super::future_replica::Copy;
 use crate::flush::UNFLUSHED_BYTES_MAX;
 use crate::partition::{Partition, State};
 
-/// As much as may be copied while appends wait. Reading and writing it within the page cache takes
-/// a fraction of a millisecond.
+/// The most that is copied while appends are blocked. Within the page cache, this takes a fraction
+/// of a millisecond.
 const TAIL_BYTES_MAX: u32 = 256 << 10;
 
-/// The future replica obeys the log it copies, whatever leads.
+/// The future replica accepts the current log's batches regardless of their leader epoch.
 const ANY_LEADER_EPOCH: i32 = i32::MAX;
 
-/// What a step of copying did.
+/// The result of one copy step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Copied {
     /// Bytes of records.
     pub(crate) bytes: u64,
-    /// Whether the copy had all that the log had then.
+    /// Whether the future log had reached the end of the current log.
     pub(crate) caught_up: bool,
 }
 
-/// What became of a swap.
 #[derive(Debug)]
 pub(crate) enum Swapped {
-    /// The copy is in use.
+    /// The future log is now the current log.
     Done(Done),
-    /// Too much has come in between.
+    /// The future log has diverged or is too far behind.
     Behind,
 }
 
-/// A swap that was done.
 #[derive(Debug)]
 pub(crate) struct Done {
-    /// The log that was in use.
+    /// The log that was replaced.
     pub(crate) old: Box<Log>,
     /// How long appends had to wait.
     pub(crate) pause: Duration,
@@ -48,22 +46,22 @@ pub(crate) struct Done {
 /// Why a step was not done.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MoveError {
-    /// The move was ended by somebody else.
+    /// The move was cancelled or replaced.
     #[error("the replica move has ended")]
     Ended,
-    /// The log in use cannot be read.
+    /// The current log cannot be read.
     #[error("cannot read the replica: {0}")]
     Source(log::Error),
-    /// The records of the log in use cannot be read from their file.
+    /// The current log's records cannot be read from their file.
     #[error("cannot read the replica: {0}")]
     Records(io::Error),
-    /// The copy cannot be written.
+    /// The future log cannot be written.
     #[error("cannot write the future replica: {0}")]
     Target(log::Error),
 }
 
 impl MoveError {
-    /// Whether the move can go on once there is room on the disk.
+    /// Whether the move can resume once disk space is available.
     pub(crate) fn is_for_want_of_space(&self) -> bool {
         matches!(self, Self::Target(error) if error.is_for_want_of_space())
     }
@@ -91,14 +89,13 @@ pub(crate) fn copy_some(
         partition.context.behind.logs_changed();
     }
     if has_moved_start {
-        // Somebody may wait for records to be deleted here as well.
+        // A DeleteRecords request may be waiting for the future log's start offset.
         partition.waiters.wake_all();
     }
     Ok(Copied { bytes: bytes.len() as u64, caught_up })
 }
 
-/// Lets the copy take the place of the log, if what is missing in it is little. Appends wait
-/// for this; reads go on.
+/// Promotes the future log if it has nearly caught up. Blocks appends, but not reads.
 pub(crate) fn swap(
     partition: &Partition,
     number: u64,
@@ -122,19 +119,19 @@ pub(crate) fn swap(
         return Ok(Swapped::Behind);
     }
     if state.log.settings().sync_appends {
-        // Producers were told that it is on the disk.
+        // These records were acknowledged as durable.
         let job = future.sync(now_ms);
         run(future, job)?;
     }
     dirs.promote(&mut state.log, future).map_err(MoveError::Target)?;
-    // Readers that find their log closed look here again, so the new one comes first.
+    // Readers retry when their log is closed, so publish the new log before closing the old one.
     partition.view.set_reader(state.log.reader());
     let Some(copy) = partition.future.detach(guard) else {
         return Err(MoveError::Ended);
     };
     let Copy { log: old, .. } = *copy;
     if let Err(error) = dirs.delete(&old) {
-        // Its directory is offline now; when it comes back the metadata tells which log counts.
+        // The old directory is now offline. When it returns, the metadata decides between the logs.
         tracing::error!("cannot remove the old log of a moved replica: {error}");
     }
     state.flushing.want_all();
@@ -144,14 +141,14 @@ pub(crate) fn swap(
     Ok(Swapped::Done(Done { old: Box::new(old), pause }))
 }
 
-/// Whether `copy` has all records of the log in use and more.
+/// Whether `copy` has all records of the current log and more.
 pub(crate) fn is_prefix_of(partition: &Partition, copy: &Log) -> bool {
     let state = partition.lock();
     let (end, copied) = (state.log.log_end_offset(), copy.log_end_offset());
     copied > end && state.log.leader_epochs().common_end(end, copy.leader_epochs(), copied) == end
 }
 
-/// Cuts off what the log in use does not have (any more), and follows its start.
+/// Truncates the future log where it diverges, and restarts it if it ends below the log start.
 fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), MoveError> {
     let common = common_end(&partition.lock(), future);
     if common < future.log_end_offset() {
@@ -170,7 +167,7 @@ fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), M
         let read_state = partition.lock().log.tiered_state();
         match read_state() {
             Ok(state) => future.start_from_tiered(&state, now_ms).map_err(MoveError::Target)?,
-            // The local log start has moved again; the next step sees to that.
+            // The local log start has moved again; the next step handles that.
             Err(log::Error::MovedToTieredStorage { .. }) => {}
             Err(error) => return Err(MoveError::Source(error)),
         }
@@ -178,8 +175,8 @@ fn line_up(partition: &Partition, future: &mut Log, now_ms: i64) -> Result<(), M
     Ok(())
 }
 
-/// What follows the end of the copy, empty when it has everything. A log that starts amid a
-/// batch gives that batch whole; an empty copy then starts where the batch does.
+/// Reads the batches after the end of the future log; empty if it has caught up. If the log starts
+/// inside a batch, the whole batch is read, and an empty future log restarts at its base offset.
 fn read_on(
     partition: &Partition,
     future: &mut Log,
@@ -192,7 +189,7 @@ fn read_on(
         reader.read(ReadRequest { offset, bound, max_bytes: bytes_max, at_least_one_batch: true })
     });
     let bytes = match found {
-        // The log was cut at either end since it was looked at; the next step sees to that.
+        // The log's bounds have changed since they were checked; the next step handles that.
         Err(log::Error::OffsetOutOfRange { .. } | log::Error::MovedToTieredStorage { .. }) => {
             Bytes::new()
         }
@@ -223,7 +220,7 @@ fn append(future: &mut Log, bytes: &Bytes, now_ms: i64) -> Result<(), MoveError>
     let appended = future.append_follower(bytes, ANY_LEADER_EPOCH, now_ms);
     let appended = appended.map_err(MoveError::Target)?;
     if appended.is_none() && !bytes.is_empty() {
-        // Reads give whole batches, so the size of this one is not what was written.
+        // Reads return whole batches, so this batch's length field is corrupt.
         let reason = format!("the batch at offset {} is corrupt", future.log_end_offset());
         return Err(MoveError::Records(io::Error::new(io::ErrorKind::InvalidData, reason)));
     }

@@ -1,4 +1,4 @@
-//! The copy of a replica that is to take its place, as it hangs on the partition.
+//! The future replica of a partition: the log that replaces the current one after a move.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,47 +8,46 @@ use log::{Log, LogDir, LogReader};
 use parking_lot::{Mutex, MutexGuard};
 use wire::Uuid;
 
-/// The place for a copy; empty unless the replica is on its way to another directory.
+/// The slot for a future replica; empty unless the replica is moving to another directory.
 #[derive(Debug, Default)]
 pub(crate) struct FutureReplica {
-    /// Boxed, because next to no replica moves.
+    /// Boxed, because few replicas ever move.
     copy: Mutex<Option<Box<Copy>>>,
-    /// What others see without waiting for a step of the move.
+    /// Readable without waiting for a step of the move.
     view: ArcSwapOption<View>,
 }
 
-/// A copy and what is known of its move.
+/// A future log and the state of its move.
 #[derive(Debug)]
 pub(crate) struct Copy {
     pub(crate) log: Log,
     /// Number of the move.
     pub(crate) number: u64,
-    /// Whether somebody carries the move out, or will.
+    /// Whether the move is running or queued.
     pub(crate) is_carried_out: bool,
-    /// Whether the controller may hold that the replica is where the copy is.
+    /// Whether the controller may have assigned the replica to the future log's directory.
     pub(crate) is_assigned: bool,
 }
 
-/// A copy as others see it.
+/// A lock-free view of a future log.
 #[derive(Debug)]
 pub(crate) struct View {
     pub(crate) dir: LogDir,
     pub(crate) reader: Arc<LogReader>,
 }
 
-/// A copy in figures.
+/// The log directory, size and lag of a future replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FuturePlace {
-    /// The log directory it is in.
     pub dir: PathBuf,
-    /// The bytes of its segments.
+    /// The total size of the segments in bytes.
     pub size: u64,
-    /// How many offsets it is behind the log in use.
+    /// How many offsets the future log is behind the current log.
     pub offset_lag: i64,
 }
 
 impl FutureReplica {
-    /// Puts a copy here. There is none yet.
+    /// Attaches a future log. The slot must be empty.
     pub(crate) fn attach(&self, log: Log, number: u64, is_assigned: bool) {
         let view = View { dir: log.dir().clone(), reader: log.reader() };
         let mut copy = self.lock();
@@ -57,18 +56,18 @@ impl FutureReplica {
         self.view.store(Some(Arc::new(view)));
     }
 
-    /// Takes the copy away, with the lock held.
+    /// Removes the future log and releases the lock.
     pub(crate) fn detach(&self, mut copy: MutexGuard<'_, Option<Box<Copy>>>) -> Option<Box<Copy>> {
         self.view.store(None);
         copy.take()
     }
 
-    /// The copy; waits for the end of a step.
+    /// Locks the future log, which blocks until a running step ends.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Box<Copy>>> {
         self.copy.lock()
     }
 
-    /// The copy in figures, beside a log that ends at `log_end_offset`.
+    /// Describes the future replica, with its lag relative to `log_end_offset`.
     pub(crate) fn place(&self, log_end_offset: i64) -> Option<FuturePlace> {
         let view = self.view()?;
         Some(FuturePlace {
@@ -78,12 +77,11 @@ impl FutureReplica {
         })
     }
 
-    /// Whether the copy is in the directory with this id.
+    /// Whether the future log is in the directory with this id.
     pub(crate) fn is_in(&self, directory: Uuid) -> bool {
         self.view().is_some_and(|view| view.dir.id() == directory)
     }
 
-    /// The copy as others see it.
     pub(crate) fn view(&self) -> Option<Arc<View>> {
         self.view.load_full()
     }

@@ -1,17 +1,16 @@
-//! Moving replicas between the log directories of this broker (KIP-113, KIP-858).
+//! Moves replicas between the log directories of this broker (KIP-113, KIP-858).
 //!
-//! A move makes a *future* log in the other directory, copies into it what the log in use has, tells
-//! the controller the new directory once it has caught up, and then lets the copy take the place of
-//! the log, all while records are appended and read.
+//! A move creates a *future* log in the destination directory and copies the current log into it.
+//! Once the future log has caught up, the move reports the new directory to the controller and
+//! swaps the logs. Appends and reads continue during the move.
 //!
-//! - `request`: what AlterReplicaLogDirs asks for. What is found when the broker starts is in
-//!   `crate::replicas::start`.
-//! - `future_replica`: the copy, as it hangs on its partition. `copy`: the steps of a move.
-//! - `phase`: which step is next. `throttle`: how fast.
-//! - `carry_out`: the driver; as many of it run as replicas move at a time.
+//! - `request`: AlterReplicaLogDirs. Moves found at startup resume in `crate::replicas::start`.
+//! - `future_replica`: a partition's future log. `copy`: the steps of a move.
+//! - `phase`: the state machine. `throttle`: the rate limit.
+//! - `carry_out`: the driver, with one task per concurrent move.
 //!
-//! **Invariant:** a lock of a future replica is taken before that of its partition's state.
-//! **Invariant:** until the copy has everything, the log in use stays what it is.
+//! **Invariant:** a future replica is locked before its partition's state.
+//! **Invariant:** the current log is not replaced until the future log has all of its records.
 
 mod carry_out;
 pub(crate) mod copy;
@@ -40,7 +39,7 @@ pub use request::AlterError;
 use crate::partition::Partition;
 use throttle::Throttle;
 
-/// Settings of log directories and of moves between them, as they are now.
+/// The current settings of log directories and of moves between them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirectorySettings {
     /// `cordoned.log.dirs`: directories that get no new replicas.
@@ -61,9 +60,9 @@ pub struct DirectorySettings {
 /// Which directories get no new replicas (KIP-1066).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cordoned {
-    /// None of them does.
+    /// Every directory is cordoned.
     All,
-    /// Those at these paths do not.
+    /// The directories at these paths are cordoned.
     These(Vec<Box<Path>>),
 }
 
@@ -77,20 +76,20 @@ impl Cordoned {
     }
 }
 
-/// One replica on its way to another directory.
+/// The move of one replica to another log directory.
 #[derive(Debug)]
 pub(crate) struct Move {
     partition: Arc<Partition>,
-    /// Tells this move of the partition from earlier and later ones.
+    /// Distinguishes this move of the partition from earlier and later ones.
     number: u64,
     target: LogDir,
 }
 
-/// The moves that nobody carries out yet, and how fast all of them may go.
+/// The queue of pending moves, and the throttle that all moves share.
 #[derive(Debug, Default)]
 pub(crate) struct Moves {
-    /// By topic and partition, as Apache Kafka takes them up. At most one of a partition is of use,
-    /// the others are gone by the time they are looked at.
+    /// Ordered by topic and partition, as in Apache Kafka. At most one move per partition is live;
+    /// the others were cancelled and end when they are dequeued.
     waiting: Mutex<BTreeMap<(Str, i32, u64), Move>>,
     came: Notify,
     numbers: AtomicU64,
@@ -99,7 +98,7 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    /// A number for another move.
+    /// Allocates a unique move number.
     fn number(&self) -> u64 {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }
@@ -110,11 +109,11 @@ impl Moves {
         self.came.notify_one();
     }
 
-    /// The first of those that wait.
+    /// Waits for a pending move and dequeues it.
     async fn next(&self) -> Move {
         loop {
             if let Some((_, next)) = self.waiting().pop_first() {
-                // There may be others for others.
+                // Wake another task, since more moves may be pending.
                 self.came.notify_one();
                 return next;
             }
@@ -130,7 +129,7 @@ impl Moves {
         self.throttle.lock()
     }
 
-    /// Milliseconds since the first time somebody asked.
+    /// Milliseconds since the first call.
     fn elapsed_ms(&self, now: Instant) -> u64 {
         let mut began = self.began.lock();
         let began = *began.get_or_insert(now);

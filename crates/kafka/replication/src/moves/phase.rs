@@ -1,42 +1,39 @@
-//! Which step of a move is next.
+//! The state machine of a move.
 
-/// How far a move has come in the eyes of the controller, which must know of the new directory
-/// before the copy is used (KIP-858): were it told later, it would take the replica for online
-/// while its new directory has failed.
+/// The state of a move's directory assignment. The controller must know the new directory before
+/// the swap (KIP-858), or it would consider the replica online after that directory has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Phase {
-    /// The controller has not been told.
+    /// The assignment has not been sent.
     #[default]
     Copying,
-    /// It has been told and has not answered yet.
+    /// The assignment was sent, and the response is pending.
     Assigning,
-    /// It has written the new directory down.
+    /// The controller has committed the assignment.
     Assigned,
 }
 
-/// What happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// A piece was copied, and there is more.
+    /// A chunk was copied, and more remains.
     Behind,
-    /// The copy has all that the log had just now.
+    /// The future log has reached the end of the current log.
     CaughtUp,
-    /// The controller has written the new directory down.
+    /// The controller has committed the assignment.
     Accepted,
-    /// The controller will not answer: another directory was told in between.
+    /// No response will come, because a later assignment replaced this one.
     Superseded,
 }
 
-/// What is to be done next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Copy a piece.
+    /// Copy a chunk.
     Copy,
-    /// Tell the controller, then copy.
+    /// Send the assignment to the controller, then copy.
     Assign,
     /// Wait for the controller or for new records, then copy.
     Wait,
-    /// Let the copy take the place of the log; copy if too much has come in between.
+    /// Promote the future log, or keep copying if it has fallen too far behind.
     Swap,
 }
 

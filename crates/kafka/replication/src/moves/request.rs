@@ -1,4 +1,4 @@
-//! AlterReplicaLogDirs: a replica is to be in another directory (kafka-semantics 206).
+//! AlterReplicaLogDirs: starts and cancels replica moves (kafka-semantics 206).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::error::LookupError;
 use crate::partition::Partition;
 use crate::replicas::Replicas;
 
-/// Directories of partitions that are not here yet are remembered for this many at most.
+/// The most preferred directories that are kept for partitions not yet on this broker.
 const PREFERRED_MAX: usize = 100_000;
 
 /// Why a replica does not move.
@@ -20,28 +20,25 @@ pub enum AlterError {
     /// The name of the topic does not fit into that of a future directory.
     #[error("the topic name is too long for the directory name of a future replica")]
     TopicNameTooLong,
-    /// It is none of this broker's directories.
     #[error("the directory is not in log.dirs")]
     NoSuchDirectory,
-    /// The directory failed.
     #[error("the log directory is offline")]
     DirectoryOffline,
-    /// The directory gets no new replicas, not even back one that is there.
+    /// The directory is cordoned. This also applies to a replica that is already in it.
     #[error("the log directory is in cordoned.log.dirs")]
     DirectoryCordoned,
-    /// The replica is not here. Unless its directory failed, it will be put where it was asked for
-    /// once it comes.
+    /// The replica is offline, or not on this broker. In the latter case the requested directory is
+    /// used when the replica is created.
     #[error(transparent)]
     Lookup(#[from] LookupError),
-    /// The future log cannot be made, or the one that was there cannot be removed.
+    /// The future log cannot be created, or the previous one cannot be removed.
     #[error(transparent)]
     Log(#[from] log::Error),
 }
 
 impl Replicas {
-    /// Begins to move a replica to the directory at `path`, an absolute one; ends a move to
-    /// another directory. Nothing happens when it is there, or on its way there. Waits for the
-    /// disk.
+    /// Starts moving a replica to the absolute `path`, and cancels any move to another directory.
+    /// No move starts if the replica is already there or moving there. Blocks on disk I/O.
     ///
     /// # Errors
     /// See [`AlterError`].
@@ -86,7 +83,7 @@ impl Replicas {
         }
     }
 
-    /// Ends a move: the copy is removed, and the controller learns where the replica is.
+    /// Cancels a move: deletes the future log and reverts its directory assignment.
     pub(crate) fn end_move(&self, partition: &Partition) -> Result<(), log::Error> {
         let guard = partition.future.lock();
         let Some(copy) = partition.future.detach(guard) else { return Ok(()) };
@@ -99,7 +96,7 @@ impl Replicas {
             partition.context.assign_directory(partition, partition.dir().id(), None);
         }
         if copy.log.dir().is_offline() {
-            // Nothing can be done to it; it is looked at again at the next start.
+            // The future log cannot be deleted now; the next startup handles it.
             return Ok(());
         }
         let deleted = self.dirs().delete(&copy.log);
@@ -122,7 +119,7 @@ impl Replicas {
         });
         match existing {
             Some((_, false)) => {}
-            // What stood in its way may be gone.
+            // Retry an abandoned move: the cause of its failure may be gone.
             Some((number, true)) => {
                 self.moves.add(Move { partition: partition.clone(), number, target: dir })
             }
@@ -142,8 +139,8 @@ impl Replicas {
         Ok(())
     }
 
-    /// Attaches a copy and has the move carried out. `is_assigned` tells whether the controller
-    /// holds already that the replica is in that directory.
+    /// Attaches a future log and queues the move. `is_assigned` is whether the controller has
+    /// already assigned the replica to that directory.
     pub(crate) fn start_move(&self, partition: &Arc<Partition>, log: Log, is_assigned: bool) {
         let number = self.moves.number();
         let target = log.dir().clone();
@@ -162,7 +159,7 @@ impl Replicas {
 }
 
 impl Cordoned {
-    /// Directories from `cordoned.log.dirs`: `*` alone means all.
+    /// Parses `cordoned.log.dirs`, in which an entry `*` means all directories.
     pub fn of_setting(dirs: &[String]) -> Self {
         if dirs.iter().any(|dir| dir == "*") {
             return Self::All;

@@ -21,7 +21,7 @@ use crate::throttles::Throttles;
 
 const NOW: i64 = 1_800_000_000_000;
 
-/// A partition in the first of two directories, on its way to the second.
+/// A partition in the first of two directories, moving to the second.
 struct World {
     sim: Sim,
     env: Env,
@@ -73,7 +73,7 @@ impl World {
         append(&mut self.partition.lock().log, count, epoch);
     }
 
-    /// Copies until there is nothing left; where the copy ends then.
+    /// Copies until the future log has caught up, and returns its end offset.
     fn copy_all(&self) -> i64 {
         while !copy_some(&self.partition, 0, 300, NOW).unwrap().caught_up {}
         self.copy_end()
@@ -138,7 +138,7 @@ fn what_the_replica_cuts_off_is_cut_off_the_copy() {
     assert_eq!(world.copy_all(), 20);
     world.partition.lock().log.truncate_to(10, NOW).unwrap();
     assert_eq!(world.copy_all(), 10);
-    // The replica was cut and went on with other records, beyond where the copy ends.
+    // The replica is truncated, then grows past the future log's end with different records.
     (0..4).for_each(|_| world.append(5, 3));
     assert_eq!(world.copy_all(), 30);
     world.partition.lock().log.truncate_to(15, NOW).unwrap();
@@ -153,7 +153,7 @@ fn a_copy_whose_end_is_not_that_of_the_replica_any_more_is_not_used() {
     world.append(5, 0);
     world.append(5, 3);
     assert_eq!(world.copy_all(), 10);
-    // As many records as before, but others.
+    // The same end offset as before, but different records.
     world.partition.lock().log.truncate_to(5, NOW).unwrap();
     world.append(5, 4);
     assert!(matches!(swap(&world.partition, 0, &world.dirs, NOW), Ok(Swapped::Behind)));
@@ -171,7 +171,7 @@ fn a_log_that_starts_amid_a_batch_is_copied_from_that_batch_on() {
     let start = world.partition.future.lock().as_ref().unwrap().log.log_start_offset();
     assert_eq!(start, 7);
     assert_eq!(world.copied_bytes(), bytes(&world.partition.lock().log));
-    // The copy ends before the start: it starts over there.
+    // The future log ends below the log start offset, so it restarts there.
     world.append(5, 0);
     world.append(5, 0);
     world.partition.lock().log.advance_log_start_offset(27).unwrap();
@@ -209,7 +209,7 @@ fn a_reader_goes_on_with_the_log_that_took_the_place_of_its_own() {
         let request =
             ReadRequest { offset: 0, bound: 5, max_bytes: 1_000, at_least_one_batch: true };
         if reader.read(request).is_ok() && world.partition.future().is_some() {
-            // The swap comes between looking for the log and reading it.
+            // The swap happens between loading the reader and using it.
             assert!(matches!(swap(&world.partition, 0, &world.dirs, NOW), Ok(Swapped::Done(_))));
         }
         reader.read(request)
@@ -229,7 +229,7 @@ fn records_deleted_while_the_log_changes_its_directory_stay_deleted() {
     world.copy_all();
     let deleted = world.sim.block_on(async {
         let deletion = crate::delete_records(&world.env, vec![(Arc::clone(partition), 3)]);
-        // Comes after the deletion has looked where the log is.
+        // Runs after the deletion has looked up the log's directory.
         let swap = async { swap(partition, 0, &world.dirs, NOW) };
         let (deleted, swapped) = tokio::join!(deletion, swap);
         assert!(matches!(swapped, Ok(Swapped::Done(_))));

@@ -1,4 +1,4 @@
-//! How fast replicas move: Apache Kafka's measure of a rate, over a window of samples.
+//! A byte rate throttle, measured over a window of samples as in Apache Kafka.
 
 use std::collections::VecDeque;
 
@@ -17,14 +17,13 @@ struct Sample {
     bytes: u64,
 }
 
-/// Bytes moved of late. Time is ms from any beginning.
+/// Samples of recently transferred bytes. Times are in ms from an arbitrary origin.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     samples: VecDeque<Sample>,
 }
 
 impl Throttle {
-    /// Takes note of bytes that were moved.
     pub(crate) fn record(&mut self, bytes: u64, now_ms: u64, window: Window) {
         match self.samples.back_mut() {
             Some(sample) if now_ms.saturating_sub(sample.began_ms) < window.sample_ms => {
@@ -36,7 +35,7 @@ impl Throttle {
     }
 
     /// How long to wait, in ms, until the rate is at most `bytes_per_second`; 0 when it is. Not
-    /// longer than a sample, since by then the limit may be another one.
+    /// longer than a sample, since by then the limit may have changed.
     pub(crate) fn pause_ms(&mut self, bytes_per_second: u64, now_ms: u64, window: Window) -> u64 {
         self.forget(now_ms, window);
         let Some(oldest) = self.samples.front() else { return 0 };

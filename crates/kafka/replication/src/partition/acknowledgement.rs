@@ -1,4 +1,4 @@
-//! What an append answers, and what its acknowledgement waits for.
+//! The result of an append, and the wait for its acknowledgement.
 
 use std::pin::pin;
 
@@ -8,36 +8,35 @@ use replica::{CommitStatus, Refusal};
 use super::Partition;
 use crate::error::AppendError;
 
-/// What became of an append.
+/// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
     /// Offset of the first record.
     pub base_offset: i64,
-    /// The append time where the topic uses that, else -1.
+    /// The append time if the topic uses `LogAppendTime`, otherwise -1.
     pub log_append_time_ms: i64,
     /// First offset of the log.
     pub log_start_offset: i64,
-    /// What its acknowledgement waits for.
     pub awaits: Awaited,
 }
 
 /// What an acknowledgement waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Awaited {
-    /// That everything before this offset is there...
+    /// The offset below which all records must be replicated or flushed.
     pub end_offset: i64,
-    /// ... as long as this broker has led without a break since the epoch it was appended in.
+    /// The epoch of the append. This broker must have been the leader ever since.
     pub leader_epoch: i32,
-    /// The other in-sync replicas (acks=all).
+    /// Whether to wait for the other in-sync replicas (acks=all).
     pub replicas: bool,
-    /// The disk (`flush.messages`).
+    /// Whether to wait for a flush (`flush.messages`).
     pub disk: bool,
-    /// Whether the wait ends when this broker is isolated: others may lead by now.
+    /// Whether the wait fails when this broker is isolated, since there may be a new leader.
     pub unless_isolated: bool,
 }
 
 impl Partition {
-    /// Waits for what the acknowledgement of an append awaits.
+    /// Waits until an append can be acknowledged.
     ///
     /// # Errors
     /// [`AppendError::TimedOut`] at the deadline; [`AppendError::NotEnoughReplicasAfterAppend`];
@@ -52,7 +51,7 @@ impl Partition {
         self.acknowledged_before(awaited, env.sleep_until(deadline)).await
     }
 
-    /// The same with the time-out as `over`.
+    /// Waits until an append can be acknowledged, and times out when `over` completes.
     ///
     /// # Errors
     /// As [`acknowledged`](Self::acknowledged).
@@ -96,7 +95,7 @@ impl Awaited {
         }
     }
 
-    /// `None` as long as it has to wait.
+    /// The result of the wait, or `None` while it is pending.
     fn outcome(self, partition: &Partition) -> Option<Result<(), AppendError>> {
         let state = partition.lock();
         let Self { end_offset, leader_epoch: requested, replicas, disk, unless_isolated } = self;

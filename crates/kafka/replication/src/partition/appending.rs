@@ -1,4 +1,4 @@
-//! What a leader appends: batches of clients and coordinators, and the ends of transactions.
+//! Leader appends: batches from clients and coordinators, and transaction markers.
 
 use parking_lot::MutexGuard;
 use records::{StampedBatch, ValidBatch};
@@ -8,7 +8,7 @@ use tier::METADATA_TOPIC;
 use super::{ALL, Appended, Partition, State, TransactionalBatch, Visibility, transactions};
 use crate::error::AppendError;
 
-/// Who appends, and what that asks for.
+/// The origin of an append and its requirements.
 struct Appender {
     origin: AppendOrigin,
     acks: i16,
@@ -43,8 +43,8 @@ impl Partition {
         self.append(batch, &Appender { origin, acks: ALL, leader_epoch, verified }, now_ms)
     }
 
-    /// Appends the marker that ends a transaction here, as leader; of `leader_epoch` if that
-    /// matters. It is acknowledged by [`Partition::acknowledged`], as with acks=all.
+    /// Appends the marker that ends a transaction as leader, in `leader_epoch` if one is given. It
+    /// is acknowledged by [`Partition::acknowledged`], as with acks=all.
     ///
     /// # Errors
     /// The producer or the coordinator was fenced (kafka-semantics 148), or as with any append.
@@ -67,8 +67,8 @@ impl Partition {
         self.write(state, batch, ALL, -1, now_ms)
     }
 
-    /// Begins to ask a transaction's coordinator about a batch. `None` if there is no need: the
-    /// transaction is open in this partition.
+    /// Starts verifying a batch with its transaction coordinator. Returns `None` if the transaction
+    /// is already open in this partition.
     ///
     /// # Errors
     /// [`replica::Refusal::NotLeaderOrFollower`]; a producer that was fenced.
@@ -93,7 +93,7 @@ impl Partition {
         self.admit_writer("")?;
         let is_of_client = by.origin == AppendOrigin::Client;
         if is_of_client && by.acks == ALL && self.is_isolated() && state.replica.needs_others() {
-            // Those who would have to acknowledge it may follow another leader.
+            // The other in-sync replicas may be following a new leader.
             return Err(Refusal::NotLeaderOrFollower.into());
         }
         let header = batch.header();
@@ -103,7 +103,7 @@ impl Partition {
             if let ProducerCheck::Duplicate(earlier) = check {
                 let disk = log.is_flush_due() && earlier.last_offset >= log.synced_offset();
                 let offsets = (earlier.base_offset(), earlier.last_offset);
-                // Apache Kafka tells the batch's own timestamp here, whatever kind the topic uses.
+                // Apache Kafka returns the batch's timestamp here, for either timestamp type.
                 return Ok(state.appended(offsets, by.acks, earlier.timestamp, disk));
             }
         }
@@ -115,7 +115,7 @@ impl Partition {
         self.write(state, batch, by.acks, log_append_time, now_ms)
     }
 
-    /// Writes a batch that may be appended, and tells those who wait for it.
+    /// Writes an admitted batch and wakes the waiters.
     fn write(
         &self,
         mut state: MutexGuard<'_, State>,
@@ -148,7 +148,7 @@ impl Partition {
         self.context.flusher.start(self, wanted);
         let bytes = Some(info.size as u64);
         self.waiters.data_visible(Visibility::LogEnd, bytes);
-        // A marker lets readers of what is committed see a whole transaction.
+        // A marker can make a whole transaction visible to `read_committed` consumers.
         self.tell(published, bytes.filter(|_| !is_control));
         self.context.propose(self, outcome.proposal);
         Ok(appended)

@@ -1,8 +1,7 @@
-//! Which of a reader's many partitions have changed since it looked at them last.
+//! Tracks which of a reader's partitions have changed since its last fetch.
 //!
-//! A follower reads thousands of partitions again and again, and next to none of them has changed.
-//! Each of its [`Subscription`]s stays with a partition, which notes its changes there; so a fetch
-//! costs what has changed, not what exists.
+//! A follower fetches thousands of partitions repeatedly, and few of them change. Each partition
+//! reports changes to its [`Subscription`]s, so a fetch pays only for the changed partitions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,7 +16,7 @@ pub struct Changes {
     wake: Notify,
 }
 
-/// The interest of one reader in one partition.
+/// One reader's subscription to the changes of one partition.
 #[derive(Debug)]
 pub struct Subscription {
     changes: Arc<Changes>,
@@ -27,8 +26,8 @@ pub struct Subscription {
 }
 
 impl Changes {
-    /// Takes the numbers of the partitions that have changed since the last call. What changes from
-    /// now on is noted again, so the partitions must be looked at after this call.
+    /// Takes the numbers of the partitions that have changed since the last call. Read the
+    /// partitions after this call, so that no change is missed.
     pub fn take(&self) -> Vec<u64> {
         let changed = std::mem::take(&mut *self.lock());
         let number = |subscription: Arc<Subscription>| {
@@ -50,7 +49,7 @@ impl Changes {
 }
 
 impl Subscription {
-    /// An interest whose changes go to `changes` under a number of the reader's.
+    /// Creates a subscription that reports to `changes` under the reader's `number`.
     pub fn new(changes: &Arc<Changes>, number: u64) -> Arc<Self> {
         let (changes, number) = (Arc::clone(changes), AtomicU64::new(number));
         Arc::new(Self { changes, number, is_noted: AtomicBool::new(false) })
@@ -61,7 +60,7 @@ impl Subscription {
         self.number.store(number, Ordering::Relaxed);
     }
 
-    /// The partition has changed; `wakes` if the reader should look at once.
+    /// Marks the partition as changed, and wakes the reader if `wakes`.
     pub(super) fn note(self: &Arc<Self>, wakes: bool) {
         if !self.is_noted.swap(true, Ordering::AcqRel) {
             self.changes.lock().push(Arc::clone(self));

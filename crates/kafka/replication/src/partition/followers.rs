@@ -1,5 +1,4 @@
-//! What a leader does with the fetches of its followers, and how the ISR follows from them
-//! (kafka-semantics C).
+//! The leader's handling of follower fetches, and the resulting ISR changes (kafka-semantics C).
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -12,9 +11,8 @@ use super::state::State;
 use crate::error::ReadError;
 
 impl Partition {
-    /// A follower has everything below the offset it fetches from. `offsets` are from before the
-    /// read, so that what is appended meanwhile does not make it look behind. Tells whether the
-    /// follower is in the ISR.
+    /// Records a follower's fetch offset, and returns whether it is in the ISR. `offsets` are from
+    /// before the read, so that concurrent appends do not make the follower appear to lag.
     pub(super) fn on_follower_fetch(
         &self,
         fetch: &FollowerFetch,
@@ -39,15 +37,15 @@ impl Partition {
         }
         self.tell(published, None);
         if has_moved_start {
-            // Somebody may wait for records to be deleted there as well.
+            // A DeleteRecords request may be waiting for this follower's log start offset.
             self.waiters.wake_all();
         }
         self.context.propose(self, outcome.proposal);
         Ok(is_in_sync)
     }
 
-    /// Gives a follower nothing for now that is throttled, unless it is in the ISR: that one must
-    /// not fall behind (KIP-73).
+    /// Withholds records from a throttled follower while the quota is exceeded. In-sync followers
+    /// are exempt, because they must not fall behind (KIP-73).
     pub(super) fn throttle_leader(&self, is_in_sync: bool, outcome: &mut ReadOutcome) {
         let bytes = outcome.bytes();
         let throttles = &self.context.throttles;
@@ -62,7 +60,7 @@ impl Partition {
         throttles.leader.record(bytes, self.context.now());
     }
 
-    /// How long this follower has to wait with its next fetch, after one of so many bytes.
+    /// How long this follower must delay its next fetch after fetching `bytes`.
     pub(crate) fn throttle_follower(&self, bytes: u64) -> Duration {
         let throttles = &self.context.throttles;
         let listed = &self.settings.load().throttled_followers;
@@ -76,8 +74,8 @@ impl Partition {
         }
     }
 
-    /// The answer that sends a consumer to a replica in its own rack, if there is a better one than
-    /// this leader (KIP-392, kafka-semantics 71).
+    /// Redirects a consumer to a preferred read replica in its rack, if there is one and this
+    /// leader is not in that rack (KIP-392, kafka-semantics 71).
     pub fn read_elsewhere(
         &self,
         ask: &ReadAsk,
@@ -108,7 +106,7 @@ impl Partition {
         Ok(preferred_read_replica.map(|_| outcome()))
     }
 
-    /// The other brokers with all records of this partition, its leader first.
+    /// The other brokers in the ISR, with the leader first.
     pub(crate) fn others_in_sync(&self) -> Vec<i32> {
         let (image, own) = (self.context.image(), self.context.throttles.node_id());
         let topic = image.topics.by_id(self.topic_id());
@@ -120,7 +118,7 @@ impl Partition {
         others
     }
 
-    /// Has somebody look at the followers from time to time, until they have everything.
+    /// Registers the partition for periodic lag checks until its followers have caught up.
     pub(super) fn watch_followers(&self) {
         let is_watched = &self.is_watched;
         if !is_watched.load(Ordering::Acquire) && !is_watched.swap(true, Ordering::AcqRel) {
@@ -128,10 +126,9 @@ impl Partition {
         }
     }
 
-    /// Looks for followers that have been behind for too long, and has it done again as long as one
-    /// lacks something.
+    /// Checks for followers that have lagged for too long, and re-registers while any is behind.
     pub(crate) fn check_followers(&self) {
-        // Before the look: what happens during it has the partition watched again.
+        // Cleared before the check, so that a concurrent append registers the partition again.
         self.is_watched.swap(false, Ordering::AcqRel);
         let mut is_settled = true;
         self.with_followers(|state, offsets, context| {
@@ -144,7 +141,7 @@ impl Partition {
         }
     }
 
-    /// Takes the controller's answer to a change of the ISR.
+    /// Applies the controller's AlterPartition response.
     pub(crate) fn on_alter_partition(&self, proposal: &IsrProposal, answer: AlterPartitionAnswer) {
         let is_refused = !matches!(answer, AlterPartitionAnswer::Committed { .. });
         let (before, after) = self.with_followers(|state, offsets, context| {
@@ -153,7 +150,7 @@ impl Partition {
         self.context.isr_changes.count(before, after, is_refused);
     }
 
-    /// Hands an event to a leader's machine; the sizes of the ISR before and after.
+    /// Runs an event of the leader's state machine. Returns the ISR size before and after.
     fn with_followers(
         &self,
         event: impl FnOnce(&mut State, LogOffsets, &replica::Context<'_>) -> Outcome,
@@ -167,7 +164,7 @@ impl Partition {
         drop(state);
         self.tell(published, None);
         if before != after {
-            // With fewer in sync than `min.insync.replicas` some wait in vain.
+            // Some waiters cannot succeed if the ISR is now below `min.insync.replicas`.
             self.waiters.wake_all();
         }
         self.context.propose(self, outcome.proposal);

@@ -1,4 +1,4 @@
-//! Tells readers that records which they have read may no longer be those of the log.
+//! Lets readers detect that records they have read may have been truncated.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,7 +13,7 @@ impl Generation {
         Self(AtomicU64::new(unused()))
     }
 
-    /// To be called under the partition's lock, before the log is cut.
+    /// Call under the partition's lock, before truncating the log.
     pub(super) fn advance(&self) {
         self.0.store(unused(), Ordering::SeqCst);
     }
@@ -25,8 +25,8 @@ fn unused() -> u64 {
 }
 
 impl Partition {
-    /// A number that changes whenever the log is cut. If it is the same before a read and at a later
-    /// time, the log still has what was read, unless retention or compaction took it.
+    /// A number that changes whenever the log is truncated. If it is the same before a read and at
+    /// a later time, the log still has what was read, unless retention or compaction removed it.
     pub fn generation(&self) -> u64 {
         self.generation.0.load(Ordering::SeqCst)
     }

@@ -14,7 +14,7 @@ use super::{ALL, Appended, Partition, Visibility};
 use crate::error::AppendError;
 
 impl Partition {
-    /// Whether a mirror link may append, or with "" anyone else. The caller holds the lock.
+    /// Checks that the mirror `link` ("" for other writers) may append. The caller holds the lock.
     pub(super) fn admit_writer(&self, link: &str) -> Result<(), AppendError> {
         match self.settings.load().mirror_link.as_str() {
             own if own == link => Ok(()),
@@ -88,7 +88,7 @@ impl Partition {
             return Ok(state.appended((end, end - 1), ALL, -1, false));
         }
         state.log.dir().admit(batches.len())?;
-        // After an error a part may be in the log, of which followers and readers must learn too.
+        // A failed append may have written some batches, which must be published too.
         let result = state.log.append_follower(batches, leader_epoch, now_ms);
         let rolled = !matches!(result, Ok(Some(info)) if !info.rolled);
         let awaits_disk = state.note_append(rolled);

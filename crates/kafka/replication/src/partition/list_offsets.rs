@@ -1,4 +1,4 @@
-//! Looking up offsets by time or by name (kafka-semantics 79, 80).
+//! ListOffsets: looks up offsets by timestamp or by name (kafka-semantics 79, 80).
 
 use std::pin::Pin;
 
@@ -28,16 +28,14 @@ pub enum OffsetSpec {
     Timestamp(i64),
 }
 
-/// A look-up.
+/// A ListOffsets request for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ListAsk {
-    /// Which offset.
     pub spec: OffsetSpec,
-    /// How far the asker may see.
     pub visibility: Visibility,
-    /// The leader epoch the asker knows.
+    /// The leader epoch that the client knows.
     pub current_leader_epoch: Option<i32>,
-    /// Whether only the leader may answer.
+    /// Whether only the leader may serve the request.
     pub leader_only: bool,
 }
 
@@ -102,7 +100,7 @@ pub(super) fn find(partition: &Partition, ask: &ListAsk) -> Result<Listed, ReadE
             Some(timestamp) => reader.offset_for_timestamp(timestamp),
             None => reader.offset_of_max_timestamp(),
         })?;
-        // A segment may have left the disk during the search.
+        // A local segment may have been deleted during the search.
         if is_local() {
             return Ok(Listed::Now(visible(found)));
         }

@@ -11,14 +11,12 @@ use wire::FileRange;
 use super::state::{Published, State};
 use super::waiters::Visibility;
 
-/// What a fetch wants of one partition.
+/// A fetch request for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadAsk {
-    /// First offset wanted.
     pub offset: i64,
-    /// Bytes wanted at most.
     pub max_bytes: u32,
-    /// Give the first batch whole whatever its size.
+    /// Whether to return the first batch even if it exceeds `max_bytes`.
     pub at_least_one_batch: bool,
     /// How far the reader may see.
     pub visibility: Visibility,
@@ -28,48 +26,43 @@ pub struct ReadAsk {
     pub last_fetched_epoch: Option<i32>,
     /// The follower that reads; `None` for consumers.
     pub follower: Option<ReplicaFetch>,
-    /// Whether a follower may answer, too (KIP-392).
+    /// Whether a follower may serve the fetch (KIP-392).
     pub from_any_replica: bool,
 }
 
-/// What a follower says of itself with each fetch.
+/// The state that a follower sends with each fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaFetch {
-    /// Its node id.
+    /// The follower's node ID.
     pub id: i32,
-    /// The epoch of its broker, -1 if it tells none.
+    /// The follower's broker epoch, or -1 if it sent none.
     pub broker_epoch: i64,
-    /// Its log start offset.
     pub log_start_offset: i64,
 }
 
 impl ReplicaFetch {
-    /// As its leader's machine takes it: the follower has everything below `fetch_offset`.
+    /// Converts to the state machine's event: the follower has all records below `fetch_offset`.
     pub(super) fn at(self, fetch_offset: i64) -> FollowerFetch {
         let Self { id: replica_id, broker_epoch, log_start_offset } = self;
         FollowerFetch { replica_id, fetch_offset, log_start_offset, broker_epoch }
     }
 }
 
-/// What a read found.
+/// The result of a read, with the partition's offsets at the time of the read.
 #[derive(Debug)]
 pub struct ReadOutcome {
-    /// The batches, as a stretch of a file.
+    /// The file range that holds the batches.
     pub range: Option<FileRange>,
     /// See [`log::ReadResult::left_out`].
     pub left_out: u32,
-    /// As of the read.
     pub high_watermark: i64,
-    /// As of the read.
     pub last_stable_offset: i64,
-    /// As of the read.
     pub log_start_offset: i64,
-    /// Where the reader's log parts from this one; then there is no data.
+    /// Where the reader's log diverges from this one; then there is no data.
     pub diverging_epoch: Option<EpochEndOffset>,
-    /// For readers of committed records: the aborted transactions in the range.
+    /// For `read_committed` consumers: the aborted transactions in the range.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
-    /// For followers: it has everything and is in the ISR, so there is nothing to do for it until
-    /// the partition changes.
+    /// Whether the follower is caught up and in the ISR, so it needs no read until the next change.
     pub is_settled: bool,
     /// For a consumer at the end of what it may see: the partition's event count before the read.
     pub(super) caught_up_at: Option<u64>,
@@ -94,7 +87,7 @@ impl ReadOutcome {
         self.range.as_ref().map_or(0, |range| range.len)
     }
 
-    /// Bytes that count towards the fewest that the reader waits for.
+    /// Bytes that count towards the fetch's `min_bytes`.
     pub fn bytes_found(&self) -> u64 {
         self.range.as_ref().map_or(0, |range| range.len + u64::from(self.left_out))
     }
@@ -142,7 +135,7 @@ impl LogView {
         self.reader.load().size_and_segments()
     }
 
-    /// The offset below which such a reader may see (kafka-semantics 45, 72, 78).
+    /// The exclusive end offset for readers with this visibility (kafka-semantics 45, 72, 78).
     pub(super) fn end_for(&self, visibility: Visibility) -> i64 {
         match visibility {
             Visibility::LogEnd => self.log_end_offset(),
@@ -155,8 +148,8 @@ impl LogView {
     pub(crate) fn publish(&self, state: &mut State) -> Published {
         let high_watermark = state.replica.high_watermark();
         let before = self.high_watermark.swap(high_watermark, Ordering::AcqRel);
-        // Also where it has not moved: a log that was just loaded does not know yet which of its
-        // transactions lie below.
+        // Needed even if the high watermark is unchanged: a newly loaded log does not know yet
+        // which of its transactions are below it.
         state.log.producers_mut().on_high_watermark(high_watermark);
         let start = state.log.log_start_offset();
         let stable = state.log.producers().last_stable_offset(start, high_watermark);
@@ -167,13 +160,12 @@ impl LogView {
         }
     }
 
-    /// Another log takes the place of the one that was read.
+    /// Switches readers to another log.
     pub(crate) fn set_reader(&self, reader: Arc<LogReader>) {
         self.reader.store(reader);
     }
 
-    /// Reads from the log; once more if the replica has moved to another directory meanwhile,
-    /// which shows as a log that is closed.
+    /// Reads from the log, and retries if a move to another directory has closed it meanwhile.
     pub(crate) fn with_reader<T>(
         &self,
         act: impl Fn(&LogReader) -> Result<T, log::Error>,
@@ -188,7 +180,7 @@ impl LogView {
         }
     }
 
-    /// Finds the batches for a reader that may read.
+    /// Finds the batches for a read that was already admitted.
     pub(super) fn read(&self, ask: &ReadAsk) -> Result<ReadOutcome, log::Error> {
         // The bounds are read before the log's range is checked: what they allow is in the log.
         let mut outcome = self.nothing(ask.visibility);
@@ -216,7 +208,7 @@ impl LogView {
         Ok(outcome)
     }
 
-    /// The answer without data.
+    /// A result with the current offsets and no records.
     pub(super) fn nothing(&self, visibility: Visibility) -> ReadOutcome {
         ReadOutcome {
             range: None,

@@ -1,9 +1,8 @@
 //! A partition replica on this broker.
 //!
-//! [`Partition`] is what others use. Its parts have one job each: `state` is what changes under the
-//! lock, `log_view` what readers see without it, `waiters` those who wait for something to happen,
-//! `appending` and `reading` serve requests, `acknowledgement` is what an append waits for,
-//! `transitions` what follows from a new role, `traffic` counts.
+//! [`Partition`] is the public type. `state` holds what its lock protects, `log_view` is the
+//! lock-free view for readers, and `waiters` is the purgatory. `appending`, `acknowledgement` and
+//! `reading` serve requests, `transitions` applies role changes, and `traffic` has the metrics.
 
 mod acknowledgement;
 mod appending;
@@ -62,30 +61,30 @@ pub(crate) const ALL: i16 = -1;
 
 /// One replica of a partition on this broker.
 ///
-/// Appends take a short lock around deciding, writing and indexing; nothing in it waits. Readers
-/// look at atomics and at the log's immutable segment list, and take no lock.
+/// Appends hold a short lock to validate, write and index; nothing under it waits. Reads lock only
+/// for the replica state, and find records through atomics and the log's immutable segment list.
 pub struct Partition {
     topic: Str,
     topic_id: Uuid,
     index: i32,
     state: Mutex<State>,
     pub(crate) view: LogView,
-    /// The copy on its way to another log directory.
+    /// The future replica, during a move to another log directory.
     pub(crate) future: FutureReplica,
     pub(crate) waiters: Waiters,
     settings: ArcSwap<TopicSettings>,
     pub(crate) context: Arc<BrokerContext>,
     traffic: Traffic,
-    /// How many are cutting the log, which waits for the disk under the lock.
+    /// The number of running truncations, which block on disk I/O under the lock.
     cuts: AtomicU32,
     generation: Generation,
-    /// Records that the leader had committed and this follower did not have, when last heard of.
+    /// Committed records that this follower lacked at its last fetch.
     lag: AtomicI64,
-    /// Whether somebody looks at the followers from time to time.
+    /// Whether the partition is registered for periodic follower lag checks.
     is_watched: AtomicBool,
     /// Why its log is not compacted any more.
     uncleanable: OnceLock<String>,
-    /// Itself, for work that goes on in the background.
+    /// A reference to this partition for background tasks.
     pub(crate) me: Weak<Partition>,
 }
 
@@ -120,27 +119,24 @@ impl Partition {
         })
     }
 
-    /// Name of the topic.
     pub fn topic(&self) -> &Str {
         &self.topic
     }
 
-    /// Id of the topic.
     pub fn topic_id(&self) -> Uuid {
         self.topic_id
     }
 
-    /// Index of the partition.
     pub fn index(&self) -> i32 {
         self.index
     }
 
-    /// The topic's settings as they are now.
+    /// The topic's current settings.
     pub fn settings(&self) -> Arc<TopicSettings> {
         self.settings.load_full()
     }
 
-    /// What batches of clients must obey now.
+    /// The current validation rules for produced batches.
     pub fn produce_rules(&self) -> ProduceRules {
         self.settings.load().produce
     }
@@ -150,7 +146,7 @@ impl Partition {
         self.view.high_watermark()
     }
 
-    /// Everything below this offset is decided: no transaction is open on it.
+    /// No transaction is open below this offset.
     pub fn last_stable_offset(&self) -> i64 {
         self.view.last_stable_offset()
     }
@@ -175,8 +171,8 @@ impl Partition {
         self.view.local_log_start_offset()
     }
 
-    /// Whether the log cleaner compacts it. A tiered log is compacted in remote storage only: a
-    /// local cleaning could remove a tombstone whose key is still there.
+    /// Whether the log cleaner compacts this log. A tiered log is compacted in remote storage only:
+    /// a local cleaning could remove a tombstone whose key is still there.
     pub(crate) fn is_compacted(&self) -> bool {
         let settings = self.settings.load();
         settings.cleanup.compact && settings.tiered.is_none()
@@ -194,22 +190,21 @@ impl Partition {
 
     pub(crate) fn mark_uncleanable(&self, reason: String) {
         tracing::warn!("cannot compact {self:?}; skipping it until the next restart: {reason}");
-        // Whoever was first has said why.
+        // The first reason is kept.
         let _ = self.uncleanable.set(reason);
     }
 
-    /// The log directory it is in, and the bytes its segments take.
+    /// The replica's log directory, and the size of its segments in bytes.
     pub fn place_and_size(&self) -> (PathBuf, u64) {
         let state = self.lock();
         (state.log.dir().path().to_owned(), state.log.size())
     }
 
-    /// The log directory it is in.
     pub(crate) fn dir(&self) -> LogDir {
         self.lock().log.dir().clone()
     }
 
-    /// The copy of this replica on its way to another directory, if there is one.
+    /// The future replica, if this replica is moving to another directory.
     pub fn future(&self) -> Option<FuturePlace> {
         self.future.place(self.log_end_offset())
     }
@@ -233,12 +228,11 @@ impl Partition {
         self.waiters.await_data(visibility, parked);
     }
 
-    /// Notes with `subscription` from now on when something changes for followers.
+    /// Reports changes that concern followers to `subscription`.
     pub fn subscribe(&self, subscription: &Arc<Subscription>) {
         self.waiters.subscribe(subscription);
     }
 
-    /// Ends a subscription.
     pub fn unsubscribe(&self, subscription: &Arc<Subscription>) {
         self.waiters.unsubscribe(subscription);
     }
@@ -248,39 +242,37 @@ impl Partition {
         self.waiters.forget_data(parked);
     }
 
-    /// The producers with something in this log. Followers know them, too.
+    /// The producers with state in this log. Also available on followers.
     pub fn active_producers(&self) -> Vec<ActiveProducer> {
         self.lock().log.producers().active().collect()
     }
 
-    /// A fetch has read this partition and is given so many bytes.
+    /// Counts a fetch that returned `bytes`.
     pub fn count_fetch(&self, bytes: u64, is_follower: bool) {
         self.traffic.count_fetch(bytes, is_follower);
     }
 
-    /// A fetch of this partition has failed for a reason that is not the client's.
+    /// Counts a fetch that failed with a server-side error.
     pub fn count_failed_fetch(&self) {
         self.traffic.count_failed_fetch();
     }
 
-    /// A batch for this partition was refused, or not appended, for a reason that is not the
-    /// client's.
+    /// Counts a produce request that failed with a server-side error.
     pub fn count_failed_produce(&self) {
         self.traffic.count_failed_produce();
     }
 
-    /// A batch for this partition was refused because it is too large.
+    /// Counts the bytes of a batch that was rejected as too large.
     pub fn count_rejected(&self, bytes: u64) {
         self.traffic.count_rejected(bytes);
     }
 
-    /// Records that the leader had committed and this follower did not have, when last heard of; 0
-    /// for a leader.
+    /// Committed records that this follower lacked at its last fetch; 0 for a leader.
     pub fn lag(&self) -> i64 {
         self.lag.load(Ordering::Relaxed)
     }
 
-    /// Tells those who wait which bounds of readers have moved, and by how many bytes.
+    /// Notifies waiters of the offsets that have moved, and of how many bytes became visible.
     fn tell(&self, published: Published, bytes: Option<u64>) {
         if published.high_watermark.is_some() {
             self.context.behind.high_watermark_moved();
@@ -288,7 +280,7 @@ impl Partition {
         self.waiters.tell(published, bytes);
     }
 
-    /// Brings the whole log onto the disk, in the background.
+    /// Flushes the whole log in the background.
     pub(crate) fn flush_all(&self) {
         let mut state = self.lock();
         state.flushing.want_all();
@@ -297,16 +289,16 @@ impl Partition {
         self.context.flusher.start(self, wanted);
     }
 
-    /// The state, for threads that serve requests: they do not wait while the log is cut.
+    /// Locks the state for a request thread. Fails instead of waiting for a truncation.
     pub(crate) fn lock_to_serve(&self) -> Result<MutexGuard<'_, State>, Refusal> {
         match self.cuts.load(Ordering::Acquire) {
             0 => Ok(self.lock()),
-            // Only followers cut their logs, and they serve none of this.
+            // Only followers truncate, so the client can retry at the leader.
             _ => Err(Refusal::NotLeaderOrFollower),
         }
     }
 
-    /// The state; a panic of another holder was inside the log, which keeps itself consistent.
+    /// Locks the state. There is no poisoning: the log keeps itself consistent after a panic.
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock()
     }
@@ -322,7 +314,7 @@ impl fmt::Debug for Partition {
 mod tests {
     use super::Partition;
 
-    /// A broker has a hundred thousand of them, next to all idle. What few of them need is boxed.
+    /// A broker may have 100,000 partitions, nearly all idle, so rarely used state is boxed.
     #[test]
     fn an_idle_partition_is_small() {
         let size = size_of::<Partition>();

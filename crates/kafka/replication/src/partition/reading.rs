@@ -1,4 +1,4 @@
-//! What a replica answers to those who read records or look up offsets.
+//! Serves fetches and offset lookups.
 
 use log::ReadRequest;
 use replica::{EpochEndOffset, LogOffsets, Refusal};
@@ -75,7 +75,7 @@ impl Partition {
         }
     }
 
-    /// Checks what needs the lock: who may read, and whether the reader's log parts from this one.
+    /// Runs the checks that need the lock: whether the fetch is allowed, and log divergence.
     fn admit_read(&self, ask: &ReadAsk) -> Result<(Option<EpochEndOffset>, LogOffsets), ReadError> {
         let follower = ask.follower.map(|follower| follower.id);
         let state = self.lock_to_serve()?;
@@ -85,21 +85,19 @@ impl Partition {
         Ok((offsets.divergence(state.log.leader_epochs(), epoch, ask.offset)?, offsets))
     }
 
-    /// Where a reader that need not have everything goes on when [`read`](Self::read) came upon a
-    /// corrupt batch; `None` when it is not known yet how far that goes.
+    /// The offset at which a reader that may skip records resumes after [`read`](Self::read) hit a
+    /// corrupt batch; `None` if the extent of the corruption is not known yet.
     pub fn offset_after_rot(&self, offset: i64) -> Option<i64> {
         self.view.with_reader(|reader| reader.offset_after_rot(offset)).ok().flatten()
     }
 
-    /// The timestamp of the first record at or above an offset, as `LogReader::time_at` tells it;
+    /// The timestamp of the first record at or above an offset, as `LogReader::time_at` returns it;
     /// `None` also when the log cannot be read.
     pub fn time_at(&self, offset: i64) -> Option<i64> {
         self.view.with_reader(|reader| reader.time_at(offset)).unwrap_or_default()
     }
 
-    /// The offset asked for.
-    ///
-    /// What a reader of this visibility could not fetch is not told to it.
+    /// Looks up an offset. The result never lies beyond what the reader's visibility allows.
     pub fn list_offset(&self, ask: &ListAsk) -> Result<Listed, ReadError> {
         list_offsets::find(self, ask)
     }

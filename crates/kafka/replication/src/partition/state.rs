@@ -1,4 +1,4 @@
-//! What of a partition changes under its lock.
+//! The state that a partition's lock protects.
 
 use log::Log;
 use replica::{LogOffsets, ReplicaState, Verifications};
@@ -17,7 +17,7 @@ pub(crate) struct State {
     pub(crate) verifications: Verifications,
 }
 
-/// Which bounds of readers have moved ([`LogView::publish`](super::LogView::publish)).
+/// Which visible offsets have moved ([`LogView::publish`](super::LogView::publish)).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Published {
     /// The high watermark, if it moved.
@@ -32,7 +32,7 @@ impl State {
         Self { log, replica, flushing, verifications }
     }
 
-    /// Whether a leader may append, in `leader_epoch` if one is asked for.
+    /// Checks that this replica may append as leader, in `leader_epoch` if one is given.
     pub(crate) fn admit(&self, acks: i16, leader_epoch: Option<i32>) -> Result<(), AppendError> {
         self.replica.admit_append(acks)?;
         let current = self.replica.leader_epoch();
@@ -42,7 +42,7 @@ impl State {
         }
     }
 
-    /// The answer for a batch in the log, by its first and last offset.
+    /// The append result for a batch in the log, by its first and last offset.
     pub(crate) fn appended(
         &self,
         (base_offset, last_offset): (i64, i64),
@@ -73,19 +73,18 @@ impl State {
         }
     }
 
-    /// Notes what an append makes due; whether its acknowledgement waits for the disk.
+    /// Requests the flushes that an append makes due. Returns whether its acknowledgement waits.
     pub(crate) fn note_append(&mut self, rolled: bool) -> bool {
         self.flushing.after_append(&self.log, rolled)
     }
 
-    /// What is to be flushed next, for [`Flusher::start`](crate::flush::Flusher::start) once the
-    /// lock is released. To be asked for after each change of what is wanted.
+    /// The next flush, for [`Flusher::start`](crate::flush::Flusher::start) once the lock is
+    /// released. Call after every change to `flushing`.
     pub(crate) fn next_flush(&mut self, now_ms: i64) -> Wanted {
         self.flushing.next(&mut self.log, now_ms)
     }
 
-    /// As [`next_flush`](Self::next_flush). Where records count only once they are on the disk, has
-    /// those brought there that are not.
+    /// As [`next_flush`](Self::next_flush), but first requests a sync if commits require one.
     pub(crate) fn commit_on_disk(&mut self, now_ms: i64) -> Wanted {
         if self.log.settings().sync_appends {
             self.flushing.want_records();

@@ -1,7 +1,7 @@
-//! What goes through partitions, in numbers (Kafka's `BrokerTopicMetrics`).
+//! Partition traffic metrics (Kafka's `BrokerTopicMetrics`).
 //!
-//! Each partition counts for itself: appends under its lock, where there is one writer, so that an
-//! append pays a few plain additions. Sums by topic are made when somebody looks.
+//! Each partition has its own counters. Appends are counted under its lock, by a single writer, so
+//! they cost a few plain additions. Totals per topic are computed on demand.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::AddAssign;
@@ -13,7 +13,7 @@ use wire::Str;
 use super::Partition;
 use crate::replicas::{Replicas, Slot};
 
-/// The counts of one partition; without memory of their own as long as nothing goes through it.
+/// The counters of one partition, allocated on first use.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic(OnceLock<Box<Counters>>);
 
@@ -34,7 +34,7 @@ struct Counters {
 
 macro_rules! counts {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// What went through partitions since the start.
+        /// Traffic totals since startup.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct TrafficCounts {
             $($(#[$doc])* pub $name: u64,)*
@@ -62,19 +62,19 @@ counts! {
     bytes_in,
     /// Bytes fetched from leaders.
     replication_bytes_in,
-    /// Appends, or attempts.
+    /// Appends, including failed ones.
     produced,
-    /// Bytes given to consumers.
+    /// Bytes sent to consumers.
     bytes_out,
-    /// Bytes given to followers.
+    /// Bytes sent to followers.
     replication_bytes_out,
-    /// Reads, or attempts.
+    /// Reads, including failed ones.
     fetched,
-    /// Appends that failed for a reason that is not the client's.
+    /// Appends that failed with a server-side error.
     failed_produces,
-    /// Reads that failed for a reason that is not the client's.
+    /// Reads that failed with a server-side error.
     failed_fetches,
-    /// Bytes refused because they are too large.
+    /// Bytes of batches that were rejected as too large.
     bytes_rejected,
 }
 
@@ -83,19 +83,19 @@ impl Traffic {
         self.0.get_or_init(Box::default)
     }
 
-    /// An append is tried. Under the partition's lock.
+    /// Counts an attempted append. Call under the partition's lock.
     pub(crate) fn count_attempt(&self) {
         self.counters().produced.add(1);
     }
 
-    /// A batch was appended. Under the partition's lock.
+    /// Counts an appended batch. Call under the partition's lock.
     pub(crate) fn count_append(&self, records: u64, bytes: u64) {
         let counters = self.counters();
         counters.records_in.add(records);
         counters.bytes_in.add(bytes);
     }
 
-    /// Batches of the leader were appended. Under the partition's lock.
+    /// Counts bytes replicated from the leader. Call under the partition's lock.
     pub(super) fn count_replicated(&self, bytes: u64) {
         self.counters().replication_bytes_in.add(bytes);
     }
@@ -125,16 +125,16 @@ impl Traffic {
     }
 }
 
-/// The counts of replicas that are gone, which sums must not lose.
+/// The counts of removed replicas, kept so that totals never decrease.
 #[derive(Debug, Default)]
 pub(crate) struct Retired {
     by_topic: HashMap<Str, TrafficCounts>,
-    /// Those of topics that are gone.
+    /// The counts of topics that no longer have a replica on this broker.
     others: TrafficCounts,
 }
 
 impl Retired {
-    /// A replica is gone; `is_last` if it was the last of its topic here.
+    /// Keeps a removed replica's counts. `is_last` if it was its topic's last on this broker.
     pub(crate) fn add(&mut self, replica: &Partition, is_last: bool) {
         let counts = replica.traffic.counts();
         if !is_last {
@@ -146,17 +146,16 @@ impl Retired {
     }
 }
 
-/// What went through all partitions.
 #[derive(Debug, Default)]
 pub struct TrafficSums {
-    /// By topic, of topics with replicas here.
+    /// The totals of each topic that has replicas on this broker.
     pub by_topic: BTreeMap<Str, TrafficCounts>,
-    /// Of all, those that are gone too.
+    /// The total of all replicas, including removed ones.
     pub all: TrafficCounts,
 }
 
 impl Replicas {
-    /// What went through the partitions here since the start.
+    /// This broker's traffic totals since startup.
     pub fn traffic(&self) -> TrafficSums {
         let topics = self.read();
         let retired = self.retired();

@@ -1,4 +1,4 @@
-//! Transactions in one partition: questions to their coordinators, and their ends (KIP-98, KIP-890).
+//! Transaction verification and markers in one partition (KIP-98, KIP-890).
 
 use records::StampedBatch;
 use replica::{Refusal, TransactionEnd, VerificationGuard};
@@ -9,11 +9,9 @@ use crate::error::AppendError;
 /// A batch that is to be appended in a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransactionalBatch {
-    /// The producer.
     pub producer_id: i64,
-    /// Its epoch.
     pub producer_epoch: i16,
-    /// Sequence number of its first record, -1 for a coordinator's.
+    /// The first record's sequence number; -1 for a coordinator's batch.
     pub base_sequence: i32,
     /// This broker adds the partition to the transaction (`transaction.version` 2).
     pub bumps_epoch: bool,

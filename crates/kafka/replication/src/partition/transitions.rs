@@ -1,4 +1,4 @@
-//! What follows when a replica gets another role or other settings, or its log changes on the disk.
+//! Applies changes of a replica's role, settings and log.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,7 +11,7 @@ use crate::flush::Wanted;
 use crate::settings::TopicSettings;
 
 impl Partition {
-    /// Takes up the role the metadata log gives. `copying` are new replicas on their first copy.
+    /// Applies the role from the metadata log. `copying` are new replicas that are catching up.
     pub(crate) fn assign(&self, assignment: &Assignment, copying: &[i32]) {
         let mut guard = self.lock();
         let state = &mut *guard;
@@ -48,7 +48,6 @@ impl Partition {
         }
     }
 
-    /// Puts other settings in force.
     pub(crate) fn reconfigure(&self, settings: Arc<TopicSettings>, rules: ReplicationRules) {
         if let Some(copy) = self.future.lock().as_mut() {
             copy.log.set_settings(Arc::clone(&settings.log));
@@ -74,8 +73,7 @@ impl Partition {
         self.context.propose(self, outcome.proposal);
     }
 
-    /// More of the log may be on the disk than before, or another log has taken the place of the
-    /// old one.
+    /// Updates the high watermark and wakes waiters after a flush or a log swap.
     pub(crate) fn on_disk(&self, mut guard: MutexGuard<'_, State>, now_ms: i64) {
         let state = &mut *guard;
         let offsets = state.offsets();
@@ -90,7 +88,7 @@ impl Partition {
         self.context.propose(self, outcome.proposal);
     }
 
-    /// The log begins or ends elsewhere: records are gone.
+    /// Publishes the log's new start or end offset after records were removed.
     pub(crate) fn on_log_bounds(&self, mut state: MutexGuard<'_, State>, wanted: Wanted) {
         let offsets = state.offsets();
         state.replica.on_log_bounds(offsets);

@@ -1,10 +1,10 @@
-//! Purgatory: operations that wait for something to happen to a partition.
+//! Purgatory: delayed operations that wait for a partition to change.
 //!
-//! A waiting operation registers with every partition it waits for and then looks once more, so
-//! that nothing that happened in between is missed. Whoever moves the partition wakes it; it then
-//! goes on in its own task, on its own thread. A deadline is the operation's own timer.
+//! An operation registers with each partition and then rechecks its condition, so that no wakeup is
+//! lost. The task that changes the partition wakes it, and it resumes in its own task, on its own
+//! thread. Each operation has its own deadline timer.
 //!
-//! **Invariant:** a partition that nobody waits for takes no lock here when it is appended to.
+//! **Invariant:** an append to a partition without waiters takes no lock in this module.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use super::changes::Subscription;
 use super::state::Published;
 
-/// What a reader may see, and so which movement of the partition is news to it.
+/// How far a reader may read, and so which offset's movement wakes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Visibility {
     /// Followers: up to the log end offset.
@@ -28,11 +28,10 @@ pub enum Visibility {
     LastStable,
 }
 
-/// A parked operation. It is woken when enough data arrived, or when something happened that it
-/// must look at.
+/// A delayed operation. It is woken when enough data has arrived or the partition's state changes.
 #[derive(Debug)]
 pub struct Parked {
-    /// Its place among those who wait for data: the order in which they came.
+    /// Orders the operations that wait for data by arrival.
     id: u64,
     missing_bytes: AtomicI64,
     notify: Notify,
@@ -54,12 +53,12 @@ impl Parked {
         self.notify.notified().await;
     }
 
-    /// Wakes it, whatever it waits for.
+    /// Wakes the operation unconditionally.
     pub fn wake(&self) {
         self.notify.notify_one();
     }
 
-    /// `bytes` more of what it waits for are there.
+    /// Counts newly visible `bytes`, and wakes the operation once it has enough.
     pub fn arrived(&self, bytes: i64) {
         if self.missing_bytes.fetch_sub(bytes, Ordering::Relaxed) <= bytes {
             self.notify.notify_one();
@@ -84,7 +83,7 @@ struct Lists {
     for_offset: Vec<ForOffset>,
     for_sync: Vec<ForOffset>,
     for_data: BTreeMap<u64, ForData>,
-    /// Of followers, which stay from one fetch to the next.
+    /// The followers' subscriptions, which persist across fetches.
     subscriptions: Vec<Arc<Subscription>>,
 }
 
@@ -96,14 +95,13 @@ impl Lists {
             && self.subscriptions.is_empty()
     }
 
-    /// Something has changed for followers; `wakes` if they should look at once.
+    /// Reports a change to the followers' subscriptions, and wakes their fetches if `wakes`.
     fn note_change(&self, wakes: bool) {
         self.subscriptions.iter().for_each(|subscription| subscription.note(wakes));
     }
 }
 
-/// A parked operation that a partition wakes, until this is dropped: an operation whose client has
-/// gone leaves nothing behind.
+/// A parked operation that deregisters on drop, so that a disconnected client leaks nothing.
 #[derive(Debug)]
 pub(crate) struct Waiting<'a> {
     waiters: &'a Waiters,
@@ -111,17 +109,17 @@ pub(crate) struct Waiting<'a> {
 }
 
 impl Waiting<'_> {
-    /// Wakes it once the high watermark is at or above `offset`.
+    /// Wakes the operation once the high watermark is at or above `offset`.
     pub(crate) fn for_high_watermark(&self, offset: i64) {
         self.waiters.await_high_watermark(offset, &self.parked);
     }
 
-    /// Wakes it once everything below `offset` is on the disk.
+    /// Wakes the operation once everything below `offset` is flushed.
     pub(crate) fn for_sync(&self, offset: i64) {
         self.waiters.await_synced(offset, &self.parked);
     }
 
-    /// Wakes it when something happens that everybody must look at.
+    /// Wakes the operation on [`Waiters::wake_all`].
     pub(crate) fn for_news(&self) {
         self.for_high_watermark(i64::MAX);
     }
@@ -138,7 +136,7 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// Those who wait for one partition.
+/// The operations that wait for one partition.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
     any: AtomicBool,
@@ -173,7 +171,7 @@ impl Waiters {
         });
     }
 
-    /// `parked` does not wait for data any more.
+    /// Removes `parked` from the waiters for data.
     pub(crate) fn forget_data(&self, parked: &Parked) {
         let mut guard = self.lock();
         let Some(lists) = guard.as_mut() else { return };
@@ -181,7 +179,6 @@ impl Waiters {
         self.settle(&mut guard);
     }
 
-    /// Notes changes with `subscription` from now on.
     pub(crate) fn subscribe(&self, subscription: &Arc<Subscription>) {
         self.register(|lists| lists.subscriptions.push(Arc::clone(subscription)));
     }
@@ -193,7 +190,7 @@ impl Waiters {
         self.settle(&mut guard);
     }
 
-    /// `parked` does not wait for an offset any more.
+    /// Removes `parked` from the waiters for offsets.
     fn forget_offsets(&self, parked: &Arc<Parked>) {
         let mut guard = self.lock();
         let Some(lists) = guard.as_mut() else { return };
@@ -202,26 +199,25 @@ impl Waiters {
         self.settle(&mut guard);
     }
 
-    /// More became visible to readers of `visibility`: so many bytes, or `None` where nobody has
-    /// counted, and each has to look.
+    /// Reports new `bytes` to readers of `visibility`. `None` means unknown, and wakes them all.
     pub(crate) fn data_visible(&self, visibility: Visibility, bytes: Option<u64>) {
         self.events.fetch_add(1, Ordering::Release);
         if !self.any() {
             return;
         }
         let bytes = bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or(i64::MAX);
-        // Who is woken may run at once in the place of this thread, and then needs the lock.
+        // Wake outside the lock: a woken thread may preempt this one and then need the lock.
         let mut parked = SmallVec::<[Arc<Parked>; 4]>::new();
         if let Some(lists) = self.lock().as_ref() {
             let waiters = lists.for_data.values().filter(|waiter| waiter.visibility == visibility);
             parked.extend(waiters.map(|waiter| Arc::clone(&waiter.parked)));
-            // Followers are told the high watermark with what they fetch next.
+            // Followers receive the high watermark with their next fetch response.
             lists.note_change(visibility == Visibility::LogEnd);
         }
         parked.iter().for_each(|parked| parked.arrived(bytes));
     }
 
-    /// Wakes those who wait for what was published; `bytes` is how much data that is, roughly.
+    /// Wakes the waiters for the published offsets. `bytes` is roughly how much became visible.
     pub(crate) fn tell(&self, published: Published, bytes: Option<u64>) {
         if let Some(high_watermark) = published.high_watermark {
             self.high_watermark_moved(high_watermark);
@@ -232,12 +228,11 @@ impl Waiters {
         }
     }
 
-    /// The high watermark is now `high_watermark`.
     fn high_watermark_moved(&self, high_watermark: i64) {
         self.reached(high_watermark, |lists| &mut lists.for_offset);
     }
 
-    /// Everything below `offset` is on the disk now.
+    /// Wakes the waiters for a flush up to `offset`.
     pub(crate) fn synced(&self, offset: i64) {
         self.reached(offset, |lists| &mut lists.for_sync);
     }
@@ -258,7 +253,7 @@ impl Waiters {
         self.settle(&mut guard);
     }
 
-    /// Something happened that everybody must look at: leadership, truncation, deletion.
+    /// Wakes all waiters, for example after a leader change, a truncation or a deletion.
     pub(crate) fn wake_all(&self) {
         self.events.fetch_add(1, Ordering::Release);
         if let Some(lists) = self.lock().as_ref() {
@@ -274,8 +269,8 @@ impl Waiters {
         self.events.load(Ordering::Acquire)
     }
 
-    /// Whether somebody may be waiting. The fence orders the caller's change to the partition
-    /// before the look, as [`Waiters::register`] orders its mark before the waiter's second look.
+    /// Whether there may be waiters. The fence orders the caller's change to the partition before
+    /// this load, as [`Waiters::register`] orders its store before the waiter's recheck.
     fn any(&self) -> bool {
         fence(Ordering::SeqCst);
         self.any.load(Ordering::Relaxed)

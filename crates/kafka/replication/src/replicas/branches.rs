@@ -1,7 +1,7 @@
 //! Replicas of topic branches, between being staged from their parent and the creation of their
 //! topic; and the hold on compaction that keeps a parent or a backup whole meanwhile.
 //!
-//! A staged log is to replication what unreplicated appends are: its high watermark begins at its
+//! Replication treats a staged log like unreplicated appends: its high watermark begins at its
 //! start. So a replica that was not staged, or has restarted since, just fetches the records.
 
 use std::collections::BTreeMap;
@@ -19,12 +19,12 @@ use crate::error::AppendError;
 use crate::partition::Partition;
 use crate::settings::TopicSettings;
 
-/// How often staging begins anew because retention or compaction changed the parent.
+/// The most staging attempts; one fails if retention or compaction changes the parent.
 const ATTEMPTS: usize = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Branches {
-    /// Each with the first leader epoch of its topic, which tells that topic from others of the name.
+    /// Each branch with its topic's first leader epoch, which distinguishes topics of one name.
     staged: Mutex<BTreeMap<TopicPartition, (i32, StagedBranch)>>,
     compaction_held_until: Mutex<Option<Instant>>,
 }
@@ -46,7 +46,7 @@ impl Replicas {
     }
 
     /// Prepares a replica of the topic `branch` with the records of `parent` below `end_offset`.
-    /// Waits for the disk.
+    /// Blocks on disk I/O.
     ///
     /// # Errors
     /// [`Refusal::OffsetNotAvailable`] until this replica knows that the records are committed; the
@@ -105,7 +105,7 @@ impl Replicas {
         adopted.inspect_err(|error| tracing::error!("cannot use the branch {name}: {error}")).ok()
     }
 
-    /// Lets no compaction begin before `until`. One that is running only uses older records.
+    /// Prevents new compactions until `until`. A running compaction only uses older records.
     pub fn hold_compaction(&self, until: Option<Instant>) {
         *self.branches.compaction_held_until.lock() = until;
     }

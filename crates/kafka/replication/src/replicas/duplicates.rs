@@ -1,16 +1,16 @@
-//! Several logs of one partition, in different log directories.
+//! Resolves duplicate logs of one partition in different log directories.
 //!
-//! A move that was cut off right before its end leaves two, of which one has all that the other
-//! has. Others come about when a directory was away while its partitions were made anew elsewhere.
+//! A move that is interrupted just before its end leaves two logs, of which one contains the other.
+//! Duplicates also arise when partitions are recreated while their directory is unavailable.
 
 use log::{LoadedLog, Log};
 
 use super::Replicas;
 
 impl Replicas {
-    /// The log that counts, of all logs of a partition in order of preference. What another one has
-    /// as well is removed. `None` when more than one has records that no other has: all of them
-    /// stay as they are, for somebody to decide.
+    /// Chooses the log to serve from `logs`, which are in order of preference, and deletes those
+    /// that another contains. Returns `None` if several have unique records; those are left for the
+    /// operator to resolve.
     pub(crate) fn choose_log(&self, logs: Vec<LoadedLog>) -> Option<LoadedLog> {
         let mut chosen: Vec<LoadedLog> = Vec::with_capacity(1);
         for next in logs {
@@ -67,8 +67,8 @@ fn has_all_of(log: &Log, other: &Log) -> bool {
     is_part_of(other, log)
 }
 
-/// Whether `log` ends where its leader epochs still agree with those of `other`. Records from before
-/// there were leader epochs are not known to be the same.
+/// Whether `log` ends where its leader epochs still agree with those of `other`. Records from
+/// before there were leader epochs are not known to be the same.
 fn is_part_of(log: &Log, other: &Log) -> bool {
     let (end, epochs) = (log.log_end_offset(), log.leader_epochs());
     epochs.earliest().is_some_and(|entry| entry.start_offset <= log.log_start_offset())

@@ -1,8 +1,8 @@
 //! The keys of encrypted replicas: fetched in the background, and followed when they are rotated or
 //! destroyed.
 //!
-//! **Invariant:** a partition with a locked log is offline, and gets no other log. It stays so until
-//! the key is back or the metadata no longer has the replica here.
+//! **Invariant:** a partition with a locked log is offline, and gets no other log. It stays so
+//! until the key is back or the metadata no longer has the replica here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use wire::Str;
 use super::{Replicas, Slot};
 use crate::partition::Partition;
 
-/// The first and the longest pause before a key is asked for again.
+/// The initial and maximum backoff before a key is requested again.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ impl Replicas {
         waiting.flatten().filter_map(|log| log.wanted.clone()).chain(new).collect()
     }
 
-    /// Stores the data keys whose keys were rotated. Waits for the disk.
+    /// Stores the data keys whose keys were rotated. Blocks on disk I/O.
     fn follow_check(&self) {
         if let Some(tiering) = self.context.tiering.get() {
             tiering.forget_destroyed_keys();
@@ -113,13 +113,13 @@ impl Replicas {
     fn encrypted(&self) -> Vec<Arc<Partition>> {
         let mut all = self.online();
         all.retain(|partition| partition.lock().log.settings().encryption_key.is_some());
-        // Otherwise no simulation could be repeated.
+        // Sorted to keep simulations deterministic.
         all.sort_unstable_by(|a, b| (a.topic(), a.index()).cmp(&(b.topic(), b.index())));
         all
     }
 
     /// Locks the logs whose keys were destroyed, and loads those whose keys have arrived. Returns
-    /// whether there was one. Nobody else makes or removes replicas meanwhile.
+    /// whether any log was affected. The caller holds the `change` lock.
     pub(super) fn follow_keys(&self, image: &Image) -> bool {
         let keyring = self.dirs().keyring();
         if !keyring.has_store() {
@@ -170,7 +170,7 @@ impl Replicas {
         }
     }
 
-    /// Takes in a log that was found locked. One that the image does not place here is set aside.
+    /// Registers a locked log, or sets it aside if it is not assigned to this broker.
     pub(super) fn take_in_locked(&self, image: &Image, locked: LockedLog) {
         let name = locked.topic_partition();
         let is_placed = image.topics.by_name(&name.topic).is_some_and(|topic| {
@@ -186,7 +186,7 @@ impl Replicas {
         self.retire(|| self.dirs().retire_locked(&locked, ReplicaKind::Stray));
     }
 
-    /// Keeps a log out of use that is not encrypted as its topic says.
+    /// Keeps a log offline whose encryption does not match its topic's settings.
     pub(super) fn reject_log(&self, mut log: Log, high_watermark: i64, error: &log::Error) {
         let now_ms = self.context.wall_ms();
         let mut locked = LockedLog::of(&mut log, high_watermark, now_ms, error.to_string());
@@ -217,7 +217,7 @@ impl Replicas {
         }
     }
 
-    /// `None` on a broker that has nothing to do with encryption. Takes the lock of every partition.
+    /// Encryption metrics; `None` if the broker does not use encryption. Locks every partition.
     pub fn key_figures(&self) -> Option<KeyFigures> {
         let keyring = self.dirs().keyring();
         let without_key = self.locked().len() + self.placement.without_key().len();

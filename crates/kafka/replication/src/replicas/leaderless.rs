@@ -8,7 +8,7 @@ use wire::Uuid;
 
 use super::Replicas;
 
-/// The leader epoch that each of them was last given, by topic id and index.
+/// The latest leader epoch of each leaderless replica, by topic ID and partition index.
 #[derive(Debug, Default)]
 pub(crate) struct Leaderless(Mutex<BTreeMap<(Uuid, i32), i32>>);
 

@@ -1,4 +1,4 @@
-//! The table of this broker's replicas, kept in step with the cluster image.
+//! The table of this broker's replicas, kept in sync with the cluster image.
 
 mod branches;
 mod duplicates;
@@ -38,36 +38,30 @@ use keys::Keys;
 use leaderless::Leaderless;
 use placement::Placement;
 
-/// Tells the settings of a topic, as they are in an image.
+/// Returns a topic's settings in an image.
 pub type TopicSettingsOf = dyn Fn(&Image, &str) -> Arc<TopicSettings> + Send + Sync;
 
-/// Tells the settings of log directories as they are now.
+/// Returns the current log directory settings.
 pub type DirectorySettingsOf = dyn Fn() -> DirectorySettings + Send + Sync;
 
-/// How the replicas of a broker are set up.
 pub struct ReplicasOptions {
-    /// This broker's id.
     pub node_id: i32,
-    /// Where logs are.
     pub dirs: Arc<LogDirs>,
-    /// The cluster as it is now.
+    /// The current cluster image.
     pub image: Arc<ArcSwap<Image>>,
-    /// Settings of topics.
     pub settings_of: Arc<TopicSettingsOf>,
     /// `replica.lag.time.max.ms`.
     pub replica_lag_time_max_ms: i64,
-    /// `broker.session.timeout.ms`: a follower that has fetched nothing for so long is taken to be cut
-    /// off from this broker.
+    /// `broker.session.timeout.ms`: a follower without a fetch for this long counts as unreachable.
     pub follower_silence_max_ms: i64,
-    /// How fast throttled replicas may be copied.
+    /// The replication throttle rates.
     pub throttle_settings: Arc<ThrottleSettingsOf>,
-    /// Takes the changes of ISRs that leaders propose.
+    /// The queue of ISR changes for the controller.
     pub proposals: mpsc::UnboundedSender<Proposed>,
-    /// Takes which partitions are to be fetched from which leaders.
+    /// The queue of leader changes for the fetchers.
     pub leader_changes: mpsc::UnboundedSender<LeaderChange>,
-    /// Takes what the controller is to know of the directories of replicas.
+    /// The queue of directory assignments for the controller.
     pub assignments: mpsc::UnboundedSender<DirectoryAssignment>,
-    /// Settings of log directories.
     pub directory_settings: Arc<DirectorySettingsOf>,
 }
 
@@ -82,7 +76,7 @@ pub struct Replicas {
     pub(crate) context: Arc<BrokerContext>,
     image: Arc<ArcSwap<Image>>,
     topics: RwLock<HashMap<Str, Slots>>,
-    /// Taken after `topics`.
+    /// Locked after `topics`.
     retired: Mutex<Retired>,
     /// The topics here that are compacted.
     compacted: Mutex<BTreeSet<Str>>,
@@ -92,26 +86,25 @@ pub struct Replicas {
     leaderless: Leaderless,
     branches: Branches,
     keys: Keys,
-    /// Held by whoever makes, removes or moves replicas.
+    /// Held while creating, removing or moving replicas.
     change: Mutex<()>,
     pub(crate) written: Mutex<Written>,
     losses: Arc<LeaderLosses>,
-    /// When leaderships here last changed.
+    /// When a metadata update last changed a partition that this broker leads.
     led_since: watch::Sender<Option<Instant>>,
 }
 
 /// The replicas of one topic, by partition index.
 type Slots = Vec<Slot>;
 
-/// What is known here of one partition.
+/// The state of a partition on this broker.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Slot {
     /// No replica here.
     #[default]
     Elsewhere,
-    /// Served.
     Online(Arc<Partition>),
-    /// Its log cannot be used.
+    /// The replica's log cannot be used.
     Offline,
 }
 
@@ -126,8 +119,8 @@ impl Slot {
 }
 
 impl Replicas {
-    /// The replicas whose logs were loaded, as the image places them; what it does not place here
-    /// is set aside (kafka-storage §4.9).
+    /// Builds the table from the loaded logs. Logs that the image does not assign to this broker
+    /// are set aside as strays (kafka-storage §4.9).
     pub fn new(env: &Env, options: ReplicasOptions, loaded: Loaded) -> Self {
         let image = options.image.load_full();
         let to_controller =
@@ -170,11 +163,11 @@ impl Replicas {
 
     /// The replica of a partition.
     ///
-    /// The table follows the image. While a topic that came anew under its name is still the old
-    /// one here, it is not served: what went into the old log would be deleted with it.
+    /// The table lags behind the image. A recreated topic is not served while the table still has
+    /// the old one: records appended to the old log would be deleted with it.
     ///
     /// # Errors
-    /// Why there is none to serve it here.
+    /// See [`LookupError`].
     pub fn get(&self, topic: &str, index: i32) -> Result<Arc<Partition>, LookupError> {
         let slot = self.slot(topic, index);
         let image = self.image.load();
@@ -198,7 +191,7 @@ impl Replicas {
         topics.values().flatten().filter_map(Slot::online).cloned().collect()
     }
 
-    /// Those of topics that are compacted: the cleaner looks often, and there are few.
+    /// The replicas of compacted topics. They are indexed, as they are few and scanned often.
     pub(crate) fn compacted(&self) -> Vec<Arc<Partition>> {
         let names = self.compacted_topics().clone();
         let topics = self.read();
@@ -223,18 +216,17 @@ impl Replicas {
         }
     }
 
-    /// The leaders that followers here have lost.
+    /// The leaders that this broker's fetchers cannot reach.
     pub fn leader_losses(&self) -> &Arc<LeaderLosses> {
         &self.losses
     }
 
-    /// Tells when leaderships on this broker last changed. Until followers know of them, they do
-    /// not fetch those partitions.
+    /// Watches when a partition that this broker leads last changed. Followers do not fetch from a
+    /// new leader until they learn of the change.
     pub fn led_since(&self) -> watch::Receiver<Option<Instant>> {
         self.led_since.subscribe()
     }
 
-    /// The log directories.
     pub fn dirs(&self) -> &Arc<LogDirs> {
         &self.dirs
     }
@@ -251,7 +243,7 @@ impl Replicas {
         &self.env
     }
 
-    /// Settings of log directories as they are now.
+    /// The current log directory settings.
     pub fn directory_settings(&self) -> DirectorySettings {
         (self.directory_settings)()
     }
@@ -272,7 +264,7 @@ impl Replicas {
         self.change.lock()
     }
 
-    /// The broker has been registered: leaders name this epoch in what they propose.
+    /// Stores the epoch of the broker's registration, which leaders send in ISR proposals.
     pub fn registered(&self, broker_epoch: i64) {
         self.context.set_broker_epoch(broker_epoch);
     }
@@ -282,8 +274,7 @@ impl Replicas {
         self.context.broker_epoch()
     }
 
-    /// Follows a change of the image: makes and deletes replicas, takes up leaderships, puts
-    /// settings in force. May wait for the disk.
+    /// Applies a metadata update to the replicas, their roles and settings. May block on disk I/O.
     pub fn apply(&self, update: &Update) {
         let _one_at_a_time = self.change();
         self.losses.forget_returned(update);
@@ -291,7 +282,7 @@ impl Replicas {
         let left: HashSet<PathBuf> =
             local.deleted.iter().filter_map(|gone| self.delete(gone)).collect();
         if !left.is_empty() {
-            // What they tell of a log must not be taken for what is true of a later one.
+            // A deleted log's checkpoint entries must not apply to a later log with its name.
             self.write_checkpoints(|dir| left.contains(dir));
         }
         for replica in local.leaders.iter().chain(&local.followers) {
@@ -355,7 +346,7 @@ impl Replicas {
         self.place_partition(image, &replica.topic, replica.index);
     }
 
-    /// Makes the replica if it is not there, and gives it its role.
+    /// Creates the replica if it does not exist, and applies its role.
     pub(crate) fn place_partition(&self, image: &Image, topic: &Topic, index: i32) {
         let Some(partition) = topic.partition(index) else { return };
         if let Slot::Online(replica) = self.slot(&topic.name, index)
@@ -381,11 +372,11 @@ impl Replicas {
         }
     }
 
-    /// Has the controller told where a replica is, when it holds that it is elsewhere (KIP-858).
+    /// Reports a replica's directory to the controller if the metadata has another one (KIP-858).
     fn tell_directory(&self, known: &metadata::Partition, replica: &Partition) {
         let dir = replica.dir();
         let is_known = known.directory(self.node_id).is_none_or(|directory| {
-            // While a move comes to its end the controller is ahead of it.
+            // Near the end of a move, the metadata already has the future log's directory.
             directory == dir.id() || replica.future.is_in(directory)
         });
         if !is_known {
@@ -393,7 +384,7 @@ impl Replicas {
         }
     }
 
-    /// Removes a replica; the directory it was in, if there was one.
+    /// Removes a replica. Returns its log directory if it was online.
     fn delete(&self, gone: &LocalReplica) -> Option<PathBuf> {
         match self.slot(&gone.topic.name, gone.index) {
             Slot::Online(replica) if replica.topic_id() == gone.topic.id => {
@@ -414,7 +405,7 @@ impl Replicas {
         self.set(replica.topic(), replica.index(), Slot::Elsewhere);
         self.leaderless.remove(replica.topic_id(), replica.index());
         self.context.leader_changed(replica, None);
-        // The copy first: one that is found without its log is taken for what is left of it.
+        // Delete the future log first: startup would promote one that has no current log.
         self.retire(|| self.end_move(replica));
         let state = replica.lock();
         self.retire(|| self.dirs.delete(&state.log));

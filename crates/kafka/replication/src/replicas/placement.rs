@@ -1,8 +1,8 @@
-//! Where a replica that has no log here gets one, and which have to wait for it.
+//! Chooses log directories for new replicas, and tracks those whose logs cannot be created yet.
 //!
-//! **Invariant:** no empty log is made for a partition whose log the metadata has in a directory
-//! that is not there: its disk may not be mounted. Such a partition is offline until the directory
-//! is back, or `lost.log.dirs` says that it will not come back.
+//! **Invariant:** no empty log is created for a replica assigned to a missing directory, whose disk
+//! may just be unmounted. The replica is offline until the directory returns, is listed in
+//! `lost.log.dirs`, or another in-sync replica can refill the log.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::{Replicas, Slot};
 enum Unmade {
     /// The disk is full.
     NoRoom,
-    /// Its log is in a directory that is not there.
+    /// The replica's log directory is missing.
     DirectoryMissing,
     /// The key with this name has not arrived from the key store.
     NoKey(String),
@@ -28,9 +28,9 @@ enum Unmade {
 /// What is known of replicas that have no log here.
 #[derive(Debug, Default)]
 pub(crate) struct Placement {
-    /// Directories asked for, of partitions that are not here yet.
+    /// The requested directories of partitions that are not on this broker yet.
     preferred: Mutex<HashMap<TopicPartition, Uuid>>,
-    /// Replicas that are here according to the metadata and wait for their logs.
+    /// Replicas assigned to this broker whose logs cannot be created yet.
     unmade: Mutex<HashMap<(Str, i32), Unmade>>,
     /// Directories that the metadata has replicas in and this node does not have.
     missing: Mutex<BTreeSet<Uuid>>,
@@ -64,7 +64,7 @@ impl Placement {
 }
 
 impl Replicas {
-    /// Makes the log of a replica; without a place for it the partition is offline.
+    /// Creates a replica's log. If that fails, the replica is offline.
     pub(crate) fn create(&self, image: &Image, topic: &Topic, index: i32) {
         let Some(partition) = topic.partition(index) else { return };
         if self.is_away(partition) {
@@ -98,7 +98,7 @@ impl Replicas {
                 let why = Unmade::NoKey(wanted.name().to_owned());
                 if self.placement.unmade().insert((topic.name.clone(), index), why).is_none() {
                     self.keys.is_wanted.notify_one();
-                    // Otherwise the keyring warns if the store does not give it.
+                    // With a key store, the keyring logs the failure to fetch the key.
                     if !self.dirs().keyring().has_store() {
                         tracing::error!("{name} is encrypted, and is offline: {reason}");
                     }
@@ -140,17 +140,17 @@ impl Replicas {
         }
     }
 
-    /// Makes the logs that had to wait, where there is a place and a key for them by now, and follows
-    /// the keys of existing ones; whether a replica came or went. Waits for the disk.
+    /// Creates the pending logs that now have a directory and a key, and applies key changes to
+    /// existing logs. Returns whether a replica went online or offline. Blocks on disk I/O.
     pub fn make_waiting(&self) -> bool {
         let (_one_at_a_time, image) = (self.change(), self.image());
         self.follow_keys(&image) | self.make_unmade(&image)
     }
 
-    /// As [`make_waiting`](Self::make_waiting), while nobody else makes or removes replicas.
+    /// Creates pending logs and returns whether any came online. Call under the `change` lock.
     pub(crate) fn make_unmade(&self, image: &Image) -> bool {
         let mut waiting: Vec<(Str, i32)> = self.placement.unmade().keys().cloned().collect();
-        // Otherwise no simulation could be repeated.
+        // Sorted to keep simulations deterministic.
         waiting.sort_unstable();
         let mut made_one = false;
         for (name, index) in waiting {
@@ -174,8 +174,8 @@ impl Replicas {
         made_one
     }
 
-    /// Whether the log of this broker's replica is in a directory that is not there, and may come
-    /// back. Where other replicas are in sync, a new log is filled from them.
+    /// Whether the replica must wait for its missing directory. It need not if another in-sync
+    /// replica can refill a new log and no directory is offline.
     fn is_away(&self, partition: &metadata::Partition) -> bool {
         let refills = || {
             partition.isr.iter().any(|id| *id != self.node_id)
@@ -184,15 +184,14 @@ impl Replicas {
         self.missing_directory(partition).is_some() && !refills()
     }
 
-    /// The directory that the metadata has this broker's replica in, if this node does not have it
-    /// and nobody has given it up.
+    /// The replica's assigned directory, if it is neither on this node nor in `lost.log.dirs`.
     pub(crate) fn missing_directory(&self, partition: &metadata::Partition) -> Option<Uuid> {
         let id = partition.directory(self.node_id).filter(|id| !directory::is_reserved(*id))?;
         let is_here = self.dirs().dirs().iter().any(|dir| dir.id() == id);
         (!is_here && !self.directory_settings().lost.contains(&id)).then_some(id)
     }
 
-    /// Looks which directories are missing, and says what that means.
+    /// Updates the set of missing directories, and logs an error for each new one.
     pub(crate) fn look_for_missing(&self, image: &Image) {
         let mut missing: BTreeMap<Uuid, usize> = BTreeMap::new();
         for (_, partition) in image.topics.iter().flat_map(|topic| topic.partitions()) {
@@ -218,9 +217,8 @@ impl Replicas {
         *known = missing.into_keys().collect();
     }
 
-    /// The directory for a replica that is not here yet: the one that was asked for, the one that
-    /// the metadata names, or else the one in order that has the fewest. `None` also while it may
-    /// lie in a directory that is offline.
+    /// The directory for a new replica: the requested one, the assigned one, or else the usable one
+    /// with the fewest replicas. Also `None` while its log may be in an offline directory.
     fn place_new(&self, name: &TopicPartition, assigned: Option<Uuid>) -> Option<LogDir> {
         let dirs = self.dirs().dirs();
         let with_id = |id: Uuid| dirs.iter().find(|dir| dir.id() == id);
@@ -238,7 +236,7 @@ impl Replicas {
         }
         let cordoned = self.directory_settings().cordoned;
         let is_one_missing = !self.placement.missing().is_empty();
-        // An empty directory may be where the missing one is to be mounted, over what is in it.
+        // An empty directory may be the missing disk's mount point; a mount would hide new logs.
         let may_be_covered = |dir: &LogDir| is_one_missing && dir.replicas() == 0;
         self.dirs().place(|dir| !cordoned.contains(dir) && !may_be_covered(dir)).cloned()
     }

@@ -1,5 +1,4 @@
-//! What is found in the log directories when the broker starts: replicas as the image places them,
-//! strays, moves that were cut off.
+//! Handles the logs found at startup: assigned replicas, strays and interrupted moves.
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -12,8 +11,8 @@ use super::{Replicas, Slot};
 use crate::moves::copy::is_prefix_of;
 
 impl Replicas {
-    /// Takes the logs that were loaded into use. What the image does not place here is set aside
-    /// (kafka-storage §4.9); moves between directories go on.
+    /// Brings the loaded logs online and resumes moves. Logs that the image does not assign to this
+    /// broker are set aside as strays (kafka-storage §4.9).
     pub(crate) fn take_in(&self, image: &Image, loaded: Loaded) {
         for failed in loaded.failed {
             let TopicPartition { topic, partition } = failed.topic_partition;
@@ -33,8 +32,7 @@ impl Replicas {
         }
     }
 
-    /// Sets a log aside that the image does not place here, or that is of an earlier topic of that
-    /// name.
+    /// Sets a log aside if it is not assigned to this broker or has an outdated topic ID.
     fn check_placed(&self, image: &Image, loaded: LoadedLog) -> Option<LoadedLog> {
         let name = loaded.log.topic_partition();
         let topic = image.topics.by_name(&name.topic);
@@ -62,8 +60,7 @@ impl Replicas {
         }
     }
 
-    /// Takes one log of each partition into use. Returns the partitions for which nobody knows which
-    /// one that should be.
+    /// Brings one log per partition online. Returns the partitions with conflicting logs.
     fn admit_one_of_each(
         &self,
         image: &Image,
@@ -95,8 +92,7 @@ impl Replicas {
         undecided
     }
 
-    /// Of several logs, those do not count that are in directories that were given up
-    /// (`lost.log.dirs`) and came back after all. They stay as they are.
+    /// Excludes duplicates in `lost.log.dirs` directories that have returned. Their files are kept.
     fn leave_out_lost(&self, logs: &mut Vec<LoadedLog>) {
         let lost = self.directory_settings().lost;
         let is_lost = |loaded: &LoadedLog| lost.contains(&loaded.log.dir().id());
@@ -117,8 +113,7 @@ impl Replicas {
         });
     }
 
-    /// Logs of a partition come in order of preference: the one that is where the metadata has the
-    /// replica, then longer ones.
+    /// The sort key for a partition's logs: the one in the assigned directory, then the longest.
     fn rank(&self, image: &Image, loaded: &LoadedLog) -> (TopicPartition, bool, Reverse<i64>) {
         let name = loaded.log.topic_partition();
         let assigned = self.assigned_directory(image, &name.topic, name.partition);
@@ -126,16 +121,15 @@ impl Replicas {
         (name.clone(), is_elsewhere, Reverse(loaded.log.log_end_offset()))
     }
 
-    /// A copy on its way to another directory: the move goes on, unless the copy is what counts
-    /// already. That it is when the log it copies is gone, or has lost in a power loss what the
-    /// copy has.
+    /// Resumes the move of a future log. Promotes it instead if the current log is gone, or if a
+    /// power loss removed records from the current log that the future log has.
     fn take_in_future(&self, image: &Image, loaded: LoadedLog) {
         let name = loaded.log.topic_partition().clone();
         let Some(topic) = image.topics.by_name(&name.topic) else { return };
         let dir = loaded.log.dir().clone();
         let is_assigned =
             self.assigned_directory(image, &topic.name, name.partition) == Some(dir.id());
-        // A log that was not found may be in a directory that is offline, or not there.
+        // A log that was not found may be in a directory that is offline or missing.
         let is_missing = topic
             .partition(name.partition)
             .is_some_and(|partition| self.missing_directory(partition).is_some());
@@ -207,8 +201,7 @@ impl Replicas {
         partition.view.publish(&mut state);
     }
 
-    /// Where the metadata has this broker's replica of a partition; that may be no directory
-    /// ([`metadata::directory`]).
+    /// The replica's directory in the metadata; may be a reserved ID ([`metadata::directory`]).
     pub(crate) fn assigned_directory(
         &self,
         image: &Image,

@@ -1,7 +1,8 @@
 //! Replicas that were set aside (`-stray`) although their partition is here.
 //!
-//! Release 0.1 made empty logs for partitions whose directory was away, and set the old ones aside
-//! when it came back. Apache Kafka does so with logs in a directory that the metadata does not name.
+//! Release 0.1 created empty logs for partitions whose directory was unavailable, and set the old
+//! ones aside when it returned. Apache Kafka does so with logs in a directory that the metadata
+//! does not name.
 
 use log::{Stray, TopicPartition};
 use metadata::{Image, Topic};
@@ -10,14 +11,14 @@ use wire::Uuid;
 use super::{Replicas, Slot};
 
 impl Replicas {
-    /// Takes strays into use that have records of a partition whose log here never had any.
+    /// Restores non-empty stray logs of partitions whose current log never had records.
     pub(crate) fn take_back_strays(&self, image: &Image, strays: &[Stray]) {
         let mut found: Vec<(Uuid, i32, &Stray)> = strays
             .iter()
             .filter_map(|stray| {
                 let index = stray.topic_partition()?.partition;
                 let topic = image.topics.by_id(stray.topic_id()?)?;
-                // Where others are in sync, they have everything.
+                // If another replica is in sync, it has all records.
                 let isr =
                     &topic.partition(index).filter(|p| p.replicas.contains(&self.node_id))?.isr;
                 let is_alone = isr.iter().all(|id| *id == self.node_id);
@@ -62,7 +63,7 @@ impl Replicas {
         let settings = self.settings_of(image, &topic.name);
         let taken = self.dirs().load_stray(stray, name.clone(), settings.log.clone()).and_then(
             |mut log| {
-                // Were it to stop in between, the next start finds the stray and nothing else.
+                // After a crash between these steps, the next startup finds only the stray.
                 if let Some(empty) = &current {
                     self.remove(empty);
                 }

@@ -14,7 +14,7 @@ use crate::partition::Partition;
 #[derive(Debug)]
 pub(super) struct Decided {
     pub(super) offsets: Range<i64>,
-    /// Of the partition: a truncation can change how a transaction ends.
+    /// The partition's generation, since a truncation can change how a transaction ends.
     pub(super) generation: u64,
     pub(super) aborted: Vec<AbortedTransaction>,
 }
@@ -26,8 +26,8 @@ pub(super) fn overlaps(transaction: &AbortedTransaction, offsets: &Range<i64>) -
 
 impl Tiering {
     /// The aborted transactions that overlap `offsets`, which lie in one piece of the log and below
-    /// the last stable offset. It looks at later segments only while a transaction from the range is
-    /// open, and downloads no empty index.
+    /// the last stable offset. It looks at later segments only while a transaction from the range
+    /// is open, and downloads no empty index.
     pub(super) async fn aborted_in(
         &self,
         partition: &Arc<Partition>,

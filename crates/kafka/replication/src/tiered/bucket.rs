@@ -27,7 +27,7 @@ impl Bucket {
         format!("{}/{}", self.store, self.layout.prefix()).trim_end_matches('/').to_owned()
     }
 
-    /// The store for requests that transfer next to nothing, and that other work waits for.
+    /// The store with a short timeout, for small requests that other work waits for.
     pub(super) fn quick(&self) -> Store {
         self.store.clone().with_timeout(QUICK_TIMEOUT).with_attempts(2)
     }
@@ -89,7 +89,7 @@ impl Bucket {
             return Ok((indexes, manifest.compressed));
         }
         let transactions = match get(ObjectKind::TxnIndex).await {
-            // Kafka before 4.0 does not record whether there is one. Ottla always does.
+            // Unlike Ottla, Kafka before 4.0 does not record whether a transaction index exists.
             Err(error)
                 if error.is_not_found()
                     && (segment.txn_index_empty || segment.image_offset.is_none()) =>

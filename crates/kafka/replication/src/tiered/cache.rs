@@ -1,6 +1,6 @@
-//! What remote reads keep: the indexes of segments in memory, and verified chunks on the disk.
+//! The cache for remote reads: the indexes of segments in memory, and verified chunks on the disk.
 //!
-//! A chunk is a file without a name. Its space is freed when the last response that refers to it has
+//! A chunk is an unlinked file. Its space is freed when the last response that refers to it has
 //! been sent, and a crash leaves nothing behind.
 
 use std::collections::BTreeMap;
@@ -21,20 +21,20 @@ use super::aborted::Decided;
 use super::cipher::{ObjectCipher, ephemeral};
 use super::{Failure, Tiering};
 
-/// The name that each temporary file has for a moment.
+/// The name of each temporary file until it is unlinked.
 const TEMPORARY_FILE: &str = "remote-log-cache.tmp";
 /// Each chunk takes a file descriptor.
 const CHUNKS_MAX: usize = 1_024;
 /// Writing a whole chunk at once would keep a data thread off its core for milliseconds.
 const WRITE_BYTES: usize = 512 << 10;
 const INDEX_BYTES_MAX: usize = 64 << 20;
-/// A chunk that nobody has read yet is not evicted for this long. Otherwise more readers than the
-/// cache has room for would only evict each other's downloads.
+/// An unread chunk is not evicted for this long. Otherwise more readers than the cache has room for
+/// would only evict each other's downloads.
 const UNREAD_GRACE: Duration = Duration::from_secs(2);
-/// How long a chunk keeps its place in the queue after a reader last asked for it.
+/// How long a chunk keeps its place in the queue after a reader last requested it.
 const QUEUE_GRACE: Duration = Duration::from_secs(1);
-/// How long it holds up those behind it. A waiting reader asks every 20 ms; one that does not has
-/// left, or compaction has replaced its segment.
+/// How long a queued chunk blocks those behind it. A waiting reader retries every 20 ms; one that
+/// does not has left, or compaction has replaced its segment.
 const QUEUE_HOLD: Duration = Duration::from_millis(100);
 
 /// What is needed to read a segment.
@@ -71,7 +71,7 @@ pub(super) struct Chunk {
 
 pub(super) type ChunkId = (Uuid, usize);
 
-/// Filled by the first who needs it, while the others wait.
+/// A value that the first task to need it initializes while the others wait.
 type Shared<T> = Arc<OnceCell<Arc<T>>>;
 
 struct Slot {
@@ -79,7 +79,7 @@ struct Slot {
     bytes: u64,
     used: Instant,
     is_read: bool,
-    /// How far the read-ahead went that asked for it.
+    /// The depth of the read-ahead that requested the chunk.
     depth: usize,
 }
 
@@ -92,12 +92,12 @@ struct Queued {
 
 #[derive(Default)]
 pub(super) struct Cache {
-    /// With the time of the last use.
+    /// Segment indexes, each with the time of its last use.
     indexes: Mutex<BTreeMap<Uuid, (Shared<SegmentIndex>, Instant)>>,
     chunks: Mutex<BTreeMap<ChunkId, Slot>>,
     /// In the order of arrival. Locked after `chunks`.
     queue: Mutex<Vec<Queued>>,
-    /// Held while the temporary file has its name.
+    /// Held from creating a temporary file until it is unlinked.
     naming: Arc<Mutex<()>>,
 }
 
@@ -136,13 +136,13 @@ impl Cache {
         self.chunks.lock().values().map(|slot| slot.bytes).sum()
     }
 
-    /// After a verification has failed, the index may be what was damaged.
+    /// Evicts a segment's chunks and its index, which may be the cause of a failed verification.
     pub(super) fn forget(&self, segment: Uuid) {
         self.indexes.lock().remove(&segment);
         self.chunks.lock().retain(|(id, _), _| *id != segment);
     }
 
-    /// Drops all that is known of segments whose keys were destroyed.
+    /// Evicts the segments whose keys were destroyed.
     pub(super) fn forget_destroyed(&self) {
         let is_destroyed = |index: &Shared<SegmentIndex>| {
             index.get().and_then(|it| it.cipher.as_ref()).is_some_and(|it| it.key.is_destroyed())
@@ -157,8 +157,8 @@ impl Cache {
     /// Returns the slot of a chunk, for which it evicts the least recently used ones. A read-ahead
     /// (`depth` above 1) leaves half of the cache to readers that wait.
     ///
-    /// Readers that find no room queue up, and nobody takes the room of those ahead of it.
-    /// Otherwise small chunks, or a reader that asks again at once, could starve the others.
+    /// Readers that find no room queue up, and none takes the room of those ahead of it. Otherwise
+    /// small chunks, or a reader that retries at once, could starve the others.
     fn reserve(
         &self,
         id: ChunkId,
@@ -233,7 +233,7 @@ impl Tiering {
         self.cache.forget_destroyed();
     }
 
-    /// The index of a segment, downloaded once however many ask for it.
+    /// The index of a segment. Concurrent callers share one download.
     pub(super) async fn segment_index(
         &self,
         segment: &RemoteSegment,
@@ -382,8 +382,8 @@ impl Tiering {
         result
     }
 
-    /// Returns the work of creating a file without a name, if the disk has room for `bytes`. Errors
-    /// of such files do not take the log directory offline.
+    /// Returns a closure that creates an unlinked file, if the disk has room for `bytes`. Errors of
+    /// such files do not take the log directory offline.
     pub(super) fn temporary_file(
         &self,
         bytes: usize,
@@ -395,7 +395,7 @@ impl Tiering {
         Ok(move || {
             dir.admit(bytes)?;
             let (path, _one_at_a_time) = (dir.path().join(TEMPORARY_FILE), naming.lock());
-            // One that a failure has left may still be open elsewhere.
+            // A file left by an earlier failure may still be open elsewhere.
             _ = files.remove_file(&path);
             let file = files.open(&path, OpenOptions::create_new())?;
             files.remove_file(&path)?;

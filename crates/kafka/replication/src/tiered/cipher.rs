@@ -12,7 +12,7 @@ use super::{Failure, Tiering};
 /// The key stream of one object.
 #[derive(Debug)]
 pub(super) struct ObjectCipher {
-    /// Kept, so that the keyring goes on checking it.
+    /// Held so that the keyring keeps checking the key.
     pub(super) key: DataKey,
     pub(super) stream: KeyStream,
 }

@@ -115,7 +115,7 @@ impl Tiering {
         }
     }
 
-    /// Also returns whether the map had room for all keys.
+    /// Builds the offset map. Also returns whether it had room for all keys.
     async fn map_keys(
         &self,
         mut cleaning: StreamCleaning,

@@ -28,7 +28,7 @@ impl Tiering {
         Ok(found.contains(&Provenance::Copied) && !found.contains(&Provenance::Original))
     }
 
-    /// Declares the directories originals. A failure only warns: uploads are what frees a full disk.
+    /// Marks the directories as originals. A failure only warns, since uploads free a full disk.
     pub(super) async fn record_dirs(&self) {
         let (files, dirs) = (self.env.files().clone(), self.online_dirs());
         let write_all = move || {

@@ -192,7 +192,7 @@ struct Reader {
     buffer: Vec<u8>,
     writer: IndexWriter,
     stream: Option<KeyStream>,
-    /// In the object.
+    /// The byte position in the object.
     position: u64,
     name: Arc<str>,
 }

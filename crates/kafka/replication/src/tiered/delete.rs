@@ -70,7 +70,7 @@ impl Tiering {
     }
 
     /// Starts to delete the segments of topics that were deleted or are no longer tiered. For a
-    /// deleted topic that is the job of whoever leads its partition of the metadata topic, so it
+    /// deleted topic that is the job of the leader of its partition of the metadata topic, so it
     /// does not depend on the topic's former replicas.
     pub(super) fn purge_dropped(self: &Arc<Self>, replicas: &Replicas) {
         let image = self.image.load_full();
@@ -106,8 +106,8 @@ impl Tiering {
     }
 }
 
-/// Returns the broker that purges for the leader of a metadata partition. One of Apache Kafka does not, so
-/// the first of Ottla's stands in for it.
+/// Returns the broker that purges for the leader of a metadata partition. An Apache Kafka leader
+/// does not purge, so the Ottla broker with the lowest ID does it instead.
 fn purger(image: &Image, leader: i32) -> i32 {
     let brokers = image.cluster.unfenced().filter(|it| it.features.contains_key(features::TENANTS));
     brokers.map(|it| it.id).min_by_key(|id| (*id != leader, *id)).unwrap_or(leader)

@@ -74,7 +74,7 @@ impl Failure {
             || matches!(self, Self::Store(error) if error.is_not_found())
     }
 
-    /// Whether it is part of normal operation, and not worth a warning.
+    /// Whether the failure is part of normal operation, and not worth a warning.
     pub(super) fn is_expected(&self) -> bool {
         use log::Error::{Closed, MovedToTieredStorage};
         matches!(

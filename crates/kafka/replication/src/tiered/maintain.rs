@@ -43,7 +43,7 @@ impl Term {
     }
 }
 
-/// What there is to do. All but the first two are for the leader.
+/// The work of one round. All fields but the first two apply only to the leader.
 #[derive(Debug, Default, PartialEq)]
 struct Work {
     restored_epochs: Option<Vec<EpochEntry>>,
@@ -177,7 +177,7 @@ impl Tiering {
         Ok(())
     }
 
-    /// Gives up after one interval, so that retention goes on while the store hangs.
+    /// Waits at most one interval for a permit, so that a hung store cannot stop retention.
     pub(super) async fn transfer_permit(&self) -> Option<SemaphorePermit<'_>> {
         tokio::select! {
             biased;
@@ -199,7 +199,7 @@ impl Tiering {
             let log = tiering.remote_log_of(&partition, &segments);
             let mut work = decide(&partition, term, &segments, &log, tiering.now_ms())?;
             work.local.roll &= may_roll;
-            // Records that no segment has were deleted, unless the metadata has lost their segments.
+            // Records in no segment were deleted, unless the metadata has lost their segments.
             let start = partition.log_start_offset();
             if log.first_available(start, partition.local_log_start_offset()) > start
                 && !tiering.ownership.is_owner()
@@ -223,7 +223,7 @@ impl Tiering {
             partitions.entry(id_of(partition)).or_default().uncopied_since_ms = since_ms;
             return Ok(());
         };
-        // A configured delay is no lag, so the wait starts when the copy is first found due.
+        // A configured delay is not lag, so the wait starts when the copy is first found due.
         let now_ms = self.now_ms();
         let local = partition.view.with_reader(|reader| reader.local_segments(now_ms))?;
         let spans = spans(&local, |segment| segment.timestamp_ms);
@@ -245,7 +245,7 @@ fn spans(local: &[log::LocalSegment], timestamp: fn(&log::LocalSegment) -> i64) 
     local.iter().map(span).collect()
 }
 
-/// Reads timestamps from the disk.
+/// Plans the work of one round. Reads timestamps from disk.
 fn decide(
     partition: &Partition,
     term: Term,
@@ -328,7 +328,7 @@ fn flush_rolled(partition: &Partition, mut state: parking_lot::MutexGuard<'_, St
     partition.on_log_bounds(state, wanted);
 }
 
-/// Returns whether the log changed. Waits for the disk.
+/// Applies local retention. Returns whether the log changed. Blocks on disk I/O.
 fn retain_locally(
     partition: &Partition,
     term: Term,

@@ -1,7 +1,7 @@
 //! Follows and writes `__remote_log_metadata`, over the Kafka protocol.
 //!
 //! Every broker follows all partitions, so a new leader or replica needs no replay. A snapshot in
-//! the first log directory lets a restart continue where the last run ended.
+//! the first online log directory lets a restart continue where the last run ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,7 +27,7 @@ const SNAPSHOT_FILE: &str = "remote-log-metadata.snapshot";
 /// The long polls have a connection of their own, beside those of the replica fetchers.
 const POLL_CONNECTION: u32 = u32::MAX - 1;
 const REQUEST_CONNECTION: u32 = u32::MAX - 2;
-/// Also the longest time until a poll includes a partition whose leader has changed.
+/// The long poll timeout, which also bounds how late a poll picks up a leader change.
 const POLL_WAIT: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// A batch of the metadata topic is small; this bounds one that a client wrote.
@@ -56,7 +56,7 @@ impl Default for MetadataTopic {
 }
 
 impl MetadataTopic {
-    /// As far as the topic has been read.
+    /// A partition's segments, as far as the topic has been replayed.
     pub(super) fn segments(&self, partition: PartitionId) -> Arc<Segments> {
         Arc::clone(self.catalog.lock().segments(partition).unwrap_or(&self.no_segments))
     }
@@ -92,7 +92,7 @@ impl Tiering {
         sources.collect()
     }
 
-    /// Where the events of a partition are.
+    /// The metadata partition that holds the events of `partition`.
     pub(super) fn source_of(&self, partition: PartitionId) -> Result<Source, Failure> {
         let sources = self.sources();
         let index = tier::metadata_partition(partition, sources.len());
@@ -100,13 +100,13 @@ impl Tiering {
         source.ok_or_else(|| Failure::Metadata(format!("partition {index} has no leader")))
     }
 
-    /// Sends a request that its receiver answers without a long poll.
+    /// Sends a request that is not a long poll.
     pub(super) async fn call(&self, broker: i32, request: Request) -> Result<Response, String> {
         let connection = FetcherId { leader: broker, number: REQUEST_CONNECTION };
         self.brokers.send(connection, request, TIMEOUT).await.map_err(|error| error.0)
     }
 
-    /// Asks a leader for one offset.
+    /// Requests one offset from a leader with ListOffsets.
     pub(super) async fn list_offset(
         &self,
         (broker, replica_id): (i32, i32),
@@ -144,7 +144,7 @@ impl Tiering {
         Ok(self.metadata.segments(partition))
     }
 
-    /// The same for all partitions.
+    /// As [`sync`](Self::sync), for all partitions.
     pub(super) async fn sync_all(&self) -> Result<(), Failure> {
         for source in self.sources() {
             self.replayed(source, self.offset_of(source, LATEST).await?).await?;
@@ -310,7 +310,7 @@ impl Tiering {
         }
     }
 
-    /// Empty if the catalog is that of another topic.
+    /// The fetch position of each source; empty if the catalog belongs to another topic ID.
     fn positions(&self, sources: &[Source]) -> Vec<(Source, Position)> {
         let catalog = self.metadata.catalog.lock();
         let sources = sources.iter().filter(|source| source.topic_id == catalog.topic_id());
@@ -385,7 +385,7 @@ impl Tiering {
     }
 }
 
-/// For partitions of one topic.
+/// Builds a fetch request for partitions of one topic.
 fn fetch_request(positions: &[(Source, Position)], partition_max_bytes: i32) -> FetchRequest {
     let partitions = positions.iter().map(|(source, position)| FetchPartition {
         partition: source.index,

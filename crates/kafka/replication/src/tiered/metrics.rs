@@ -1,4 +1,4 @@
-//! What metrics show of tiered storage.
+//! Tiered storage metrics.
 
 use std::collections::BTreeMap;
 
@@ -26,17 +26,17 @@ pub struct RemoteCounts {
     pub rebuild_errors: u64,
 }
 
-/// The remote log of a partition. Computed when asked for, so it keeps moving while the store hangs.
+/// A partition's remote log metrics. Computed on demand, so they update while the store hangs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RemoteFigures {
     /// Bytes in the store, without unfinished copies.
     pub size: u64,
-    /// In any state.
+    /// Remote segments in any state.
     pub segments: u64,
-    /// Of the closed local segments that are not copied.
+    /// Bytes of closed local segments that are not yet copied.
     pub copy_lag_bytes: u64,
     pub copy_lag_segments: u64,
-    /// How long ago the oldest of them was last written.
+    /// Time since the oldest uncopied segment was last written, or became due with a copy lag set.
     pub copy_lag_ms: u64,
     pub delete_lag_bytes: u64,
     pub delete_lag_segments: u64,

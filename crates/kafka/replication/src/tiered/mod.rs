@@ -2,16 +2,13 @@
 //!
 //! [`Tiering`] exists only on a node that has an object store, and works on a thread of its own.
 //!
-//! | Module | Job |
-//! |---|---|
-//! | `metadata` | follows and writes `__remote_log_metadata` |
-//! | `bucket` | reads and writes the objects of a segment |
-//! | `owner`, `copied_dirs` | make sure that the store is this cluster's |
-//! | `maintain` | one task per partition: retention, then `delete`, `copy` and `clean` on the leader |
-//! | `read`, `cache`, `aborted`, `read_failures` | serve fetches from chunks on the local disk |
-//! | `sweep` | deletes objects that were written after their segment was deleted |
-//! | `search` | finds offsets by time |
-//! | `rebuild` | starts a follower at the end of a remote segment |
+//! | Module | Job | |---|---| | `metadata` | follows and writes `__remote_log_metadata` | |
+//! `bucket` | reads and writes the objects of a segment | | `owner`, `copied_dirs` | make sure that
+//! the store is this cluster's | | `maintain` | one task per partition: retention, then `delete`,
+//! `copy` and `clean` on the leader | | `read`, `cache`, `aborted`, `read_failures` | serve fetches
+//! from chunks on the local disk | | `sweep` | deletes objects that were written after their
+//! segment was deleted | | `search` | finds offsets by time | | `rebuild` | starts a follower at
+//! the end of a remote segment |
 //!
 //! **Invariants.** A local segment is deleted only after its copy is recorded as finished and found
 //! in the store. Nothing is uploaded or deleted on the basis of metadata or ownership that was read
@@ -100,7 +97,7 @@ pub struct Tiering {
 struct Tracked {
     /// The last remote log, with the segments that it was made from.
     log: Option<(Arc<Segments>, Arc<RemoteLog>)>,
-    /// When the oldest closed segment that is not copied was last written.
+    /// When the oldest uncopied closed segment was last written, or became due with a copy lag set.
     uncopied_since_ms: Option<i64>,
     read_failures: read_failures::ReadFailures,
 }
@@ -160,8 +157,8 @@ impl Drop for Running {
 }
 
 impl Tiering {
-    /// Works until the future is dropped, and panics if one of its tasks does. `create_topic` asks
-    /// the controller for the metadata topic.
+    /// Runs until the future is dropped, and panics if one of its tasks does. `create_topic`
+    /// requests the creation of the metadata topic.
     pub async fn run(
         self: Arc<Self>,
         replicas: Arc<Replicas>,
@@ -221,7 +218,7 @@ impl Tiering {
         });
     }
 
-    /// The result is `None` if the tiering stopped first.
+    /// Spawns a task whose result is `None` if tiered storage stops first.
     fn spawn<T: Send + 'static>(
         &self,
         name: &'static str,

@@ -16,11 +16,11 @@ use wire::Uuid;
 
 use super::{Failure, Tiering};
 
-/// Claims are in the partition of the metadata topic that this one would have.
+/// The placeholder partition ID that selects the metadata partition for claims.
 pub(super) const CLAIMS: PartitionId = (Uuid::ZERO, 0);
 /// The pause between checks until the broker owns the store, unless the usual one is shorter.
 const STARTING_INTERVAL: Duration = Duration::from_secs(1);
-/// For so many partitions, the newest segment is looked up in a store without a marker.
+/// The number of partitions whose newest segment is looked up in a store without a marker.
 const PROBES: usize = 8;
 /// A problem that lasts is logged again after this time.
 const REMINDER: Duration = Duration::from_secs(600);
@@ -28,11 +28,11 @@ const REMINDER: Duration = Duration::from_secs(600);
 #[derive(Default)]
 pub(super) struct Ownership {
     standing: Mutex<Standing>,
-    /// The message for operators while the broker is refused.
+    /// The message for operators while the broker is denied ownership.
     refusal: Mutex<Option<String>>,
     /// Whether the store was used since this broker's last claim.
     has_changed: AtomicBool,
-    /// Whether the log directories are copies that have not owned the store yet, once that is known.
+    /// Whether the log directories were copied and have not owned the store; `None` until checked.
     is_copy: Mutex<Option<bool>>,
     /// The last claim that was found in the metadata: the topic's ID, the offset and the token.
     known: Mutex<Option<(Uuid, i64, Uuid)>>,
@@ -49,12 +49,12 @@ struct Observed {
 }
 
 impl Ownership {
-    /// Whether it is not known yet whose the store is.
+    /// Whether the store's owner is still unknown.
     pub(super) fn is_pending(&self) -> bool {
         matches!(*self.standing.lock(), Standing::Starting | Standing::Challenging(..))
     }
 
-    /// As of the last check.
+    /// Whether this broker owned the store at the last check.
     pub(super) fn is_owner(&self) -> bool {
         *self.standing.lock() == Standing::Owner
     }
@@ -89,7 +89,7 @@ impl Tiering {
         }
     }
 
-    /// Claims the store, answers challenges, and logs why either fails.
+    /// Claims the store, responds to challenges, and logs why either fails.
     pub(super) async fn keep_ownership(self: Arc<Self>) {
         let (origin, mut previous) = (self.env.now(), None);
         let mut logged: Option<(String, Instant)> = None;
@@ -248,8 +248,8 @@ impl Tiering {
         Ok(is_found)
     }
 
-    /// Checks that a store without a marker is the one that Apache Kafka, or an earlier version, has
-    /// uploaded this cluster's segments to.
+    /// Checks that a store without a marker is the one that Apache Kafka, or an earlier version,
+    /// has uploaded this cluster's segments to.
     async fn probe(&self) -> Result<Result<(), Refusal>, Failure> {
         self.sync_all().await?;
         let all = self.metadata.all();
@@ -280,7 +280,7 @@ impl Tiering {
         result
     }
 
-    /// Returns its token and its offset.
+    /// Commits a claim, and returns its token and offset.
     async fn append_claim(
         &self,
         location: Option<String>,

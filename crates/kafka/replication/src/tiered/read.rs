@@ -1,8 +1,8 @@
 //! Serves fetches below the local log start.
 //!
 //! A data thread only looks into the cache. If something is missing, it starts a load on the
-//! tiering's thread and the fetch waits like one at the log end, so any number of partitions load at
-//! once and the fetch's byte limits apply as they do to local reads.
+//! tiering's thread and the fetch waits like one at the log end, so any number of partitions load
+//! at once and the fetch's byte limits apply as they do to local reads.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -38,7 +38,7 @@ const BACKOFF: Duration = Duration::from_secs(1);
 type LoadId = (PartitionId, i64, bool);
 
 pub(super) struct Loads {
-    /// With the error for readers once a load has failed for good.
+    /// The running loads, each with the error for readers once it has failed permanently.
     running: Mutex<BTreeMap<LoadId, Option<RemoteError>>>,
     pub(super) downloads: Semaphore,
     ahead: Arc<Semaphore>,
@@ -57,7 +57,7 @@ impl Loads {
     }
 }
 
-/// What a look into the cache found.
+/// The result of a cache lookup.
 #[derive(Debug)]
 pub(crate) enum RemoteRead {
     Batches {
@@ -87,7 +87,7 @@ enum Located<'a> {
 }
 
 impl Tiering {
-    /// Does not wait for the store or the disk.
+    /// Reads from the cache, or starts a load. Never blocks on the store or the disk.
     pub(crate) fn read(
         self: &Arc<Self>,
         partition: &Partition,

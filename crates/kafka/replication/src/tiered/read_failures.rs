@@ -1,4 +1,4 @@
-//! Remembers why remote reads fail, for the commands that ask (`tier::read_failure`).
+//! Records why remote reads fail, for commands that request the reason (`tier::read_failure`).
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -9,8 +9,8 @@ use env::Instant;
 use super::{Failure, Tiering, id_of};
 use crate::partition::Partition;
 
-/// How long loads of an offset fail before a command is told to give up: if an object is missing,
-/// which newer metadata may explain, and for any other reason but corruption.
+/// How long loads of an offset must fail before that is reported: `MISSING_FOR` for a missing
+/// object, which newer metadata may explain, and `FAILING_FOR` for anything else but corruption.
 const MISSING_FOR: Duration = Duration::from_secs(2);
 const FAILING_FOR: Duration = Duration::from_secs(30);
 /// After this time without another attempt, a failure says nothing about the next one.
@@ -22,7 +22,7 @@ pub(super) type ReadFailures = BTreeMap<i64, ReadFailure>;
 pub(super) struct ReadFailure {
     /// From the start of the first failed load to the end of the last.
     during: Range<Instant>,
-    /// Once it has lasted.
+    /// The message to report, once the failure has lasted long enough.
     message: Option<String>,
 }
 
@@ -55,7 +55,7 @@ impl Tiering {
 }
 
 impl Partition {
-    /// Why the remote records at `offset` cannot be read, if waiting for them is in vain.
+    /// Why the remote records at `offset` cannot be read, if the failure is persistent.
     pub fn remote_read_failure(&self, offset: i64) -> Option<String> {
         let tiering = self.context.tiering.get().filter(|_| offset >= self.log_start_offset())?;
         let partitions = tiering.partitions.lock();

@@ -1,8 +1,8 @@
 //! Deletes orphaned objects: those that an upload wrote after its segment had been deleted.
 //!
-//! Every upload is recorded before its first object is written. So an orphan is proven by the record
-//! of its segment's deletion, and an object of which the metadata says nothing is left alone: it is
-//! another cluster's, or its metadata was lost.
+//! Every upload is recorded before its first object is written. So an orphan is proven by the
+//! record of its segment's deletion, and an object of which the metadata says nothing is left
+//! alone: it is another cluster's, or its metadata was lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use wire::Uuid;
 use super::owner::CLAIMS;
 use super::{Failure, Tiering, milliseconds};
 
-/// So many objects without a live segment are collected for one reading of the metadata topic.
+/// The number of orphan candidates collected per scan of the metadata topic.
 const CANDIDATES_MAX: usize = 100_000;
 
 /// An object's partition, segment and key.

@@ -1,4 +1,4 @@
-//! What a follower does to its log with what its leader answers (kafka-semantics E).
+//! Applies the leader's fetch responses to a follower's log (kafka-semantics E).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,8 +16,8 @@ use crate::error::AppendError;
 
 /// A partition that this broker follows, under one leader epoch.
 ///
-/// Every call fails with [`AppendError::Fenced`] once the broker has heard of another epoch: an
-/// answer that was asked for before must not reach the log after.
+/// Every call fails with [`AppendError::Fenced`] once the broker knows a newer epoch: the response
+/// to a fetch from an earlier epoch must not reach the log.
 #[derive(Debug, Clone)]
 pub(crate) struct Following {
     partition: Arc<Partition>,
@@ -30,32 +30,31 @@ pub(crate) struct Following {
 pub(crate) struct FetchPosition {
     /// The end of the follower's log.
     pub(crate) offset: i64,
-    /// The leader epoch of its last record, by which the leader sees where logs part; -1 for an
-    /// empty log.
+    /// The last record's leader epoch, which lets the leader detect divergence; -1 if there is
+    /// none.
     pub(crate) last_fetched_epoch: i32,
-    /// Where the follower's log begins.
     pub(crate) log_start_offset: i64,
 }
 
-/// What a leader has answered to a fetch.
+/// A leader's fetch response for one partition.
 #[derive(Debug, Clone)]
 pub(crate) struct Fetched {
-    /// Batches; the last one may be cut off.
+    /// Record batches; the last one may be incomplete.
     pub(crate) records: Bytes,
     /// The leader's high watermark.
     pub(crate) high_watermark: i64,
-    /// Where the leader's log begins.
+    /// The leader's log start offset.
     pub(crate) log_start_offset: i64,
 }
 
-/// A change of a follower's log that waits for the disk.
+/// A truncation or reset of a follower's log. Applying it blocks on disk I/O.
 #[derive(Debug, Clone)]
 pub(crate) enum Cut {
     /// Records from this offset on are not in the leader's log.
     At(i64),
-    /// The log is not in the range of the leader's, which is this one (kafka-semantics 67).
+    /// The log ends outside the leader's offset range, given here (kafka-semantics 67).
     IntoRange(LogOffsets),
-    /// The first records for an empty log begin before it: the leader's log starts amid a batch.
+    /// The first batch begins below the empty log's start: the leader's log starts inside a batch.
     BeginWith(Fetched),
     /// The leader has the next records only in remote storage, and the log continues after them.
     FromTiered(Box<TieredState>),
@@ -87,7 +86,7 @@ impl Following {
     /// Where the next fetch begins.
     ///
     /// # Errors
-    /// [`AppendError::Fenced`]; the log directory failed; the log is being cut.
+    /// [`AppendError::Fenced`]; the log directory failed; the log is being truncated.
     pub(crate) fn position(&self) -> Result<FetchPosition, AppendError> {
         let state = self.lock()?;
         state.log.check_online()?;
@@ -103,7 +102,7 @@ impl Following {
         self.partition.log_start_offset() == self.partition.log_end_offset()
     }
 
-    /// Appends what the leader has answered, and follows its bounds; the bytes that were appended.
+    /// Appends fetched records and adopts the leader's bounds. Returns the bytes appended.
     ///
     /// # Errors
     /// As [`position`](Self::position); batches that are corrupt or do not continue the log.
@@ -127,7 +126,7 @@ impl Following {
         state.replica.on_leader_high_watermark(fetched.high_watermark, state.offsets());
         let lag = (fetched.high_watermark - state.log.log_end_offset()).max(0);
         self.partition.lag.store(lag, Ordering::Relaxed);
-        // Records that were deleted there are deleted here, as far as they are committed.
+        // Follow the leader's log start offset, up to the high watermark.
         let start = fetched.log_start_offset.min(state.replica.high_watermark());
         let has_moved_start = state.log.advance_log_start_offset(start)?;
         let published = self.partition.view.publish(state);
@@ -145,8 +144,8 @@ impl Following {
         Ok(bytes)
     }
 
-    /// Finds where the log has to be cut, since it parts from the leader's, which has said that an
-    /// epoch ends there. `None` if no record has to go. The next fetch tells whether that was all.
+    /// Finds the truncation offset for the leader's diverging epoch; `None` if no record has to be
+    /// removed. The next fetch shows whether the logs still diverge.
     ///
     /// # Errors
     /// As [`position`](Self::position).
@@ -161,15 +160,15 @@ impl Following {
         if cut.offset < state.log.log_end_offset() {
             return Ok(Some(Cut::At(cut.offset)));
         }
-        // Only epochs without records go, of which the disk need not hear at once.
+        // This removes only epochs without records, which need not be persisted at once.
         state.log.truncate_to(cut.offset, now_ms)?;
         Ok(None)
     }
 
-    /// Cuts the log. Waits for the disk; who serves requests does not wait for this meanwhile.
+    /// Truncates the log. Blocks on disk I/O; requests are rejected meanwhile instead of waiting.
     ///
     /// # Errors
-    /// [`AppendError::Fenced`]; the log cannot be cut.
+    /// [`AppendError::Fenced`]; the log cannot be truncated.
     pub(crate) fn cut(&self, cut: &Cut, now_ms: i64) -> Result<(), AppendError> {
         self.partition.cuts.fetch_add(1, Ordering::AcqRel);
         let result = self.cut_unserved(cut, now_ms);
@@ -220,7 +219,7 @@ impl Following {
         Ok(())
     }
 
-    /// For threads that serve requests, too: it does not wait while the log is cut.
+    /// Locks the state. Safe on request threads: it fails instead of waiting for a truncation.
     fn lock(&self) -> Result<MutexGuard<'_, State>, AppendError> {
         self.check(self.partition.lock_to_serve()?)
     }
@@ -239,7 +238,7 @@ impl Following {
 }
 
 impl AppendError {
-    /// Whether the log is only being cut, so that it can be tried again soon.
+    /// Whether the error is due to a running truncation, and so is retriable.
     pub(crate) fn is_of_a_cut(&self) -> bool {
         matches!(self, Self::Refused(Refusal::NotLeaderOrFollower))
     }

@@ -58,8 +58,8 @@ impl Pair {
         from.partition.read(&ask).unwrap()
     }
 
-    /// Fetches until nothing new comes, as broker `by` from `from`; how often logs parted. With the
-    /// fetch that asks for more the leader learns what is committed, and answers that to the next.
+    /// Fetches from `from` as broker `by` until caught up, and returns how often the logs diverged.
+    /// The leader advances the high watermark on one fetch and returns it in the next.
     fn fetch(&self, from: &World, to: &World, by: i32) -> usize {
         let following = following(to);
         let (mut cuts, mut was_empty) = (0, false);
@@ -188,7 +188,7 @@ fn a_leader_that_comes_back_gives_up_what_nobody_else_has() {
     let waiting = leader.partition.acknowledged(&leader.env, lost.awaits, deadline);
     let outcome = leader.sim.block_on(waiting);
     assert!(matches!(outcome, Err(AppendError::Fenced { requested: 0, current: 1 })));
-    // An answer to a fetch of the last epoch comes too late.
+    // A fetch from the previous epoch is fenced.
     assert!(matches!(before.position(), Err(AppendError::Fenced { .. })));
 }
 
@@ -209,7 +209,7 @@ fn a_batch_that_damage_has_moved_up_leaves_no_hole() {
     produce(leader, "a");
     pair.fetch(leader, follower, 2);
     let lost = produce(leader, "b");
-    // The follower had the batch, and a bit of its offset has changed on the disk.
+    // The follower has the batch, but a bit of its offset has flipped on disk.
     let mut builder = BatchBuilder::new(0);
     builder.push_key_value(follower.now_ms(), None, Some(b"b"));
     let mut batch = StampedBatch::new(&builder.build()).unwrap().unwrap();
@@ -264,7 +264,7 @@ fn an_isolated_leader_keeps_no_client_waiting_for_others() {
     assert!(matches!(acknowledged(), Err(AppendError::Refused(refusal)) if refusal == gone));
     assert!(matches!(append(-1), Err(AppendError::Refused(refusal)) if refusal == gone));
     assert!(matches!(read(1), Err(ReadError::Refused(refusal)) if refusal == gone));
-    // Nobody else is needed for these.
+    // These requests need no follower.
     assert!(append(1).is_ok() && read(0).unwrap().bytes() > 0);
     let deadline = leader.env.now();
     let first = Awaited { end_offset: 1, ..appended.awaits };
