@@ -1,4 +1,4 @@
-//! Rights on the single topics and groups of a request.
+//! Authorization of the individual topics and groups in a request.
 
 use requests::Operation::{self, Describe, Read};
 use requests::{RequestContext, Resource};
@@ -6,15 +6,15 @@ use wire::{Str, Uuid};
 
 use crate::request::Request;
 
-/// Gives the name by which the client knows a topic, if it may describe that topic.
+/// Maps a topic to its client-visible name, if the client may describe the topic.
 pub(crate) type VisibleName<'a> = &'a dyn Fn(&str) -> Option<&str>;
 
-/// The text for a group whose topics the client may not see.
+/// The error message for a group whose topics the client may not describe.
 pub(crate) const HIDDEN_TOPICS: Str = Str::from_static(
     "The group has described topic(s) that the client is not authorized to describe.",
 );
 
-/// Takes the groups out of a list for which the client lacks a right.
+/// Removes and returns the groups on which the client is not authorized for `operation`.
 pub(crate) fn take_denied_groups(
     context: &RequestContext,
     operation: Operation,
@@ -26,7 +26,7 @@ pub(crate) fn take_denied_groups(
     groups.extract_if(.., |group| !context.may(operation, Resource::Group(group))).collect()
 }
 
-/// Whether the client may see all of these topics. Each name is asked for once in a row.
+/// Whether the client may describe all of `topics`. Consecutive duplicates are checked once.
 pub(crate) fn may_describe_all<'a>(
     context: &RequestContext,
     topics: impl IntoIterator<Item = &'a Str>,
@@ -40,7 +40,7 @@ pub(crate) fn may_describe_all<'a>(
     })
 }
 
-/// Whether the client may read a topic. An id that no topic has is an error of its own.
+/// Whether the client may read a topic. An unknown topic ID passes: it gets its own error.
 pub(crate) fn may_read(request: &Request, topic_id: Uuid) -> bool {
     !request.access.is_restricted()
         || request

@@ -27,21 +27,20 @@ pub(crate) const CREATE_TOPICS_VERSION: i16 = 7;
 /// Names and values of topic settings.
 type Settings = [(&'static str, Str)];
 
-/// The topics that are being created: the controller is asked once, however many clients need a
-/// topic.
+/// Topic creations in flight: the controller gets one request, however many clients need a topic.
 #[derive(Debug, Default)]
 pub(crate) struct AutoCreation {
     under_way: Mutex<BTreeSet<Str>>,
 }
 
 impl AutoCreation {
-    /// Has the controller create topics, in the background, except those that it creates already.
-    /// The task ends once this broker shows the new topics.
+    /// Creates topics through the controller in the background, skipping those already in flight.
+    /// The task ends once the new topics are in this broker's published image.
     pub(crate) fn start(broker: &Arc<Broker>, names: &[Str]) -> Option<Task<()>> {
         Self::start_with(broker, names, Vec::new())
     }
 
-    /// The same, with more settings for the topics.
+    /// Like [`Self::start`], with additional topic settings.
     pub(crate) fn start_with(
         broker: &Arc<Broker>,
         names: &[Str],
@@ -67,7 +66,7 @@ impl AutoCreation {
 }
 
 impl Broker {
-    /// Has the controller create `__remote_log_metadata`, in the background.
+    /// Creates `__remote_log_metadata` through the controller, in the background.
     pub fn create_remote_log_metadata_topic(self: &Arc<Self>) {
         AutoCreation::start(self, &[Str::from_static(METADATA_TOPIC)]);
     }
@@ -102,8 +101,8 @@ async fn create(broker: &Broker, names: &[Str], settings: &Settings) {
     }
 }
 
-/// The partitions and replicas of a new topic that this broker's own settings name; -1 for what the
-/// controller's settings decide.
+/// The partition count and replication factor for new topics from this broker's static config; -1
+/// selects the controller's default.
 fn chosen_here(config: &ServerConfig) -> (i32, i16) {
     let is_set = |name: &str| config.static_config().origin(name).is_some();
     let node = &config.node;
@@ -116,15 +115,14 @@ fn chosen_here(config: &ServerConfig) -> (i32, i16) {
     (partitions, replicas)
 }
 
-/// Describes a topic to create; `automatic` is the number of replicas with
-/// `auto.replication.factor.enable`.
+/// `automatic` is the replication factor chosen by `auto.replication.factor.enable`.
 fn creatable(
     config: &ServerConfig,
     name: &Str,
     automatic: Option<i16>,
     more: &Settings,
 ) -> CreatableTopic {
-    // Of three replicas two must have a record before it counts.
+    // With an automatic replication factor above 1, committing a record takes at least 2 replicas.
     let min_isr = |configured: i32| match automatic {
         Some(replicas) if replicas > 1 => configured.max(2).to_string(),
         _ => configured.to_string(),

@@ -1,4 +1,4 @@
-//! Changes of settings: the errors that a broker finds by itself, and the order of the answers.
+//! Config changes: broker-side validation and the order of the results.
 
 use std::collections::{HashMap, HashSet};
 
@@ -9,7 +9,7 @@ use wire::{ErrorCode, Str, queue};
 use crate::request::Request;
 use crate::share::check_dead_letter_topic;
 
-/// The error code and text for a change that is refused.
+/// The error code and message for a rejected change.
 pub(crate) type Refused = (ErrorCode, String);
 
 pub(crate) fn refused(error: RequestError) -> Refused {
@@ -40,7 +40,7 @@ pub(crate) fn check_group(
     checked.map_err(|text| (ErrorCode::InvalidConfig, text))
 }
 
-/// The answer to a type of resource that has no settings, or none that the request can change.
+/// The error for a resource type that has no settings that the request can change.
 pub(crate) fn unknown_type(resource_type: i8) -> Refused {
     (ErrorCode::InvalidRequest, format!("Unknown resource type {resource_type}"))
 }
@@ -58,8 +58,8 @@ pub(crate) fn repeated(asked: &[(i8, Str)]) -> ResourceSet<'_> {
         .collect()
 }
 
-/// Checks what holds for changes of any resource, whoever stores them, and returns its type. The
-/// controller does not check this: of two changes of one setting it takes the last.
+/// Runs the checks common to all resource types, and returns the type. The controller does not run
+/// them: if a setting is changed twice, it applies the last change.
 pub(crate) fn check_resource(
     resource: (i8, &Str),
     changes: &[Change<'_>],
@@ -73,9 +73,9 @@ pub(crate) fn check_resource(
     ResourceType::from_code(resource.0).ok_or_else(|| unknown_type(resource.0))
 }
 
-/// Checks a change of broker settings for what concerns tenants. Their users are turned away before
-/// an error can tell them a setting's value. A controller of Apache Kafka would store a tenant
-/// whatever the brokers are.
+/// Applies the tenant checks to a broker config change. Tenant users are rejected before an error
+/// message can leak a setting's value. Activation is checked here because an Apache Kafka
+/// controller would store a tenant even if the brokers do not support tenants.
 pub(crate) fn check_sender(request: &Request, changes: &[Change<'_>]) -> Result<(), Refused> {
     if request.access.tenant().is_some() {
         let error = ErrorCode::ClusterAuthorizationFailed;
@@ -94,7 +94,7 @@ pub(crate) fn check_sender(request: &Request, changes: &[Change<'_>]) -> Result<
     }
 }
 
-/// Puts answers in the order in which the request named their resources.
+/// Sorts the per-resource results into request order.
 pub(crate) fn sort_as_asked<A>(
     answers: &mut [A],
     asked: &[(i8, Str)],

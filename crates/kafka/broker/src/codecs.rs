@@ -1,9 +1,9 @@
-//! Compression contexts. They are large, so they are used again and never moved.
+//! Compression contexts. They are large, so they are reused and never moved.
 
 use parking_lot::Mutex;
 use records::Codecs;
 
-/// The contexts that no thread uses; at most one for each thread.
+/// The idle contexts; at most one per thread.
 #[derive(Debug, Default)]
 #[allow(clippy::vec_box, reason = "a thread takes one out and puts it back")]
 pub(crate) struct CodecPool(Mutex<Vec<Box<Codecs>>>);

@@ -15,7 +15,7 @@ use crate::state::Broker;
 use crate::succession::LastAsked;
 use crate::telemetry::Session;
 
-/// Answers the requests of a broker's listeners.
+/// Handles the requests on a broker's listeners.
 #[derive(Debug)]
 pub struct BrokerHandler {
     broker: Arc<Broker>,
@@ -23,18 +23,16 @@ pub struct BrokerHandler {
     unstable_versions: bool,
 }
 
-/// What the broker keeps for each connection.
 #[derive(Debug)]
 pub(crate) struct ConnectionState {
     pub(crate) client: ClientConnection,
     pub(crate) telemetry: Session,
     pub(crate) last_asked: LastAsked,
-    /// Made for connections that write to topics with schemas.
+    /// Initialized only on connections that produce to topics with schemas.
     pub(crate) produce_order: OnceLock<ProduceOrder>,
 }
 
 impl BrokerHandler {
-    /// Answers with this broker.
     pub fn new(broker: Arc<Broker>) -> Self {
         let unstable_versions = broker.config().node.unstable_api_versions_enable;
         Self { broker, unstable_versions }

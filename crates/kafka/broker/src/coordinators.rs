@@ -1,5 +1,5 @@
-//! What this broker's coordinators have in common. Their shards come and go with the leadership of
-//! the partitions (kafka-semantics 110).
+//! Code shared by this broker's coordinators. Shards are loaded and unloaded as partition
+//! leadership changes (kafka-semantics 110).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use wire::Str;
 use crate::replica_log::ReplicaLog;
 use crate::state::Broker;
 
-/// The settings of a coordinator, from the numbers in the configuration.
+/// Builds a coordinator's settings from raw config values.
 pub(crate) fn settings(
     write_timeout_ms: i32,
     append_linger_ms: i32,
@@ -38,7 +38,7 @@ pub(crate) fn settings(
     }
 }
 
-/// Asks about many keys, each shard once. Returns the keys of each shard with its answer.
+/// Groups `keys` by shard and calls each shard once. Returns each shard's keys and result.
 pub(crate) async fn call_shards<C: Call>(
     coordinator: &Coordinator<C::Shard>,
     keys: impl IntoIterator<Item = Str>,
@@ -61,7 +61,7 @@ pub(crate) async fn call_shards<C: Call>(
 }
 
 impl Broker {
-    /// Follows a change of the coordinator's topic. Replicas have to follow it before.
+    /// Applies a metadata update to the coordinator's shards. The replicas must apply it first.
     pub(crate) fn follow_topic<S: Shard>(&self, coordinator: &Coordinator<S>, update: &Update) {
         let deleted = update.changes.deleted_topics.iter();
         for topic in deleted.filter(|topic| topic.name == *S::TOPIC) {
@@ -84,7 +84,7 @@ impl Broker {
         if !self.may_coordinate.load(Ordering::Acquire) {
             return;
         }
-        // A broker that is stopping would load for nothing what it has just given away.
+        // No standbys in controlled shutdown: they would reload the shards just handed over.
         let stands_by = self.config().node.coordinator_standby_enable
             && image.cluster.broker(self.node_id).is_some_and(|it| !it.in_controlled_shutdown);
         for (index, partition) in topic.partitions() {

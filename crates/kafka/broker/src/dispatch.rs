@@ -1,4 +1,4 @@
-//! From a request to its handler: the only place that knows which API goes where.
+//! Request routing: the only place that maps APIs to handlers.
 
 use net::Call;
 use requests::Operation::{
@@ -12,19 +12,18 @@ use wire::{ApiKey, ErrorResponse};
 use crate::handlers::*;
 use crate::request::Request;
 
-/// Lists every API the broker serves: its handler, and the permissions it needs. Versions are those
-/// of the API's definition. What the controller answers needs no permissions here: the controller
-/// asks for those of the client.
+/// Lists every API the broker serves, with its handler and required permissions. Versions come from
+/// the API's definition. Forwarded APIs list no permissions: the controller authorizes the client.
 ///
-/// What is not in this table is neither advertised nor answered: the connection is closed, as
-/// Apache Kafka does with an unknown key (kafka-apis 11).
+/// An API missing from this table is neither advertised nor served: the connection is closed, as
+/// Apache Kafka does for an unknown API key (kafka-apis 11).
 macro_rules! served {
     (
         here_at_once { $($prompt:ident => $handle_promptly:path, $prompt_rights:expr;)* }
         here { $($api:ident => $handle:path, $rights:expr;)* }
         by_controller { $($forwarded:ident,)* }
     ) => {
-        /// The APIs that a broker listener answers.
+        /// The APIs served on a broker listener.
         pub(crate) const SERVED: &[ApiKey] = &[
             $(ApiKey::$prompt,)* $(ApiKey::$api,)* $(ApiKey::$forwarded,)*
         ];
@@ -77,7 +76,7 @@ served! {
             None => Err(InitProducerIdResponse::of_error(Cluster.denied())),
         };
         OffsetForLeaderEpoch => offset_for_leader_epoch::handle, each_item;
-        // Older versions are for clients, whose topics are refused one by one.
+        // Versions before 4 come from clients, which are authorized per topic.
         AddPartitionsToTxn => add_partitions_to_txn::handle, |_, by| match by.version {
             ..4 => Ok(()),
             _ => by.needs(ClusterAction, Cluster),
@@ -159,11 +158,10 @@ served! {
     }
 }
 
-/// Serves a request. What its handler does before its first wait happens here or when the call is
-/// first polled, in the order of the connection's requests; that keeps appends in order.
+/// Serves a request. The handler runs up to its first await either here or on the call's first
+/// poll, in the connection's request order, which keeps appends in order.
 pub(crate) fn serve(received: Received, request: Request) -> Call {
-    // The batches of a transaction have to wait for its coordinator, and so has every request
-    // behind them.
+    // A transactional produce waits for its coordinator, so later requests must wait too.
     let waits_alone = received.api() == ApiKey::Produce
         && produce::names_transaction(received.version(), received.body());
     match route(received, request) {
@@ -178,7 +176,7 @@ mod tests {
 
     use super::*;
 
-    /// The memory of what is left to do when a handler returns.
+    /// The size of the future that a handler returns.
     fn size_of_rest<A, B, R, F>(_: impl Fn(A, B) -> Handled<R, F>) -> usize {
         size_of::<F>()
     }

@@ -1,4 +1,4 @@
-//! The ends of partitions that other brokers lead.
+//! End offsets of partitions led by other brokers.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -16,12 +16,12 @@ use crate::error_map;
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
-/// What ListOffsets takes for the end of a partition in place of a timestamp.
+/// The ListOffsets timestamp that selects the latest offset.
 const LATEST: i64 = -1;
-/// The replica id of a consumer, who sees what is committed.
+/// The replica ID of a consumer, which reads up to the high watermark.
 const CONSUMER: i32 = -1;
 
-/// The high watermark of a partition.
+/// A request for a partition's high watermark.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RemoteEndOffset {
     topic: Str,
@@ -81,12 +81,10 @@ impl RemoteRequest for RemoteEndOffset {
     }
 }
 
-/// An end offset that may still be on its way.
 type EndOffset = Pin<Box<dyn Future<Output = Result<i64, ErrorCode>> + Send>>;
 
 impl Broker {
-    /// The high watermark of a partition, wherever it is led. Another broker is asked before this
-    /// returns.
+    /// A partition's high watermark. A request to a remote leader is queued before this returns.
     pub(crate) fn end_offset(self: &Arc<Self>, topic: &Str, partition: i32) -> EndOffset {
         let image = self.image();
         let placed = image.topics.partition(topic, partition);

@@ -1,5 +1,5 @@
-//! The one table from errors of the engines to Kafka's error codes. It has no wildcard arm, so the
-//! compiler asks for a code for every new error.
+//! The single mapping from engine errors to Kafka error codes. It has no wildcard arm, so the
+//! compiler requires a code for every new error.
 
 use records::Rejection;
 use replica::{ProducerError, Refusal};
@@ -7,7 +7,7 @@ use replication::{AlterError, AppendError, LookupError, ReadError, RemoteError};
 use telemetry::Refusal as TelemetryRefusal;
 use wire::{ErrorCode, Str};
 
-/// Why a produced batch is refused before it reaches the log (kafka-semantics A).
+/// The code for a produced batch that fails validation (kafka-semantics A).
 pub(crate) fn rejection(rejection: &Rejection) -> ErrorCode {
     match rejection {
         Rejection::Corrupt(_) | Rejection::NoBatch(_) => ErrorCode::CorruptMessage,
@@ -22,7 +22,7 @@ pub(crate) fn rejection(rejection: &Rejection) -> ErrorCode {
     }
 }
 
-/// Why a partition is not served here.
+/// The code for a partition that this broker does not serve.
 pub(crate) fn lookup(error: &LookupError) -> ErrorCode {
     match error {
         LookupError::UnknownTopicOrPartition => ErrorCode::UnknownTopicOrPartition,
@@ -31,8 +31,8 @@ pub(crate) fn lookup(error: &LookupError) -> ErrorCode {
     }
 }
 
-/// Why a replica does not move to another directory. A replica that is not on this broker has a
-/// code of its own here (kafka-semantics 206).
+/// The code for a failed move between log directories. Unlike in other APIs, a replica that is not
+/// on this broker gets REPLICA_NOT_AVAILABLE (kafka-semantics 206).
 pub(crate) fn alter_log_dir(error: &AlterError) -> ErrorCode {
     match error {
         AlterError::TopicNameTooLong => ErrorCode::InvalidTopicException,
@@ -45,7 +45,7 @@ pub(crate) fn alter_log_dir(error: &AlterError) -> ErrorCode {
     }
 }
 
-/// Why a batch is not in the log, or not on enough replicas.
+/// The code for a batch that was not appended or not sufficiently replicated.
 pub(crate) fn append(error: &AppendError) -> ErrorCode {
     match error {
         AppendError::Lookup(error) => lookup(error),
@@ -68,7 +68,6 @@ pub(crate) fn extension(error: &AppendError) -> ErrorCode {
     }
 }
 
-/// Why a partition was not read.
 pub(crate) fn read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::Lookup(error) => lookup(error),
@@ -80,7 +79,7 @@ pub(crate) fn read(error: &ReadError) -> ErrorCode {
     }
 }
 
-/// Why a replica refuses.
+/// The code for a request that a replica rejects.
 pub(crate) fn refused(refusal: Refusal) -> ErrorCode {
     match refusal {
         Refusal::NotLeaderOrFollower => ErrorCode::NotLeaderOrFollower,
@@ -92,7 +91,6 @@ pub(crate) fn refused(refusal: Refusal) -> ErrorCode {
     }
 }
 
-/// Why a producer's batch is refused.
 pub(crate) fn producer(error: &ProducerError) -> ErrorCode {
     match error {
         ProducerError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
@@ -104,8 +102,8 @@ pub(crate) fn producer(error: &ProducerError) -> ErrorCode {
     }
 }
 
-/// Records that are valid by checksum but cannot be read. Producers split a batch after
-/// MESSAGE_TOO_LARGE, which is the code for one that is too large once decompressed.
+/// The code for records that pass the checksum but cannot be decoded. A batch that is too large
+/// once decompressed gets MESSAGE_TOO_LARGE, which makes producers split it.
 fn unreadable(error: &records::Error) -> ErrorCode {
     match error {
         records::Error::Corrupt(_) => ErrorCode::CorruptMessage,
@@ -116,7 +114,6 @@ fn unreadable(error: &records::Error) -> ErrorCode {
     }
 }
 
-/// Errors of a log.
 pub(crate) fn log(error: &log::Error) -> ErrorCode {
     match error {
         log::Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
@@ -138,8 +135,8 @@ pub(crate) fn log(error: &log::Error) -> ErrorCode {
     }
 }
 
-/// Errors of a group coordinator. OffsetCommit replaces the one for a group that does not exist in
-/// older versions (kafka-apis 44).
+/// The code for a group coordinator error. Older OffsetCommit versions replace GROUP_ID_NOT_FOUND
+/// (kafka-apis 44).
 pub(crate) fn group(error: &group::Error) -> ErrorCode {
     match error {
         group::Error::InvalidGroupId => ErrorCode::InvalidGroupId,
@@ -181,15 +178,14 @@ pub(crate) fn group(error: &group::Error) -> ErrorCode {
     }
 }
 
-/// What is said of a group that is not there or of another type; other refusals have the text of
-/// their code.
+/// The message for a missing group or wrong group type. Other errors use their code's default.
 pub(crate) fn about_group(error: &group::Error) -> Option<Str> {
     let is_about =
         matches!(error, group::Error::NotShareGroup(_) | group::Error::GroupIdNotFound(_));
     is_about.then(|| Str::from(error.to_string()))
 }
 
-/// Why a streams group rejects a request (kafka-semantics 171, 172, 175).
+/// The code for a request that a streams group rejects (kafka-semantics 171, 172, 175).
 pub(crate) fn streams(refused: &group::StreamsRefused) -> ErrorCode {
     match refused {
         group::StreamsRefused::InvalidRequest(_) => ErrorCode::InvalidRequest,
@@ -220,12 +216,11 @@ pub(crate) fn txn(error: &txn::Error) -> ErrorCode {
         txn::Error::InvalidProducerIdMapping => ErrorCode::InvalidProducerIdMapping,
         txn::Error::InvalidTxnState => ErrorCode::InvalidTxnState,
         txn::Error::TransactionalIdNotFound => ErrorCode::TransactionalIdNotFound,
-        // Handlers bring the producer id themselves.
+        // Handlers supply the producer ID themselves.
         txn::Error::ProducerIdNeeded | txn::Error::EpochExhausted => ErrorCode::UnknownServerError,
     }
 }
 
-/// Errors of a share coordinator.
 pub(crate) fn share_state(error: share::coordinator::Error) -> ErrorCode {
     use share::coordinator::Error;
 
@@ -240,7 +235,6 @@ pub(crate) fn share_state(error: share::coordinator::Error) -> ErrorCode {
     }
 }
 
-/// Why a coordinator gives no answer.
 pub(crate) fn coordination(error: coordination::Error) -> ErrorCode {
     match error {
         coordination::Error::NotCoordinator => ErrorCode::NotCoordinator,
@@ -254,7 +248,7 @@ pub(crate) fn coordination(error: coordination::Error) -> ErrorCode {
         coordination::Error::UnknownServerError => ErrorCode::UnknownServerError,
     }
 }
-/// Why a client gets no subscription to metrics, or may not push them (kafka-semantics 236, 237).
+/// The code for a rejected telemetry subscription or push (kafka-semantics 236, 237).
 pub(crate) fn telemetry(refusal: &TelemetryRefusal) -> ErrorCode {
     match refusal {
         TelemetryRefusal::InvalidInstanceId | TelemetryRefusal::Terminated => {

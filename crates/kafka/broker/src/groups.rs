@@ -19,7 +19,6 @@ use crate::coordinators;
 use crate::request::Request;
 use crate::state::Broker;
 
-/// Creates the coordinator with the settings of the configuration.
 pub(crate) fn coordinator(
     env: &Env,
     config: &ServerConfig,
@@ -46,7 +45,7 @@ pub(crate) fn coordinator(
     };
     let partitions = group.offsets_topic_num_partitions;
     let perform = move |origin, regexes| {
-        // The broker is gone while the node stops.
+        // The broker may already have been dropped during shutdown.
         if let Some(broker) = broker.upgrade() {
             let resolving = Arc::clone(&broker);
             let work = async move { resolving.resolve(origin, regexes).await };
@@ -56,7 +55,6 @@ pub(crate) fn coordinator(
     Coordinator::new(env.clone(), settings, of_groups, partitions, perform)
 }
 
-/// Settings of consumer groups.
 fn consumer_settings(group: &GroupCoordinatorConfig) -> ConsumerSettings {
     use MigrationPolicy::{Bidirectional, Downgrade, Upgrade};
     let policy = group.consumer_migration_policy;
@@ -107,7 +105,6 @@ fn share_settings(share: &ShareConfig) -> ShareSettings {
     }
 }
 
-/// Settings of streams groups.
 fn streams_settings(group: &GroupCoordinatorConfig) -> StreamsSettings {
     let tags = &group.streams_rack_aware_assignment_tags;
     StreamsSettings {
@@ -151,7 +148,7 @@ pub(crate) fn serves_streams(request: &Request) -> bool {
     is_listed && request.image.features.level(STREAMS_VERSION) >= 1
 }
 
-/// The assignors of a list. Java classes are left out.
+/// Parses assignor names, skipping unknown ones such as Java classes.
 fn assignors(names: &[String]) -> Vec<Assignor> {
     let known = |name: &String| {
         let assignor = Assignor::from_name(name);
@@ -196,7 +193,7 @@ impl group::Cluster for Seen {
     fn group_setting(&self, group_id: &str, name: &str) -> Option<Str> {
         let Self(Image { configs, .. }, node_id) = self;
         let own = configs.value(ResourceType::Group, group_id, name);
-        // This is the only dynamic setting for all groups.
+        // The assignment interval is the only group setting with a dynamic broker-level default.
         let of_all = || {
             let name = name.ends_with(ASSIGNMENT_INTERVAL).then(|| format!("group.{name}"))?;
             let of = |broker: &str| configs.value(ResourceType::Broker, broker, &name);
@@ -206,7 +203,7 @@ impl group::Cluster for Seen {
     }
 }
 
-/// The end of the names of settings that are dynamic for all groups of a kind.
+/// The suffix of the dynamic broker settings that apply to all groups of a type.
 const ASSIGNMENT_INTERVAL: &str = ".assignment.interval.ms";
 
 /// The parts of an update that coordinators use; `None` if there are none.
@@ -229,8 +226,7 @@ fn cluster_changed(update: &Update, node_id: i32) -> Option<ClusterChanged> {
 }
 
 impl Broker {
-    /// Matches the regular expressions of a group with the names of topics, and tells the result to
-    /// the shard that asked.
+    /// Resolves a group's regular expressions to topics, and sends the result to its shard.
     async fn resolve(&self, origin: Origin, regexes: ResolveRegexes) {
         let reader = regexes.reader.clone();
         let principal: Principal = reader.principal.parse().unwrap_or(Principal::ANONYMOUS);
@@ -242,13 +238,12 @@ impl Broker {
         let prefix = tenant.map(|tenant| tenant.stored("")).unwrap_or_default();
         let mut resolved = self.env.blocking(move || regexes.resolve_after(&prefix)).await;
         hide_topics(access, principal, &reader, &mut resolved);
-        // If the shard has moved, it asks again after it is loaded.
+        // If the shard has moved, it repeats the request after loading.
         let _ = self.groups.call_shard(origin.partition, resolved).await;
     }
 
-    /// Applies a change of the cluster after the replicas have applied it: shards start and stop
-    /// with the leadership of their partitions (kafka-semantics 110), and offsets go with their
-    /// topics (kafka-semantics 121).
+    /// Applies a metadata update after the replicas have: shards follow partition leadership
+    /// (kafka-semantics 110), and offsets of deleted topics are removed (kafka-semantics 121).
     pub fn follow_groups(&self, update: &Update) {
         let changed = cluster_changed(update, self.node_id);
         if let Some(changed) = &changed {
@@ -265,15 +260,14 @@ impl Broker {
         }
     }
 
-    /// Starts the shards of the partitions that this broker leads in an image, and stops all
-    /// others. The replicas have to exist before.
+    /// Starts the shards that this broker leads, and stops the rest. The replicas must exist first.
     pub(crate) fn place_groups(&self, image: &Image) {
         self.groups.set_cluster(ClusterView::new(Seen(image.clone(), self.node_id)));
         self.place_shards(&self.groups, image);
     }
 }
 
-/// Takes out the topics that the member may not describe.
+/// Removes the topics that the member may not describe.
 fn hide_topics(
     access: Access,
     principal: Principal,
@@ -301,8 +295,7 @@ fn hide_topics(
     }
 }
 
-/// An address as Java writes it, which is how groups show their members: `/127.0.0.1`,
-/// `/0:0:0:0:0:0:0:1`.
+/// Formats a member's host address as Java does: `/127.0.0.1`, `/0:0:0:0:0:0:0:1`.
 pub(crate) fn java_address(address: IpAddr) -> Str {
     match address.to_canonical() {
         IpAddr::V4(address) => Str::from(format!("/{address}")),

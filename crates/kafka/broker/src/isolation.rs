@@ -1,14 +1,13 @@
-//! What an isolated broker does with clients that need others.
+//! Disconnects clients from an isolated broker, so that they fail over to other brokers.
 
 use wire::ErrorCode;
 
 use crate::request::Request;
 
-/// Why the connection has to be closed in place of an answer with these error codes, if it has to.
+/// The reason to close the connection instead of responding with these error codes, if any.
 ///
-/// Told that this broker does not lead, a client asks for the leader on the connections that it has. A
-/// client with no other one asks here, and would hear the old answer again and again. Without the
-/// connection it asks other brokers.
+/// After NOT_LEADER_OR_FOLLOWER, a client refreshes its metadata over an existing connection. If
+/// this is its only one, it keeps getting stale metadata. Disconnecting makes it try other brokers.
 pub(crate) fn sends_away(
     request: &Request,
     error_codes: impl Iterator<Item = i16>,

@@ -1,4 +1,4 @@
-//! Asks the controller for changes of ISRs that leaders here propose (AlterPartition, KIP-497).
+//! Sends the ISR changes that local leaders propose to the controller (AlterPartition, KIP-497).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -19,14 +19,13 @@ use crate::state::Broker;
 const VERSION: i16 = 3;
 /// `leader_recovery_state`: a leader has recovered when it leads, also after an unclean election.
 const RECOVERED: i8 = 0;
-/// The most partitions that one request may have.
 const PER_REQUEST_MAX: usize = 5_000;
-/// After a failure the next request waits this long, twice as long after each further one.
+/// The initial retry backoff; doubles with each consecutive failure.
 const BACKOFF: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// Sends proposals to the controller until `proposals` ends, one request at a time, and tells the
-/// leaders what has come of them.
+/// Sends proposals to the controller until `proposals` closes, one request at a time, and passes
+/// the results to the leaders.
 pub async fn keep_isrs_altered(
     broker: Arc<Broker>,
     mut proposals: mpsc::UnboundedReceiver<Proposed>,
@@ -51,7 +50,7 @@ pub async fn keep_isrs_altered(
             _ => Answers::default(),
         };
         let has_failed = answers.0.is_empty();
-        // Leaders without an answer propose the same again.
+        // Leaders that get no result repeat their proposal.
         sent.into_iter().for_each(|proposed| answers.tell(proposed));
         if has_failed {
             broker.env.sleep(backoff.next(broker.env.random())).await;
@@ -87,7 +86,7 @@ fn to_wire(sent: &[Proposed]) -> Vec<TopicData> {
     topics.collect()
 }
 
-/// What the controller has said, by topic and partition; nothing if it has refused the request.
+/// The controller's results by topic and partition; empty if the request failed.
 #[derive(Debug, Default)]
 struct Answers(HashMap<(Uuid, i32), alter_partition_response::PartitionData>);
 
@@ -114,7 +113,7 @@ impl Answers {
     }
 }
 
-/// What an answer means for the leader (kafka-semantics 50).
+/// Maps a partition's response to the outcome for its leader (kafka-semantics 50).
 fn answer(data: &alter_partition_response::PartitionData) -> AlterPartitionAnswer {
     match ErrorCode::from_code(data.error_code) {
         Some(ErrorCode::None) => AlterPartitionAnswer::Committed {

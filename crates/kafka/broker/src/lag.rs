@@ -1,8 +1,7 @@
-//! The lag of groups, in records and in time.
+//! Consumer group lag, in records and in time.
 //!
-//! It is measured when a client or `/metrics` asks for it. Shards give their offsets page by page,
-//! so that other requests have their turn between pages. The time of a record is looked up once for
-//! each new offset.
+//! Lag is measured on demand, for a client or `/metrics`. Shards return their offsets in pages, so
+//! that other requests can run in between. A record's timestamp is looked up once per new offset.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -18,22 +17,19 @@ use crate::state::Broker;
 /// The lag of a group that this broker coordinates.
 #[derive(Clone, Debug)]
 pub struct GroupLag {
-    /// Its id.
     pub group_id: Str,
-    /// Its members.
+    /// The number of members.
     pub members: usize,
-    /// Its lag by topic and partition.
+    /// The lag by topic and partition.
     pub topics: Vec<(Str, Vec<PartitionLag>)>,
 }
 
 /// The lag of a group in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionLag {
-    /// The partition.
     pub index: i32,
-    /// The committed offset.
     pub committed_offset: i64,
-    /// Records up to the high watermark; `None` where the partition's leader did not tell it.
+    /// Records up to the high watermark; `None` if the partition's leader did not report it.
     pub records: Option<i64>,
     /// Milliseconds between the timestamp of the record at the committed offset and that of the
     /// last one; 0 at the end, else `None` where this broker does not lead the partition.
@@ -49,7 +45,7 @@ type EndOffsets = BTreeMap<(Str, i32), i64>;
 
 /// The number of offsets in a page.
 const PAGE: usize = 500;
-/// How long the leaders of partitions may take for their high watermarks.
+/// The timeout for fetching high watermarks from remote leaders.
 const END_OFFSETS_MAX: Duration = Duration::from_secs(2);
 
 impl Broker {
@@ -66,8 +62,7 @@ impl Broker {
         self.env.blocking(move || broker.measure(groups, &remote_ends)).await
     }
 
-    /// The high watermarks of the groups' partitions that other brokers lead. Those are left out
-    /// whose leaders do not answer in time.
+    /// The high watermarks of the groups' remotely led partitions, omitting those that time out.
     async fn remote_ends(self: &Arc<Self>, groups: &[SurveyedGroup]) -> EndOffsets {
         let image = self.image();
         let mut asked = BTreeMap::new();
@@ -96,8 +91,8 @@ impl Broker {
         ends
     }
 
-    /// Adds the groups of a shard and their offsets, in pages between which the shard serves others.
-    /// Stops where the shard moves away.
+    /// Adds a shard's groups and offsets, in pages so that the shard can serve other requests in
+    /// between. Stops if the shard moves to another broker.
     async fn survey(&self, partition: i32, groups: &mut Vec<SurveyedGroup>) {
         let mut after = None;
         loop {

@@ -1,4 +1,4 @@
-//! Tells clients that asked the wrong broker who leads the partition (KIP-951).
+//! Leader hints for clients that sent a request to the wrong broker (KIP-951).
 
 use wire::messages::{
     fetch_response, produce_response, share_acknowledge_response, share_fetch_response,
@@ -10,21 +10,20 @@ use crate::request::Request;
 /// The leader of a partition as this broker knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Leader {
-    /// Its node id, or -1.
+    /// The node ID, or -1.
     pub id: i32,
-    /// Its epoch.
     pub epoch: i32,
 }
 
-/// The leaders that a response names; the address of each is in the response once.
+/// The leaders named in a response, which lists each one's endpoint once.
 #[derive(Debug, Default)]
 pub(crate) struct LeaderHints {
-    /// Node ids, in their order.
+    /// Node IDs, sorted.
     named: Vec<i32>,
 }
 
 impl LeaderHints {
-    /// The leader of a partition, if `error` says that the client asked the wrong broker.
+    /// The partition's current leader, if `error` means that the client's metadata is stale.
     pub(crate) fn leader_for(
         &mut self,
         request: &Request,
@@ -42,7 +41,6 @@ impl LeaderHints {
         Some(Leader { id: partition.leader, epoch: partition.leader_epoch })
     }
 
-    /// The addresses for a Produce response.
     pub(crate) fn produce_endpoints(
         &self,
         request: &Request,
@@ -56,7 +54,6 @@ impl LeaderHints {
         })
     }
 
-    /// The addresses for a Fetch response.
     pub(crate) fn fetch_endpoints(&self, request: &Request) -> Vec<fetch_response::NodeEndpoint> {
         self.endpoints(request, |node_id, host, port, rack| fetch_response::NodeEndpoint {
             node_id,
@@ -67,7 +64,6 @@ impl LeaderHints {
         })
     }
 
-    /// The addresses for a ShareFetch response.
     pub(crate) fn share_fetch_endpoints(
         &self,
         request: &Request,
@@ -81,7 +77,6 @@ impl LeaderHints {
         })
     }
 
-    /// The addresses for a ShareAcknowledge response.
     pub(crate) fn share_acknowledge_endpoints(
         &self,
         request: &Request,

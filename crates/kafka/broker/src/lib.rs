@@ -1,8 +1,7 @@
 //! The broker: one handler file per API.
 //!
-//! `dispatch` knows which handler serves which API, and which permissions the API needs;
-//! `handlers/` holds one file per API, where wire types end; `error_map` is the one table from the
-//! engines' errors to Kafka's error codes.
+//! `dispatch` maps each API to its handler and required permissions. `handlers/` converts to and
+//! from wire types. `error_map` is the single mapping from engine errors to Kafka error codes.
 
 mod authorization;
 mod auto_create;

@@ -21,41 +21,40 @@ use crate::state::Broker;
 /// The versions that this broker sends.
 const REGISTRATION_VERSION: i16 = 4;
 const HEARTBEAT_VERSION: i16 = 2;
-/// After a failed request the next one waits this long, growing up to [`BACKOFF_MAX`].
+/// The initial retry backoff, which grows up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(1_000);
 
-/// While no controller answers, heartbeats are sent in this interval, if that is shorter.
+/// The maximum heartbeat interval while heartbeats fail.
 const UNANSWERED_PAUSE: Duration = Duration::from_millis(500);
-/// While a heartbeat has no answer, the broker looks this often whether it is isolated.
+/// How often the broker checks for isolation while it awaits a heartbeat response.
 const ISOLATION_PAUSE: Duration = Duration::from_millis(500);
-/// The part of a silent broker's session after which others lead its partitions. The controller
-/// fences it after a third of the session, and asks it first.
+/// The fraction of the session timeout after which an unresponsive broker's partitions have new
+/// leaders. The controller probes and then fences the broker after a third of the timeout.
 const SUCCEEDED_AFTER: f64 = 2.0 / 3.0;
 
 /// The interval of warnings while partitions wait for an unclean recovery.
 const RECOVERY_WARNING: Duration = Duration::from_secs(15);
 
-/// Why a start takes long.
+/// Explanations for a slow startup.
 const NO_CONTROLLER: &str = "No active controller responds.";
 const DUPLICATE: &str = "The session of an earlier process with this node ID has not expired. If that \
                          process still runs, stop it or choose another node.id.";
 const BEHIND: &str = "The broker has not applied its own registration yet.";
 
-/// What a broker tells the controller when it registers.
+/// The details that a broker sends to the controller when it registers.
 #[derive(Debug, Clone)]
 pub struct Introduction {
-    /// A random id of this start.
+    /// A random ID, new for each process start.
     pub incarnation_id: Uuid,
-    /// Listeners and the addresses clients reach them by.
+    /// The listeners and their advertised addresses.
     pub listeners: Vec<Listener>,
-    /// The rack.
     pub rack: Option<Str>,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
 }
 
-/// The controller refuses to register the broker.
+/// The controller rejected the broker's registration.
 #[derive(Debug, thiserror::Error)]
 #[error("the controller rejected the registration of broker {broker_id}: {}", error.text())]
 pub struct Refused {
@@ -75,12 +74,12 @@ pub struct Lifecycle {
     warn_at: Option<Instant>,
 }
 
-/// The way to ask a running [`Lifecycle`] for a controlled shutdown.
+/// A handle for requesting a controlled shutdown from a running [`Lifecycle`].
 #[derive(Debug, Clone)]
 pub struct ShutdownOrder(mpsc::Sender<oneshot::Sender<()>>);
 
 impl ShutdownOrder {
-    /// Has the controller move all leaderships to other brokers; returns when this broker may stop.
+    /// Requests a controlled shutdown; returns once leadership has moved and the broker may stop.
     pub async fn give_away_leaderships(&self) {
         let (done, is_done) = oneshot::channel();
         if self.0.send(done).await.is_ok() {
@@ -91,11 +90,11 @@ impl ShutdownOrder {
 }
 
 impl Lifecycle {
-    /// Registers the broker, trying again until the controller answers. `explain` gets the reason for
-    /// each further attempt.
+    /// Registers the broker, retrying until the controller accepts. `explain` receives the reason
+    /// for each retry.
     ///
     /// # Errors
-    /// The controller refuses for a reason that does not pass.
+    /// The controller returns a non-retriable error.
     pub async fn register(
         broker: Arc<Broker>,
         dirs: Arc<LogDirs>,
@@ -131,7 +130,7 @@ impl Lifecycle {
                 }
             }
         };
-        // Nobody has to wait for it.
+        // Startup does not need to wait for the directories to be marked.
         let env = broker.env.clone();
         drop(broker.env.spawn("mark directories", async move { env.blocking(marking).await }));
         let (order, orders) = mpsc::channel(1);
@@ -139,7 +138,6 @@ impl Lifecycle {
         Ok((lifecycle, ShutdownOrder(order)))
     }
 
-    /// The epoch of this registration.
     pub fn broker_epoch(&self) -> i64 {
         self.broker_epoch
     }
@@ -170,7 +168,7 @@ impl Lifecycle {
         }
     }
 
-    /// Sends heartbeats until the broker has been asked to shut down and the controller agrees.
+    /// Sends heartbeats until a controlled shutdown is requested and the controller approves it.
     pub async fn run(mut self) {
         let env: Env = self.broker.env.clone();
         let mut leaving: Option<oneshot::Sender<()>> = None;
@@ -194,7 +192,7 @@ impl Lifecycle {
             let was_answered = is_answered;
             is_answered = answer.as_ref().is_ok_and(|response| response.error_code == 0);
             match answer {
-                // The first one of several was told.
+                // Log only the first of consecutive failures.
                 _ if !is_answered && !was_answered => {}
                 Ok(response) if response.should_shut_down && leaving.is_some() => {
                     // The caller may have given up waiting.

@@ -1,5 +1,4 @@
-//! Probes of other brokers: an ApiVersions request, which a dead process answers with a closed or
-//! refused connection.
+//! Liveness probes: an ApiVersions request, which fails with a connection error on a dead broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +14,7 @@ use wire::{ErrorCode, Request, Response, Str};
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
-/// A broker that is silent for longer counts as alive: only its session's timeout can tell.
+/// A broker whose probe times out counts as alive: only its session timeout can declare it dead.
 const ANSWER_MAX: Duration = Duration::from_millis(20);
 
 pub(crate) struct Probe;
@@ -32,7 +31,7 @@ impl Probes {
         self.failing.lock()
     }
 
-    /// Notes a failure, and returns since when the broker's probes have failed.
+    /// Records a failure, and returns the time of the first consecutive one in this broker epoch.
     fn failed(&self, node_id: i32, broker_epoch: i64, now: Instant) -> Instant {
         let mut failing = self.failing();
         let first = failing.entry(node_id).or_insert((broker_epoch, now));
@@ -71,8 +70,8 @@ impl RemoteRequest for Probe {
 }
 
 impl Broker {
-    /// Probes brokers, all at once, and returns those that are dead. One whose probes failed before
-    /// `since` is left out: no successor came, so only the way from here to it is broken.
+    /// Probes brokers concurrently, and returns the dead ones. Omits a broker whose probes were
+    /// failing before `since`: no failover followed, so only the network path to it is broken.
     pub(crate) async fn probe(
         self: &Arc<Self>,
         image: &Image,
@@ -86,7 +85,7 @@ impl Broker {
         for (broker, answer) in asked {
             let confirmed = async {
                 match answer.await {
-                    // A living broker may have closed an idle connection just now.
+                    // A live broker may have just closed an idle connection.
                     Err(ErrorCode::NetworkException) => self.ask_broker(broker.id, Probe).await,
                     answer => answer,
                 }

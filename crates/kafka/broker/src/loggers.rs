@@ -1,7 +1,7 @@
-//! The levels of this process's loggers, which change while it runs (resource BROKER_LOGGER).
+//! Dynamic log levels for this process (the BROKER_LOGGER config resource).
 //!
-//! Logger names are those of modules, with `::` between their parts. A logger without a level of
-//! its own has that of the nearest one above it, at last that of [`ROOT`].
+//! Logger names are module paths, separated by `::`. A logger without its own level inherits that
+//! of its nearest ancestor, and ultimately that of [`ROOT`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,7 +13,7 @@ use wire::ErrorCode;
 
 use crate::broker_settings::Refused;
 
-/// The logger above all others.
+/// The ancestor of all other loggers.
 pub const ROOT: &str = "root";
 
 /// The least severe level that a logger writes.
@@ -23,9 +23,9 @@ pub enum LogLevel {
     Off,
     /// Nothing either: no log line is more severe than an error.
     Fatal,
-    /// Somebody must look at it.
+    /// Failures that need an operator's attention.
     Error,
-    /// Something odd, after which work goes on.
+    /// Unexpected but recoverable conditions.
     Warn,
     /// Normal events that are rare.
     Info,
@@ -36,11 +36,11 @@ pub enum LogLevel {
 }
 
 impl LogLevel {
-    /// The levels that may be asked for, as Apache Kafka lists them.
+    /// The levels that a request may set, in Apache Kafka's order.
     const SETTABLE: [Self; 6] =
         [Self::Debug, Self::Error, Self::Fatal, Self::Info, Self::Trace, Self::Warn];
 
-    /// Its name in Apache Kafka.
+    /// The level's name in Apache Kafka.
     pub fn name(self) -> &'static str {
         match self {
             Self::Off => "OFF",
@@ -68,11 +68,11 @@ impl LogLevel {
 pub struct LogLevels {
     /// The level of [`ROOT`].
     pub root: LogLevel,
-    /// Those of others, by name.
+    /// The explicit levels of other loggers, by name.
     pub own: BTreeMap<String, LogLevel>,
 }
 
-/// The output of log lines, which applies the levels.
+/// The logging backend, which applies the levels.
 pub trait LogOutput: Send + Sync + fmt::Debug {
     /// The names of all loggers except [`ROOT`].
     fn names(&self) -> BTreeSet<String>;
@@ -87,7 +87,6 @@ pub trait LogOutput: Send + Sync + fmt::Debug {
         None
     }
 
-    /// Puts levels in force.
     fn set_levels(&self, levels: &LogLevels);
 }
 
@@ -102,10 +101,9 @@ impl LogOutput for Nothing {
     fn set_levels(&self, _: &LogLevels) {}
 }
 
-/// A change asked for: name, operation, value.
+/// A requested change: logger name, operation, value.
 pub(crate) type LevelChange<'a> = (&'a str, Option<Operation>, &'a str);
 
-/// The loggers of this process.
 #[derive(Debug)]
 pub struct Loggers {
     output: Arc<dyn LogOutput>,
@@ -128,8 +126,8 @@ impl Loggers {
         self.levels().clone()
     }
 
-    /// Sets the level of a logger and of all below it, as Kafka Connect does. Returns their names;
-    /// none if there is no such logger.
+    /// Sets the level of a logger and its descendants, as Kafka Connect does. Returns their names,
+    /// or none if the logger does not exist.
     pub fn set_below(&self, name: &str, level: LogLevel) -> BTreeSet<String> {
         let targets = self.output.resolve(name);
         let is_below = |other: &str| {
@@ -155,7 +153,7 @@ impl Loggers {
         names
     }
 
-    /// All loggers and the levels that hold for them.
+    /// All loggers and their effective levels.
     pub fn describe(&self) -> BTreeMap<String, LogLevel> {
         let levels = self.levels();
         let names = self.names(&levels).into_iter();
@@ -169,7 +167,7 @@ impl Loggers {
         described
     }
 
-    /// Changes levels, all or none; `validate_only` changes none, and returns the same errors.
+    /// Changes levels atomically. `validate_only` changes nothing, but returns the same errors.
     pub(crate) fn alter(
         &self,
         changes: &[LevelChange<'_>],
@@ -209,7 +207,7 @@ impl Loggers {
 }
 
 impl LogLevels {
-    /// The level that holds for a logger.
+    /// A logger's effective level.
     fn of(&self, name: &str) -> LogLevel {
         let mut name = name;
         loop {
@@ -287,8 +285,7 @@ fn invalid_request(text: String) -> Refused {
     (ErrorCode::InvalidRequest, text)
 }
 
-/// Checks that the resource of a request is this node: loggers belong to one node, whose id is
-/// their resource name.
+/// Checks that the resource name is this node's ID, since log levels are per node.
 pub(crate) fn check_node(node_id: i32, name: &str) -> Result<(), Refused> {
     match name.parse::<i32>() {
         Err(_) => Err(invalid_request(format!("Node id must be an integer, but it is: {name}"))),
@@ -377,7 +374,7 @@ mod tests {
         let change = ("root", Some(Operation::Append), "INFO");
         assert_eq!(refused(change), (ErrorCode::InvalidRequest, append.into()));
         assert_eq!(refused(("root", None, "INFO")).0, ErrorCode::InvalidRequest);
-        // One bad change keeps the others from being made.
+        // One invalid change rejects them all.
         loggers.alter(&[set("net", "DEBUG"), set("no.such", "DEBUG")], false).unwrap_err();
         loggers.alter(&[set("net", "DEBUG")], true).unwrap();
         assert_eq!(shown(&loggers), "log=INFO log::roll=INFO net=INFO root=INFO");

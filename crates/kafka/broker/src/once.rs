@@ -1,13 +1,13 @@
-//! Requests that name something more than once.
+//! Deduplication of repeated items in requests.
 
 use std::collections::HashSet;
 use std::collections::hash_map::{Entry, HashMap};
 use std::hash::Hash;
 
-/// Keeps the first of the items with the same key.
+/// Keeps only the first item for each key.
 ///
-/// A request of a hundred megabytes can name one group or topic millions of times; a response that
-/// describes it each time would take more memory than there is.
+/// A 100 MB request can name one group or topic millions of times; describing it each time would
+/// exhaust memory.
 pub(crate) fn each_once<T, K: Eq + Hash>(things: &mut Vec<T>, key: impl Fn(&T) -> K) {
     if things.len() < 2 {
         return;
@@ -16,7 +16,7 @@ pub(crate) fn each_once<T, K: Eq + Hash>(things: &mut Vec<T>, key: impl Fn(&T) -
     things.retain(|thing| seen.insert(key(thing)));
 }
 
-/// Joins topics with the same name: the first gets the partitions of all.
+/// Merges topics with the same name into the first, concatenating their partitions.
 pub(crate) fn join_topics<T, P, K: Eq + Hash>(
     topics: &mut Vec<T>,
     name: impl Fn(&T) -> K,

@@ -1,7 +1,7 @@
-//! Requests of this broker's coordinators and partitions to other brokers.
+//! Inter-broker requests from this broker's coordinators and partitions.
 //!
-//! A [`RemoteRequest`] is about one transaction or one partition, and a request carries many.
-//! Those of a kind that come while a request is on its way to the same broker share the next one.
+//! A [`RemoteRequest`] covers one transaction or partition. Those of one type that are queued while
+//! a wire request to the same broker is in flight are batched into the next one.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,35 +21,32 @@ use crate::state::Broker;
 use crate::transactions::marker_request::RemoteMarkers;
 use crate::transactions::membership_request::RemoteMembership;
 
-/// The most questions in a request.
+/// The maximum number of [`RemoteRequest`]s in one wire request.
 const QUESTIONS_MAX: usize = 256;
-/// The most questions that wait for one broker. One more is refused.
+/// The queue limit per broker and request type; further requests are rejected.
 const WAITING_MAX: usize = 100_000;
 
-/// Something that another broker is asked.
+/// A request to another broker that can be batched with others of its type.
 pub(crate) trait RemoteRequest: Send + Sync + Sized + 'static {
-    /// The answer of the other broker.
     type Answer: Send + 'static;
 
-    /// Which connection carries it.
+    /// Selects the connection that carries the request.
     const PURPOSE: Purpose;
 
-    /// The questions of this kind that wait.
+    /// The queues for this request type.
     fn waiting(broker: &Broker) -> &Waiting<Self>;
 
-    /// Whether a request can carry it beside those that it has. The answers must differ in what
-    /// they are about.
+    /// Whether this request can be batched with `others`. Their results must have distinct keys.
     fn fits(&self, others: &[Self]) -> bool;
 
-    /// The request that carries the questions.
+    /// Builds the wire request for a batch.
     fn request(questions: &[Self]) -> Request;
 
-    /// The answers in the order of the questions. A question without one gets
-    /// `UNKNOWN_SERVER_ERROR`.
+    /// The results in request order. `None` becomes `UNKNOWN_SERVER_ERROR`.
     fn answers(questions: &[Self], response: Response) -> Vec<Option<Self::Answer>>;
 }
 
-/// What other brokers are asked now.
+/// The queued inter-broker requests, by type.
 #[derive(Debug, Default)]
 pub(crate) struct RemoteRequests {
     pub(crate) markers: Waiting<RemoteMarkers>,
@@ -60,12 +57,11 @@ pub(crate) struct RemoteRequests {
     pub(crate) probes: Probes,
 }
 
-/// The way back to who asked.
+/// The channel that returns a result to the caller.
 type Asker<Q> = oneshot::Sender<Result<<Q as RemoteRequest>::Answer, ErrorCode>>;
 type Asked<Q> = (Q, Asker<Q>);
 
-/// Requests of one kind, by the broker that they are for. A broker is in the map as long as a task
-/// works for it.
+/// Queued requests of one type, by destination. A broker has an entry while its sender task runs.
 pub(crate) struct Waiting<Q: RemoteRequest>(Mutex<HashMap<i32, Vec<Asked<Q>>>>);
 
 impl<Q: RemoteRequest> Waiting<Q> {
@@ -73,7 +69,7 @@ impl<Q: RemoteRequest> Waiting<Q> {
         self.0.lock()
     }
 
-    /// Takes those that the next request carries. If there are none, the task of the broker ends.
+    /// Takes the next batch for a broker. An empty batch ends that broker's sender task.
     fn next(&self, node_id: i32) -> (Vec<Q>, Vec<Asker<Q>>) {
         let mut brokers = self.lock();
         let (mut questions, mut askers) = (Vec::new(), Vec::new());
@@ -109,11 +105,11 @@ impl<Q: RemoteRequest> fmt::Debug for Waiting<Q> {
 }
 
 impl Broker {
-    /// Asks another broker, once. The question is on its way or in line when this returns.
+    /// Sends a request to another broker, without retries. It is queued before this returns.
     ///
     /// # Errors
-    /// `NETWORK_EXCEPTION` without an answer: the other broker may have done what it was asked.
-    /// `UNSUPPORTED_VERSION` if it is too old.
+    /// `NETWORK_EXCEPTION` without a response: the other broker may still have applied the request.
+    /// `UNSUPPORTED_VERSION` if the other broker is too old.
     pub(crate) fn ask_broker<Q: RemoteRequest>(
         self: &Arc<Self>,
         node_id: i32,
@@ -124,7 +120,7 @@ impl Broker {
             let mut brokers = Q::waiting(self).lock();
             let is_idle = !brokers.contains_key(&node_id);
             let waiting = brokers.entry(node_id).or_default();
-            // Dropping `asker` answers with an error.
+            // If the queue is full, dropping `asker` fails the request.
             if waiting.len() < WAITING_MAX {
                 waiting.push((question, asker));
             }
@@ -193,7 +189,7 @@ impl Broker {
     }
 }
 
-/// Where another broker listens for brokers; none while it is fenced.
+/// A broker's inter-broker listener address; `None` while it is fenced.
 fn address_of(image: &Image, node_id: i32, listener: &str) -> Option<Address> {
     let broker = image.cluster.broker(node_id).filter(|broker| !broker.fenced)?;
     let endpoint = broker.endpoint(listener)?;

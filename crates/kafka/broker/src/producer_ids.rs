@@ -14,10 +14,10 @@ pub(crate) struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Returns an id that no producer has had. Fetches the next block when the last one is used up.
+    /// Returns an unused producer ID, fetching the next block when the current one is exhausted.
     ///
     /// # Errors
-    /// `COORDINATOR_LOAD_IN_PROGRESS` while the controller gives none: the client asks again.
+    /// `COORDINATOR_LOAD_IN_PROGRESS` if no block can be allocated, so that the client retries.
     pub(crate) async fn next(
         &self,
         controller: &dyn ToController,

@@ -1,4 +1,4 @@
-//! What the broker does for push subscriptions, which run beside it as clients.
+//! Broker support for push subscriptions, which run alongside the broker as clients.
 
 use std::net::IpAddr;
 
@@ -11,11 +11,11 @@ use crate::broker_settings::Refused;
 use crate::request::Request;
 use crate::state::Broker;
 
-/// DescribeConfigs of a group returns the status of its push subscription if it is asked for this
-/// name alone. Only the broker that runs the subscription returns entries.
+/// DescribeConfigs on a group returns its push subscription's status if this is the only requested
+/// key. Only the broker that runs the subscription returns entries.
 pub(crate) const PUSH_STATUS: &str = "ottla.push";
 
-/// Returns the entries of that status for a group.
+/// Returns the status entries of a group's push subscription.
 pub type PushReport = Box<dyn Fn(&str) -> Vec<(&'static str, String)> + Send + Sync>;
 
 impl Broker {
@@ -29,8 +29,7 @@ impl Broker {
     }
 }
 
-/// Rejects a URL that could not be used. This is a convenience: the list is enforced where the
-/// subscription runs.
+/// Rejects a URL outside `push.allowed.urls`, as a convenience: the subscription enforces the list.
 pub(crate) fn check_url(request: &Request, group: &AlterConfigsResource) -> Result<(), Refused> {
     let value = |name: &str| group.configs.iter().find(|it| it.name == *name)?.value.as_deref();
     let Some(Ok(url)) = value("push.url").map(PushUrl::parse) else { return Ok(()) };

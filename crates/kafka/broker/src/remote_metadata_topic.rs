@@ -32,7 +32,7 @@ impl RemoteMetadataTopic {
     /// A message that names the invalid setting.
     pub fn of(config: &ServerConfig) -> Result<Self, String> {
         let default = Self::default();
-        // A cluster that is too small for three replicas has lowered this one already.
+        // A cluster too small for three replicas has already lowered the offsets topic's factor.
         let of_groups = config.group_coordinator.offsets_topic_replication_factor;
         let replicas = default.replication_factor.min(of_groups);
         let replication_factor = setting(config, "replication.factor", 1)?.unwrap_or(replicas);
@@ -53,7 +53,7 @@ impl RemoteMetadataTopic {
     }
 }
 
-/// As in Kafka, the name counts with and without the plugin's prefix.
+/// As in Kafka, the setting is accepted with or without the plugin's prefix.
 fn setting<T>(config: &ServerConfig, name: &str, least: T) -> Result<Option<T>, String>
 where
     T: FromStr + PartialOrd + std::fmt::Display,

@@ -76,15 +76,15 @@ impl ShardLog for ReplicaLog {
             leader_epoch: self.leader_epoch,
             replicas: true,
             disk: false,
-            // The coordinator has a time limit of its own, and would take this for the end.
+            // The coordinator has its own timeout, and would treat an isolation error as final.
             unless_isolated: false,
         };
         Box::pin(async move {
             loop {
                 let until = env.now() + LOOK_AGAIN_AFTER;
                 match partition.acknowledged(&env, wanted, until).await {
-                    // Now there are too few replicas in sync, but all that were in sync at the
-                    // append have it.
+                    // The ISR is now too small, but every replica in it at the append has the
+                    // batch.
                     Ok(()) | Err(AppendError::NotEnoughReplicasAfterAppend) => {
                         return Ok(partition.high_watermark());
                     }

@@ -1,4 +1,4 @@
-//! What a handler knows of a request besides its message.
+//! The context that a handler receives with a request message.
 
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
@@ -12,17 +12,14 @@ use crate::connection::ConnectionState;
 use crate::schemas::ProduceOrder;
 use crate::telemetry::Session;
 
-/// The context of a request, and what the broker adds to it. A handler looks at one snapshot of the
-/// cluster from start to end.
+/// A request's context plus broker state. A handler uses one metadata snapshot throughout.
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
-    /// The broker that serves it.
     pub broker: Arc<Broker>,
-    /// The cluster as it was when the request was taken.
+    /// The metadata image at the time the request was received.
     pub image: Arc<Image>,
     /// Version, principal, client.
     pub context: RequestContext,
-    /// The connection it came over.
     pub connection: Arc<Connection>,
 }
 
@@ -43,12 +40,12 @@ impl Request {
             .unwrap_or_default()
     }
 
-    /// Tells whether the client has completed SASL authentication, or needs none.
+    /// Whether the client has completed SASL authentication, or needs none.
     pub(crate) fn is_authenticated(&self) -> bool {
         self.connection.state::<ConnectionState>().is_none_or(|state| state.client.is_known())
     }
 
-    /// What telemetry keeps for the connection.
+    /// The connection's telemetry state.
     pub(crate) fn session(&self) -> &Session {
         static NONE: LazyLock<Session> = LazyLock::new(Session::default);
         self.connection.state::<ConnectionState>().map_or(&NONE, |state| &state.telemetry)

@@ -1,8 +1,7 @@
-//! Topics whose records must fit a schema: a record that does not is refused.
+//! Schema validation on produce: records that do not match the topic's schema are rejected.
 //!
-//! The schemas are in a registry outside of the broker, so the first record of a schema waits for
-//! it. Other requests of the connection for such topics wait behind, so that records keep their
-//! order.
+//! The schema registry is external, so the first record of each schema waits for a lookup. The
+//! connection's later requests for validated topics queue behind it, which preserves record order.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -18,25 +17,24 @@ use wire::{Bytes, ErrorCode, Records, Str};
 
 use crate::request::Request;
 
-/// What a topic wants of its records.
+/// A topic's schema validation settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SchemaRules {
     pub topic: Str,
-    /// The subject name strategy of keys, as the setting has it; none if keys are not checked.
+    /// The configured subject name strategy for keys; `None` if keys are not validated.
     pub key: Option<Str>,
-    /// The same for values.
+    /// The configured subject name strategy for values; `None` if values are not validated.
     pub value: Option<Str>,
     /// Whether whole records are checked, and not only the ids of their schemas.
     pub is_strict: bool,
 }
 
-/// Records that are refused, by their index in the batch, with what is wrong; or why they cannot be
-/// checked now.
+/// The batch index and error of each rejected record, or why validation is unavailable.
 pub type SchemaVerdict = Result<Vec<(i32, String)>, String>;
 
-/// Knows the schemas of a registry.
+/// Validates records against a schema registry.
 pub trait SchemaChecks: fmt::Debug + Send + Sync {
-    /// Checks the records of a batch. Waits only for what the registry was not asked before.
+    /// Validates the records of a batch. Waits for the registry only on a cache miss.
     fn check(
         &self,
         rules: SchemaRules,
@@ -68,7 +66,7 @@ impl SchemaRules {
     }
 }
 
-/// The batches of a request that do not fit, by the positions of topic and partition.
+/// The batches of a request that fail schema validation, by topic and partition position.
 #[derive(Default)]
 pub(crate) struct SchemaViolations {
     batches: HashMap<(usize, usize), SchemaVerdict>,
@@ -77,7 +75,7 @@ pub(crate) struct SchemaViolations {
 }
 
 impl SchemaViolations {
-    /// Whether a topic of the request has schemas.
+    /// Whether any topic in the request has schema validation enabled.
     pub(crate) fn may_be_found(request: &Request, message: &ProduceRequest) -> bool {
         !Self::ruled(request, message).is_empty()
     }
@@ -97,7 +95,7 @@ impl SchemaViolations {
         ruled
     }
 
-    /// Looks for batches whose records do not fit the schemas of their topics.
+    /// Validates the request's batches against their topics' schemas.
     pub(crate) async fn find(request: &Request, message: &ProduceRequest) -> Self {
         let ruled = Self::ruled(request, message);
         if ruled.is_empty() {
@@ -121,7 +119,7 @@ impl SchemaViolations {
         Self { batches, _turn: Some(turn) }
     }
 
-    /// The answer for a batch that does not fit.
+    /// The error response for a batch, if it failed validation.
     pub(crate) fn refusal(
         &self,
         position: (usize, usize),
@@ -137,7 +135,7 @@ impl SchemaViolations {
                 let message = format!("record {first} of the batch: {what}");
                 (ErrorCode::InvalidRecord, message, &faults[..])
             }
-            // Clients try that again.
+            // Clients retry on REQUEST_TIMED_OUT.
             Err(error) => {
                 let message = format!("schema validation is currently unavailable: {error}");
                 (ErrorCode::RequestTimedOut, message, &[][..])
@@ -162,5 +160,5 @@ impl SchemaViolations {
     }
 }
 
-/// Lets produce requests of a connection go one after the other.
+/// Serializes a connection's produce requests.
 pub(crate) type ProduceOrder = Arc<tokio::sync::Mutex<()>>;

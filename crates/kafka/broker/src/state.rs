@@ -1,4 +1,4 @@
-//! The broker that all handlers work with.
+//! The broker state shared by all handlers.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,28 +37,25 @@ use crate::transactions;
 use crate::view::View;
 use crate::writers::Writers;
 
-/// The parts that the node makes a broker of.
+/// The dependencies from which the node builds a broker.
 #[derive(Debug)]
 pub struct BrokerParts {
     /// Clock, randomness, tasks.
     pub env: Env,
-    /// This node's id.
     pub node_id: i32,
-    /// The cluster's id.
     pub cluster_id: Str,
-    /// The configuration as it is now.
+    /// The current configuration.
     pub config: Arc<ArcSwap<ServerConfig>>,
-    /// The cluster as clients are shown it.
+    /// The metadata image published to clients.
     pub view: View,
     /// The replicas on this node.
     pub replicas: Arc<Replicas>,
-    /// The way to the active controller.
+    /// The client for the active controller.
     pub controller: Arc<dyn ToController>,
     /// The connections to other brokers.
     pub peers: Peers,
-    /// The loggers of this process.
     pub loggers: Arc<Loggers>,
-    /// Who receives the metrics of clients, if anybody does.
+    /// The receiver of client metrics, if configured.
     pub telemetry: Option<Receiver>,
     /// LDAP and the audit topic.
     pub identity: Identity,
@@ -66,7 +63,7 @@ pub struct BrokerParts {
     pub kraft_version: KRaftVersion,
 }
 
-/// Tells the finalized level of `kraft.version`, which only the quorum knows.
+/// Returns the finalized level of `kraft.version`, which only the quorum knows.
 pub struct KRaftVersion(pub Box<dyn Fn() -> i16 + Send + Sync>);
 
 impl fmt::Debug for KRaftVersion {
@@ -75,7 +72,6 @@ impl fmt::Debug for KRaftVersion {
     }
 }
 
-/// A broker.
 pub struct Broker {
     pub(crate) env: Env,
     pub(crate) node_id: i32,
@@ -83,13 +79,11 @@ pub struct Broker {
     config: Arc<ArcSwap<ServerConfig>>,
     pub(crate) published_image: View,
     image: Arc<ArcSwap<Image>>,
-    /// The permissions of clients.
     pub(crate) access: Access,
-    /// How clients log in.
+    /// Client authentication.
     pub(crate) logins: Logins,
     /// LDAP and the audit topic.
     pub identity: Identity,
-    /// How much clients may take.
     pub(crate) quotas: Quotas,
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) controller: Arc<dyn ToController>,
@@ -121,9 +115,9 @@ pub struct Broker {
     pub(crate) holds: Holds,
     pub(crate) tenant_storage: TenantStorage,
     pub(crate) backups: OnceLock<crate::BackupReport>,
-    /// Signals that the metadata has changed, to services beside the broker.
+    /// Notifies the services that run alongside the broker of metadata changes.
     pub changes: tokio::sync::watch::Sender<()>,
-    /// Add the metrics of such services to the node's.
+    /// Callbacks that add the metrics of services running alongside the broker to the node's.
     pub service_metrics: Mutex<Vec<ServiceMetrics>>,
     pub push_report: OnceLock<crate::PushReport>,
     /// The request times of the client listeners, once they exist.
@@ -141,8 +135,7 @@ pub(crate) struct Failures {
 }
 
 impl Broker {
-    /// Makes a broker. It serves the connections that a [`BrokerHandler`](crate::BrokerHandler)
-    /// gives it.
+    /// Creates a broker, to be served through a [`BrokerHandler`](crate::BrokerHandler).
     pub fn new(parts: BrokerParts) -> Arc<Self> {
         let telemetry_max_bytes = parts.config.load().node.telemetry_max_bytes;
         let slots = parts.config.load().fetch.max_incremental_fetch_session_cache_slots;
@@ -197,15 +190,15 @@ impl Broker {
         })
     }
 
-    /// Checks the records of topics with schemas from now on. Without this they are refused.
+    /// Installs the schema validator. Without one, writes to validated topics are rejected.
     pub fn check_schemas_with(&self, checks: Arc<dyn SchemaChecks>) {
-        // The first one stays.
+        // Only the first call takes effect.
         let _ = self.schema_checks.set(checks);
     }
 
     /// Reports the request times of this server to consoles from now on.
     pub fn report_times_of(&self, meter: net::Meter) {
-        // The first one stays.
+        // Only the first call takes effect.
         let _ = self.meter.set(meter);
     }
 
@@ -213,22 +206,19 @@ impl Broker {
         self.schema_checks.get().map(|checks| &**checks)
     }
 
-    /// The configuration as it is now.
     pub fn config(&self) -> Arc<ServerConfig> {
         self.config.load_full()
     }
 
-    /// The way to the active controller.
     pub fn controller(&self) -> &dyn ToController {
         &*self.controller
     }
 
-    /// Sends a heartbeat at once, since what it says has changed (cordoned log directories).
+    /// Triggers an immediate heartbeat, because its content (cordoned log directories) has changed.
     pub fn tell_controller(&self) {
         self.heartbeat_due.notify_one();
     }
 
-    /// Returns an id that no producer has had.
     pub(crate) async fn next_producer_id(&self) -> Result<i64, ErrorCode> {
         let image = self.image();
         let epoch = image.cluster.broker(self.node_id).map_or(-1, |broker| broker.epoch);
@@ -246,17 +236,15 @@ impl Broker {
         (self.failures.fetch.get(), self.failures.produce.get())
     }
 
-    /// What clients with quotas take at present; at most `max` groups of them.
+    /// The current quota usage of at most `max` client groups.
     pub fn quota_uses(&self, max: usize) -> Vec<QuotaUse> {
         self.quotas.usages(max)
     }
 
-    /// The group coordinator.
     pub fn groups(&self) -> &Coordinator<group::Shard> {
         &self.groups
     }
 
-    /// This node's id.
     pub fn node_id(&self) -> i32 {
         self.node_id
     }
@@ -266,42 +254,40 @@ impl Broker {
         &self.replicas
     }
 
-    /// The cluster as clients are shown it.
+    /// The metadata image published to clients.
     pub fn image(&self) -> Arc<Image> {
         self.image.load_full()
     }
 
-    /// Starts the coordinators. The image has to show that the controller knows of this start: in
-    /// earlier ones the broker may still lead partitions whose last records it has lost, and what a
-    /// coordinator writes there would take their place.
+    /// Starts the coordinators. The image must already reflect this incarnation's registration: in
+    /// older images the broker may still lead partitions whose last records it has lost, and a
+    /// coordinator's writes would replace those records.
     pub fn start_coordinators(self: &Arc<Self>) {
         self.start_queues();
         self.may_coordinate.store(true, Ordering::Release);
         loop {
             let image = self.image();
             self.place_coordinators(&image);
-            // Whoever follows the metadata may have been faster.
+            // Repeat if a newer image was published concurrently.
             if Arc::ptr_eq(&image, &self.image()) {
                 return;
             }
         }
     }
 
-    /// Starts coordinators for the partitions of their topics that this broker leads in an image,
-    /// and stops all others. The replicas have to exist before.
+    /// Starts the shards that this broker leads, and stops the rest. The replicas must exist first.
     pub fn place_coordinators(&self, image: &Image) {
         self.place_groups(image);
         self.place_transactions(image);
         self.place_shards(&self.share_states, image);
     }
 
-    /// Shows clients an image whose replicas are in place.
+    /// Publishes an image to clients, once the replicas have applied it.
     pub fn show(&self, image: Arc<Image>) {
         self.published_image.show(image);
     }
 
-    /// Has the active controller carry out a request; returns once this broker shows the changes
-    /// that were made.
+    /// Sends a request to the active controller, then waits for the published image to catch up.
     pub(crate) async fn ask_controller(
         &self,
         request: Request,

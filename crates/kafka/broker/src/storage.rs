@@ -1,4 +1,4 @@
-//! Reports tiered storage and scheduled backups to consoles, in the way of `traffic`.
+//! Reports tiered storage and scheduled backups to consoles via DescribeConfigs, like `traffic`.
 
 use std::time::Duration;
 
@@ -7,23 +7,23 @@ use wire::Str;
 use crate::authorization::VisibleName;
 use crate::state::Broker;
 
-/// The name to ask for. The response has these entries:
+/// The config key to request. The response has these entries:
 ///
 /// - [`STORAGE`]: Ottla's version.
 /// - `remote.NAME`, for each tiered topic with partitions led here: `BYTES LAG_BYTES LAG_MS`.
-/// - `tiering.error`, while this broker refuses to use its store.
+/// - `tiering.error`, while this broker rejects its remote store.
 /// - With scheduled backups, `backups`: `INTERVAL_MS AGE_MS COUNT IS_RUNNING LOCATION`;
 ///   `backups.error`; and `backup.ID` for the newest: `TIME_MS BYTES NEW_BYTES LACKS_SECRETS`.
 pub(crate) const STORAGE: &str = "ottla.storage";
 
 const BACKUPS_MAX: usize = 50;
 
-/// What the schedule that runs beside a broker knows.
+/// The status of the backup scheduler that runs alongside a broker.
 #[derive(Clone, Debug, Default)]
 pub struct BackupFigures {
     pub location: String,
     pub interval: Duration,
-    /// Of the newest backup; without one, the time since there was something to back up.
+    /// The age of the newest backup; without one, the time since there was data to back up.
     pub age: Duration,
     /// Oldest first.
     pub backups: Vec<BackupFigure>,
@@ -41,11 +41,10 @@ pub struct BackupFigure {
     pub lacks_secrets: bool,
 }
 
-/// Returns the current figures.
 pub type BackupReport = Box<dyn Fn() -> BackupFigures + Send + Sync>;
 
 impl Broker {
-    /// Reports these backups from now on. The first report stays.
+    /// Installs the source of backup status. Only the first call takes effect.
     pub fn report_backups(&self, report: BackupReport) {
         _ = self.backups.set(report);
     }

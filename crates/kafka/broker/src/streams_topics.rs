@@ -18,10 +18,10 @@ use wire::{ErrorCode, Response, Str};
 use crate::auto_create::CREATE_TOPICS_VERSION;
 use crate::state::Broker;
 
-/// The most failures that are remembered; beyond them, those that end first are forgotten.
+/// The limit on cached failures; those that expire soonest are evicted first.
 const FAILURES_MAX: usize = 1_000;
 
-/// Internal topics that are being created, and those that could not be created a short time ago.
+/// Internal topics whose creation is in flight or recently failed.
 #[derive(Debug, Default)]
 pub(crate) struct StreamsTopics {
     inner: Mutex<Inner>,
@@ -33,7 +33,7 @@ struct Inner {
     failures: BTreeMap<Str, Failure>,
 }
 
-/// A topic that could not be created. The broker does not try again until it forgets the failure.
+/// A failed topic creation, which is not retried until this entry expires.
 #[derive(Clone, Debug)]
 struct Failure {
     message: String,
@@ -41,8 +41,7 @@ struct Failure {
 }
 
 impl StreamsTopics {
-    /// Has the controller create topics, in the background, except those that it creates already
-    /// and those that failed a short time ago.
+    /// Creates topics in the background, skipping those that are in flight or recently failed.
     pub(crate) fn start(broker: &Arc<Broker>, topics: &[InternalTopic], remember: Duration) {
         let new: Vec<CreatableTopic> = {
             let mut inner = broker.streams_topics.lock();
@@ -158,7 +157,7 @@ mod tests {
         InternalTopic { name, partitions: 1, replication_factor: None, configs }
     }
 
-    /// kafka-semantics 174: failures are told for a while, and there is a bound.
+    /// kafka-semantics 174: failures are reported until they expire, and the cache is bounded.
     #[test]
     fn failures_are_remembered_for_a_while() {
         let env = env::Env::sim(1);

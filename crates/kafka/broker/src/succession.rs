@@ -1,7 +1,7 @@
-//! Metadata requests wait for the successors of leaders that have just been lost.
+//! Delays Metadata responses during a leader failover until the new leader is known.
 //!
-//! A client asks as soon as it loses a leader. If it is told of the same one, librdkafka does not
-//! ask again for a second, and franz-go for five.
+//! A client refreshes its metadata as soon as it loses a leader. If the response names the same
+//! leader, librdkafka does not retry for one second, and franz-go for five.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,16 +15,16 @@ use crate::connection::ConnectionState;
 use crate::handlers::metadata::find;
 use crate::request::Request;
 
-/// For a connection that is younger than this, or has asked within this time, leaders are not
-/// probed: a client that starts or that asks often would be slowed down.
+/// Leaders are not probed for a connection that was opened or requested metadata within this time:
+/// probes would slow down clients that are starting or that refresh often.
 const QUIET_MIN: Duration = Duration::from_secs(1);
-/// The longest time that a request waits for a successor.
+/// The maximum time that a request waits for a new leader.
 const SUCCESSION_MAX: Duration = Duration::from_secs(1);
-/// How long a leader counts as lost. After this time without a successor it is told all the same.
-/// It must exceed the period of librdkafka's topic scan, 1 s, which may send the first request.
+/// How long a leader counts as lost; after that, responses name it without waiting. Must exceed the
+/// 1 s period of librdkafka's topic scan, which may send the first request.
 const LOSS_MAX: Duration = Duration::from_secs(2);
 
-/// The time when a connection last asked for metadata, or else when it was made.
+/// The time of a connection's last Metadata request; initially, the time it was opened.
 #[derive(Debug)]
 pub(crate) struct LastAsked(Mutex<Instant>);
 
@@ -33,16 +33,16 @@ impl LastAsked {
         Self(Mutex::new(now))
     }
 
-    /// Notes a request, and tells whether the connection was quiet before it.
+    /// Records a request, and returns whether [`QUIET_MIN`] has passed since the previous one.
     fn ends_quiet(&self, now: Instant) -> bool {
         let mut last = self.0.lock();
         now.saturating_duration_since(std::mem::replace(&mut last, now)) >= QUIET_MIN
     }
 }
 
-/// Waits until the topics have new leaders in place of lost ones, and renews the request's image.
-/// Returns the lost leaders that have replicas of the topics, also those that were replaced before
-/// the request came: the client may still take them for the leaders.
+/// Waits until the topics' lost leaders are replaced, and refreshes the request's image. Returns
+/// the lost leaders that host replicas of the topics, including those replaced before the request
+/// arrived: the client may still consider them leaders.
 pub(crate) async fn await_successors(
     request: &mut Request,
     asked: &[MetadataRequestTopic],
@@ -52,7 +52,7 @@ pub(crate) async fn await_successors(
     let now = broker.env.now();
     let since = now.checked_sub(LOSS_MAX).unwrap_or(now);
     let mut lost = Vec::new();
-    // A client may notice the end of a leader before the followers here do.
+    // A client may detect a leader failure before this broker's followers do.
     if state.is_some_and(|state| state.last_asked.ends_quiet(now)) {
         let mut leaders: BTreeSet<i32> = replaceable_leaders(&request.image, asked).collect();
         leaders.remove(&broker.node_id);

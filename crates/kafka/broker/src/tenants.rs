@@ -1,4 +1,4 @@
-//! What tenants use on this broker, for their storage limit and for metrics.
+//! Tenant resource usage on this broker, for storage limits and metrics.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use wire::Str;
 
 use crate::Broker;
 
-/// How long a measurement counts. A tenant can exceed its limit by what it writes in this time.
+/// How long a measurement is cached. A tenant can exceed its limit by what it writes in this time.
 const MEASUREMENT_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The size of each tenant's replicas, measured when a tenant with a limit produces.
 #[derive(Debug, Default)]
 pub(crate) struct TenantStorage {
     measured: ArcSwapOption<(Instant, HashMap<Str, u64>)>,
-    /// Held by the request that measures. Others go on with the previous measurement.
+    /// Held by the request that measures. Other requests use the previous measurement.
     measuring: Mutex<()>,
 }
 
-/// What a tenant uses at present.
+/// A tenant's current resource usage.
 #[derive(Clone, Debug)]
 pub struct TenantUse {
     pub tenant: Arc<Tenant>,
@@ -70,7 +70,7 @@ impl Broker {
         sizes
     }
 
-    /// What tenants use; at most `max` of them.
+    /// The resource usage of at most `max` tenants.
     pub fn tenant_uses(&self, max: usize) -> Vec<TenantUse> {
         let image = self.image();
         if image.tenants.is_empty() {

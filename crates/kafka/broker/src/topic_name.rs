@@ -10,7 +10,6 @@ pub(crate) fn is_internal(name: &str) -> bool {
     matches!(name, GROUP_TOPIC | TRANSACTION_TOPIC | SHARE_TOPIC)
 }
 
-/// Whether a topic may have this name.
 pub(crate) fn is_valid(name: &str) -> bool {
     validate_topic_name(name).is_ok()
 }

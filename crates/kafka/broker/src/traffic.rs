@@ -1,7 +1,7 @@
 //! Reports a broker's byte counters and request latencies to consoles.
 //!
-//! Kafka's protocol has no request for them. DescribeConfigs of a broker returns them here if it is
-//! asked for the name [`TRAFFIC`]; Apache Kafka returns no entries for that name.
+//! The Kafka protocol has no API for them, so DescribeConfigs on a broker returns them for the key
+//! [`TRAFFIC`]. Apache Kafka returns no entries for that key.
 
 use net::Stage;
 use wire::ApiKey;
@@ -9,14 +9,14 @@ use wire::ApiKey;
 use crate::authorization::VisibleName;
 use crate::state::Broker;
 
-/// The name to ask for. The response has these entries, with counts since the broker started:
+/// The config key to request. The response has these entries, counted since the broker started:
 ///
 /// - [`TRAFFIC`]: Ottla's version.
 /// - `produce` and `fetch`: a latency histogram, as `MICROSECONDS:COUNT` separated by spaces.
 /// - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
 pub(crate) const TRAFFIC: &str = "ottla.traffic";
 
-/// A fetch's total time is mostly its wait for new records, so only its processing time is reported.
+/// Fetch reports only processing time, since its total time is mostly the wait for new records.
 const LATENCIES: [(&str, ApiKey, Stage); 2] =
     [("produce", ApiKey::Produce, Stage::Total), ("fetch", ApiKey::Fetch, Stage::Local)];
 

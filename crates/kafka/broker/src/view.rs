@@ -1,8 +1,7 @@
-//! The cluster as this broker shows it to clients.
+//! The metadata image that this broker publishes to clients.
 //!
-//! The node learns of committed changes first, then the replicas apply them, then clients see them.
-//! So a client is never sent to a partition that does not exist yet, and one that was told that its
-//! topic is created can write to it at once.
+//! Changes are committed, then applied by the replicas, then published. So a client is never sent
+//! to a partition that does not exist yet, and can produce as soon as CreateTopics returns.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +11,8 @@ use env::Env;
 use metadata::Image;
 use tokio::sync::Notify;
 
-/// The longest time that the answer to a change waits for the replicas of this broker; creating
-/// thousands of logs takes a while, and a disk may hang.
+/// How long the response to a metadata change waits for this broker's replicas to apply it:
+/// creating thousands of logs takes a while, and a disk may hang.
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
 /// The image that requests use, and the newest committed one.
@@ -21,24 +20,24 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 pub struct View {
     committed: Arc<ArcSwap<Image>>,
     image: Arc<ArcSwap<Image>>,
-    /// Unlike a watch channel it wakes waiting requests in their order.
+    /// Unlike a watch channel, `Notify` wakes waiting requests in FIFO order.
     shown: Notify,
 }
 
 impl View {
-    /// Begins with what is committed now; `committed` always holds the newest such image.
+    /// Starts from the current value of `committed`, which always holds the newest committed image.
     pub fn new(committed: Arc<ArcSwap<Image>>) -> Self {
         let image = committed.load_full();
         Self { committed, image: Arc::new(ArcSwap::new(image)), shown: Notify::new() }
     }
 
-    /// The place where the newest image always is.
+    /// The shared cell that holds the published image.
     pub fn cell(&self) -> Arc<ArcSwap<Image>> {
         Arc::clone(&self.image)
     }
 
-    /// Shows clients an image that the replicas have applied. One that is older than the image
-    /// shown, as the first ones after a start may be, is ignored.
+    /// Publishes an image that the replicas have applied. Ignores an image that is not newer than
+    /// the published one, which can happen just after startup.
     pub fn show(&self, image: Arc<Image>) {
         if image.provenance.last_contained_offset > self.reached() {
             self.image.store(image);

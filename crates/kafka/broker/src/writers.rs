@@ -1,7 +1,7 @@
-//! Counts the records that each client writes to each topic, while somebody wants to know.
+//! Counts the records that each client produces to each topic, while the counts are being polled.
 //!
-//! Kafka's protocol does not tell who writes. DescribeConfigs of a broker does here, if it is asked
-//! for the name [`WRITERS`]; Apache Kafka answers that it has no such setting.
+//! The Kafka protocol has no API for this, so DescribeConfigs on a broker returns the counts for
+//! the key [`WRITERS`]. Apache Kafka has no such config.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -12,17 +12,17 @@ use wire::Str;
 
 use crate::authorization::VisibleName;
 
-/// The name to ask for. Its value has a line `since MS`, and one `RECORDS TOPIC CLIENT` for each
-/// client and topic; both the time and the numbers begin anew after nobody has asked for a while.
+/// The config key to request. Its value has a line `since MS`, then a line `RECORDS TOPIC CLIENT`
+/// per client and topic. The time and counts reset after [`INTEREST_MS`] without a request.
 pub(crate) const WRITERS: &str = "ottla.writers";
 
-/// Records are counted this long after somebody has asked.
+/// How long counting continues after the last request.
 const INTEREST_MS: i64 = 30_000;
 /// A client that has written nothing for this time is forgotten.
 const SILENCE_MS: i64 = 60_000;
-/// Clients and topics that are told apart. What comes later counts for the client [`OTHERS`].
+/// The limit on tracked (client, topic) pairs. Further clients are counted as [`OTHERS`].
 const PAIRS_MAX: usize = 1_000;
-/// Topics whose other clients are counted.
+/// The limit on topics for which [`OTHERS`] is counted.
 const TOPICS_MAX: usize = 10_000;
 const OTHERS: Str = Str::from_static("others");
 
@@ -36,20 +36,20 @@ pub(crate) struct Writers {
 #[derive(Debug, Default)]
 struct Counts {
     since_ms: i64,
-    /// By topic and client: how many records, and when the last ones came.
+    /// By topic and client: the record count and the time of the last write.
     records: HashMap<Str, HashMap<Str, (i64, i64)>>,
     pairs: usize,
 }
 
 impl Writers {
-    /// Counts records that were appended. While nobody asks, it only compares two times.
+    /// Counts appended records. While counting is inactive, this only compares two timestamps.
     pub(crate) fn count(&self, client: &Str, topic: &Str, records: i64, now_ms: i64) {
         if now_ms < self.until_ms.load(Ordering::Relaxed) {
             self.lock().add((client, topic), records, now_ms);
         }
     }
 
-    /// Tells what was counted in topics that `may_see` lets through.
+    /// Formats the counts of the `visible` topics, and starts or extends counting.
     pub(crate) fn tell(&self, now_ms: i64, visible: VisibleName<'_>) -> String {
         let until = self.until_ms.swap(now_ms.saturating_add(INTEREST_MS), Ordering::Relaxed);
         let mut counts = self.lock();

@@ -1,5 +1,4 @@
-//! Tells the controller which log directories the replicas of this broker are in
-//! (AssignReplicasToDirs, KIP-858).
+//! Reports each replica's log directory to the controller (AssignReplicasToDirs, KIP-858).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,23 +19,22 @@ use crate::state::Broker;
 
 /// The version that this broker sends.
 const VERSION: i16 = 0;
-/// The most replicas that one request may have.
 const PER_REQUEST_MAX: usize = 2250;
-/// After a failure the next request waits this long, twice as long after each further one.
+/// The initial retry backoff; doubles with each consecutive failure.
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// Topic id and partition.
 type Replica = (Uuid, i32);
 
-/// The directory of a replica, and the channel to tell once the controller knows it.
+/// A replica's directory, and the channel to notify once the controller accepts it.
 #[derive(Debug)]
 struct Assignment {
     directory: Uuid,
     accepted: Option<oneshot::Sender<()>>,
 }
 
-/// Assignments that the controller does not know yet; the latest of each replica.
+/// Assignments that the controller has not accepted yet; only the latest per replica.
 #[derive(Debug, Default)]
 struct Assignments {
     waiting: BTreeMap<Replica, Assignment>,
@@ -59,7 +57,7 @@ pub async fn keep_directories_assigned(
         while let Ok(assignment) = incoming.try_recv() {
             assignments.add(assignment);
         }
-        // A replica has its directory before this broker shows the replica to clients.
+        // A replica is assigned its directory before it appears in the published image.
         let image = broker.published_image.committed();
         let sent = assignments.take(broker.node_id, &image);
         if sent.is_empty() {
@@ -87,14 +85,14 @@ impl Assignments {
         self.waiting.insert((topic_id, index), Assignment { directory, accepted });
     }
 
-    /// Takes the assignments to send next. Those of replicas that are no longer on this broker are
-    /// dropped; a cluster whose metadata.version does not know directories (below 3.7) gets none.
+    /// Takes the next assignments to send, dropping those of replicas no longer on this broker.
+    /// Returns none if `metadata.version` does not support directories (below 3.7).
     fn take(&mut self, node_id: i32, image: &Image) -> BTreeMap<Replica, Assignment> {
         let version = image.features.metadata_version_or_minimum();
         if !version.is_directory_assignment_supported() {
             let accepted = std::mem::take(&mut self.waiting).into_values();
             for accepted in accepted.filter_map(|assignment| assignment.accepted) {
-                // The one who asked may have given up.
+                // The receiver may have been dropped.
                 let _ = accepted.send(());
             }
             return BTreeMap::new();
@@ -137,7 +135,7 @@ impl Assignments {
         for (replica, error) in results.filter(|(_, error)| *error == ErrorCode::None.code()) {
             debug_assert_eq!(error, ErrorCode::None.code());
             if let Some(accepted) = sent.remove(&replica).and_then(|sent| sent.accepted) {
-                // The one who asked may have given up.
+                // The receiver may have been dropped.
                 let _ = accepted.send(());
             }
         }

@@ -90,7 +90,7 @@ fn of_several_directories_of_a_replica_the_latest_is_told() {
     assert!(is_accepted.try_recv().is_err(), "the first one is superseded");
     let sent = assignments.take(1, &image());
     assert_eq!(to_wire(&sent)[0].id, A);
-    // What failed does not come back over what is newer.
+    // A failed assignment does not overwrite a newer one.
     assignments.add(assign(0, B).0);
     assignments.failed(sent);
     assert_eq!(assignments.waiting[&(TOPIC, 0)].directory, B);

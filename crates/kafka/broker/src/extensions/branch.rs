@@ -21,7 +21,7 @@ pub(super) async fn handle(
     {
         return Err(ErrorCode::TopicAuthorizationFailed.into());
     }
-    // The name becomes that of a directory.
+    // The branch name becomes a directory name.
     if !topic_name::is_valid(&branch) || topic_name::is_internal(&branch) {
         return Err(ErrorCode::InvalidTopicException.into());
     }
@@ -35,7 +35,7 @@ pub(super) async fn handle(
     }
     let (name, weak) = (branch.detach(), Arc::downgrade(&replicas));
     let stage = move || replicas.stage_branch(&parent, end_offset, &branch, leader_epoch);
-    // A task of its own, so that the branch expires even if this connection is closed meanwhile.
+    // Spawned, so that the staged branch expires even if this connection closes.
     let (done, result) = tokio::sync::oneshot::channel();
     drop(request.broker.env.spawn("stage branch", async move {
         _ = done.send(env.blocking(stage).await);

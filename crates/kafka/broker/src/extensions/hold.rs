@@ -1,8 +1,8 @@
 //! Holds: commit decisions and compaction wait while a backup takes its cut of the cluster.
 //!
-//! A hold ends by itself, so a client that dies delays commits by seconds at most. The cut does not
-//! rely on the hold: it is valid if no broker has begun to write commit markers meanwhile, and the
-//! hold only makes that likely.
+//! A hold expires, so a crashed client delays commits by seconds at most. The cut does not rely on
+//! the hold: it is valid if no broker has begun to write commit markers meanwhile, and the hold
+//! only makes that likely.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -26,9 +26,9 @@ const HOLDS_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
-    /// False if no commit has to wait, which is all that a commit usually looks at.
+    /// The fast path for commits: false if no commit has to wait.
     may_hold_commits: AtomicBool,
-    /// Commits that have passed the hold, and that their coordinator may not show yet.
+    /// Commits that have passed the hold but may not be visible in their coordinator yet.
     pub(crate) deciding: Level,
     commits_begun: AtomicI64,
     by_id: Mutex<BTreeMap<Uuid, Until>>,
@@ -46,7 +46,7 @@ impl Holds {
         self.by_id.lock()
     }
 
-    /// To be called before any marker of a commit is written.
+    /// Must be called before any marker of a commit is written.
     pub(crate) fn count_commit(&self) {
         self.commits_begun.fetch_add(1, Ordering::SeqCst);
     }
@@ -108,7 +108,7 @@ pub(super) async fn handle(
     Ok(response)
 }
 
-/// Puts the times of a hold in force, and returns whether it was in force before.
+/// Sets a hold's deadlines, and returns whether the hold was already active.
 fn replace(request: &Request, message: &HoldRequest) -> Result<bool, Refused> {
     let (broker, now) = (&request.broker, request.broker.env.now());
     let after = |ms: i32, max| now + Duration::from_millis(ms.try_into().unwrap_or(0)).min(max);

@@ -41,7 +41,7 @@ pub(super) async fn handle(
     }
     let deadline = env.now() + Duration::from_millis(message.timeout_ms.try_into().unwrap_or(0));
     let (leader, now_ms) = (Arc::clone(&replica), env.clock().wall_ms());
-    // Megabytes are checked and copied, which would stall the other connections of this thread.
+    // Validating and copying megabytes would stall this thread's other connections.
     let append = move || match leader.append_imported(&records, expected_end, &link, now_ms)? {
         appended if end_producers => leader.end_producers(&link, now_ms).map(|ended| {
             if ended.base_offset < ended.awaits.end_offset { ended } else { appended }

@@ -20,7 +20,7 @@ pub(crate) use self::hold::Holds;
 use crate::error_map;
 use crate::request::Request;
 
-/// Why an extension failed.
+/// The error code and message of a failed extension request.
 struct Refused(ErrorCode, Option<String>);
 
 impl From<ErrorCode> for Refused {
@@ -35,7 +35,7 @@ impl From<replication::AppendError> for Refused {
     }
 }
 
-/// Answers the extension in the tagged fields of a request. Without one the result is empty.
+/// Handles the extension request in `tags`. Returns no fields if there is none.
 pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFields {
     macro_rules! serve {
         ($($message:ident => $response:ident, $handle:path;)*) => {$(

@@ -13,9 +13,9 @@ use super::{
     Session, lock,
 };
 
-/// A session not used for this long may be replaced by any other, in milliseconds.
+/// Any new session may evict a session that has been idle for this many milliseconds.
 const STALE_AFTER_MS: i64 = 120_000;
-/// The most partitions that all sessions together may have; share sessions have the same bound.
+/// The partition limit across all sessions; share sessions have the same bound.
 const PARTITIONS_MAX: usize = 1_000_000;
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ enum Worth {
 }
 
 impl Slot {
-    /// Its value against a new session; `None` if it may not be evicted for that one.
+    /// This session's value relative to a new one; `None` if the new one may not evict it.
     fn worth(&self, privileged: bool, partitions: usize, now_ms: i64) -> Option<Worth> {
         if now_ms - self.last_used_ms > STALE_AFTER_MS {
             return Some(Worth::Stale { last_used_ms: self.last_used_ms });
@@ -47,7 +47,7 @@ impl Slot {
     }
 }
 
-/// The sessions, and the number of partitions that they have together.
+/// The sessions and their total partition count.
 #[derive(Debug, Default)]
 struct Slots {
     by_id: HashMap<i32, Slot>,
@@ -126,7 +126,7 @@ impl FetchSessions {
         let before = std::mem::replace(&mut slot.partitions, session.len());
         slots.partitions = slots.partitions - before + session.len();
         if slots.partitions > self.partitions_max {
-            // The client sends all its partitions again, and gets no session.
+            // The client falls back to a full fetch, and gets no session.
             slots.remove(id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -135,8 +135,8 @@ impl FetchSessions {
         Ok(FetchContext::Incremental { session: shared, epoch })
     }
 
-    /// Opens a session for a full fetch that was just answered; returns its id, or [`NO_SESSION`]
-    /// if it has no partition or there is no room.
+    /// Opens a session for a completed full fetch. Returns its ID, or [`NO_SESSION`] if the fetch
+    /// has no partitions or the cache is full.
     pub(super) fn create(
         &self,
         interests: &[(FetchKey, Interest)],
@@ -165,10 +165,9 @@ impl FetchSessions {
         id
     }
 
-    /// Makes room for a session by evicting others: those that were not used for long, or those of
-    /// lower value. Consumers' sessions have a lower value than followers', few partitions a lower
-    /// one than many. Only followers may evict new sessions. If there is no way to make enough
-    /// room, none is evicted.
+    /// Makes room for a session by evicting stale or lower-value ones. Consumer sessions rank below
+    /// follower sessions, and smaller below larger. Only followers may evict recently created
+    /// sessions. Evicts nothing unless that frees enough room.
     fn make_room(
         &self,
         slots: &mut Slots,

@@ -1,14 +1,14 @@
-//! Which partitions of a follower's session its next fetch has to look at.
+//! Tracks which partitions of a follower's session its next fetch must read.
 //!
-//! **Invariant:** a fetch of a follower costs what has changed, not what its session holds.
+//! **Invariant:** the cost of a follower fetch scales with the changes, not the session size.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use replication::{Changes, Partition, Subscription};
 
-/// The places of partitions that were named by the last request, have changed, or are not settled:
-/// there are more records for the follower, it is not in sync, or there was an error.
+/// The positions of partitions that were in the last request, have changed, or are not settled (the
+/// follower has more records to fetch, is out of sync, or got an error).
 #[derive(Debug, Default)]
 pub(super) struct Due {
     pub(super) changes: Arc<Changes>,
@@ -16,13 +16,13 @@ pub(super) struct Due {
 }
 
 impl Due {
-    /// Adds what has changed since the last call.
+    /// Adds the partitions that have changed since the last call.
     pub(super) fn collect(&mut self) {
         self.places.extend(self.changes.take());
     }
 }
 
-/// A replica whose changes are noted for the session, until this is dropped.
+/// A session's subscription to a replica's changes; unsubscribes on drop.
 #[derive(Debug)]
 pub(super) struct Watched {
     partition: Weak<Partition>,

@@ -1,8 +1,7 @@
 //! Incremental fetch sessions (KIP-227; kafka-apis 35–37).
 //!
-//! A client names its partitions once; afterwards it sends only what changed and the broker answers
-//! only what changed. The cache is bounded by slots, not by connections: a session outlives its
-//! connection and is found again by id.
+//! A client lists its partitions once; later requests and responses carry only changes. The cache
+//! is bounded by slots, not connections: a session outlives its connection and is looked up by ID.
 
 mod cache;
 mod due;
@@ -17,11 +16,10 @@ use parking_lot::Mutex;
 use replication::{Changes, Partition};
 use wire::ErrorCode;
 
-/// Session id that means "no session".
 pub(crate) const NO_SESSION: i32 = 0;
-/// Epoch of a full fetch that asks for a session.
+/// Epoch of a full fetch that requests a session.
 pub(crate) const INITIAL_EPOCH: i32 = 0;
-/// Epoch of a full fetch that wants none, and closes the one it names.
+/// Epoch of a sessionless full fetch, which closes the session that it names.
 pub(crate) const FINAL_EPOCH: i32 = -1;
 
 /// The content of a fetch request, independent of its version.
@@ -33,7 +31,7 @@ pub(crate) struct FetchAsk {
     pub session_epoch: i32,
     /// Whether the request names topics by id (Fetch ≥ 13).
     pub uses_topic_ids: bool,
-    /// Whether a follower asks; followers may push consumers out of a full cache.
+    /// Followers may evict consumer sessions from a full cache.
     pub from_follower: bool,
     /// Partitions named in the request, in its order.
     pub interests: Vec<(FetchKey, Interest)>,
@@ -41,29 +39,28 @@ pub(crate) struct FetchAsk {
     pub forgotten: Vec<FetchKey>,
 }
 
-/// The part that a fetch session has in one request: it says which partitions are read and which
-/// are in the response.
+/// A request's session state, which selects the partitions to read and to return.
 #[derive(Debug)]
 pub(crate) enum FetchContext {
-    /// No session: answer everything that was asked.
+    /// No session: the response has every requested partition.
     Sessionless {
-        /// The partitions asked for.
+        /// The requested partitions.
         interests: Vec<(FetchKey, Interest)>,
     },
     /// A full fetch that may become a session.
     Full {
-        /// The partitions asked for.
+        /// The requested partitions.
         interests: Vec<(FetchKey, Interest)>,
         /// As in [`FetchAsk`].
         uses_topic_ids: bool,
         /// As in [`FetchAsk`].
         from_follower: bool,
     },
-    /// One step of a session.
+    /// An incremental fetch in an existing session.
     Incremental {
         /// The session, shared with the cache.
         session: Arc<Mutex<Session>>,
-        /// The epoch the session must still have when the answer is made.
+        /// The epoch that the session must still have when the response is built.
         epoch: i32,
     },
 }
@@ -77,8 +74,8 @@ impl FetchContext {
         }
     }
 
-    /// What tells a follower's fetch that partitions of its session have changed: then
-    /// [`interests`](Self::interests) has more. `None` where a fetch looks at all its partitions.
+    /// Notifies a follower fetch when partitions of its session change, which adds them to
+    /// [`interests`](Self::interests). `None` if the fetch reads all its partitions.
     pub(crate) fn changes(&self) -> Option<Arc<Changes>> {
         match self {
             Self::Sessionless { .. } | Self::Full { .. } => None,
@@ -86,8 +83,7 @@ impl FetchContext {
         }
     }
 
-    /// Notes from now on when these partitions change, with their replicas here. To be called
-    /// before they are read.
+    /// Subscribes to changes of these partitions' local replicas. Call before reading them.
     pub(crate) fn watch<'a>(
         &self,
         partitions: impl Iterator<Item = (&'a FetchKey, Option<&'a Arc<Partition>>)>,
@@ -98,8 +94,7 @@ impl FetchContext {
         }
     }
 
-    /// The session id for a response without partitions. What was read is not noted as sent; a full
-    /// fetch gets no session.
+    /// The session ID for an empty response. Marks nothing as sent; a full fetch gets no session.
     pub(crate) fn finish_empty(&self) -> Result<i32, ErrorCode> {
         match self {
             Self::Sessionless { .. } | Self::Full { .. } => Ok(NO_SESSION),

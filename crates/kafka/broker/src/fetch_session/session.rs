@@ -1,4 +1,4 @@
-//! One fetch session: the partitions of a client, and the last answer for each.
+//! One fetch session: a client's partitions, and the state last sent for each.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -11,27 +11,22 @@ use super::due::{Due, Watched};
 /// A topic as the request names it: by id from Fetch 13 on, by name before.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum TopicRef {
-    /// By name.
     Name(Str),
-    /// By id.
     Id(Uuid),
 }
 
 /// A partition as the request names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct FetchKey {
-    /// The topic.
     pub topic: TopicRef,
-    /// The partition index.
     pub partition: i32,
 }
 
 /// The request of a client for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Interest {
-    /// First offset wanted.
     pub fetch_offset: i64,
-    /// The most bytes, except that the first batch is always whole (KIP-74).
+    /// The byte limit; the first batch is always returned whole (KIP-74).
     pub max_bytes: i32,
     /// The leader epoch the client knows, or -1.
     pub current_leader_epoch: i32,
@@ -41,7 +36,7 @@ pub(crate) struct Interest {
     pub log_start_offset: i64,
 }
 
-/// The part of an answer for one partition that matters to sessions.
+/// The fields of a partition's response that sessions compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Answer {
     /// Bytes of record data.
@@ -50,10 +45,9 @@ pub(crate) struct Answer {
     pub high_watermark: i64,
     /// Log start offset, or -1.
     pub log_start_offset: i64,
-    /// Whether the response must have it because of an error, a preferred read replica or a
-    /// diverging epoch.
+    /// Set if an error, a preferred read replica or a diverging epoch must be returned.
     pub must_tell: bool,
-    /// Whether a follower has to be given nothing more until the partition changes.
+    /// Whether the follower needs nothing more until the partition changes.
     pub is_settled: bool,
 }
 
@@ -77,7 +71,7 @@ pub(crate) struct Session {
     next_place: u64,
     places: HashMap<FetchKey, u64>,
     entries: BTreeMap<u64, Entry>,
-    /// For followers, which have many partitions; fetches of consumers look at all of theirs.
+    /// Only for followers, which have many partitions; consumer fetches read all of theirs.
     due: Option<Due>,
 }
 
@@ -104,7 +98,7 @@ impl Session {
         }
         session.select(answers);
         if is_of_follower {
-            // Nobody has noted what has changed since they were read.
+            // Changes since the first read were not tracked, so every partition is due.
             let places = session.entries.keys().copied().collect();
             session.due = Some(Due { places, ..Due::default() });
         }
@@ -121,22 +115,19 @@ impl Session {
         self.epoch
     }
 
-    /// Whether its requests name topics by id.
     pub(crate) fn uses_topic_ids(&self) -> bool {
         self.uses_topic_ids
     }
 
-    /// Number of partitions.
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether no partition is left.
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// Applies the changes of a request and moves to the next epoch (1 comes after the largest).
+    /// Applies a request's changes and bumps the epoch, which wraps to 1.
     pub(super) fn step(&mut self, interests: Vec<(FetchKey, Interest)>, forgotten: &[FetchKey]) {
         for (key, interest) in interests {
             self.put(key, interest);
@@ -149,7 +140,7 @@ impl Session {
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
     }
 
-    /// The partitions to look at, in their order: those that are due, or all.
+    /// The partitions to read, in session order: the due ones for a follower, otherwise all.
     pub(super) fn interests(&mut self) -> Vec<(FetchKey, Interest)> {
         let interest = |entry: &Entry| (entry.key.clone(), entry.interest);
         let Some(due) = &mut self.due else {
@@ -160,12 +151,12 @@ impl Session {
         due.places.iter().filter_map(|place| self.entries.get(place)).map(interest).collect()
     }
 
-    /// What tells a follower's fetch that something has changed.
+    /// The change notifier; only follower sessions have one.
     pub(super) fn changes(&self) -> Option<Arc<Changes>> {
         self.due.as_ref().map(|due| Arc::clone(&due.changes))
     }
 
-    /// Notes from now on when the replica of a partition changes; `None` if there is none here.
+    /// Subscribes to changes of a partition's local replica; `None` unsubscribes.
     pub(super) fn watch(&mut self, key: &FetchKey, partition: Option<&Arc<Partition>>) {
         let (Some(due), Some(place)) = (&self.due, self.places.get(key)) else { return };
         let Some(entry) = self.entries.get_mut(place) else { return };
@@ -178,7 +169,7 @@ impl Session {
         }
     }
 
-    /// Says which answers are new to the client, and remembers them as sent (kafka-apis 36).
+    /// Flags the results that are new to the client, and marks them as sent (kafka-apis 36).
     pub(super) fn select(&mut self, answers: &[(FetchKey, Answer)]) -> Vec<bool> {
         answers.iter().map(|(key, answer)| self.tell(key, answer)).collect()
     }

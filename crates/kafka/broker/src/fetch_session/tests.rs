@@ -34,7 +34,7 @@ fn quiet(high_watermark: i64) -> Answer {
     Answer { bytes: 0, high_watermark, log_start_offset: 0, must_tell: false, is_settled: true }
 }
 
-/// A session over partitions 0 to 2, told a high watermark of 5 each.
+/// A session over partitions 0 to 2, each last sent with high watermark 5.
 fn open(sessions: &FetchSessions) -> i32 {
     let context = sessions.begin(ask(0, 0, &[0, 1, 2]), 0).unwrap();
     let answers: Vec<_> = (0..3).map(|p| (key(p), quiet(5))).collect();
@@ -59,7 +59,7 @@ fn only_news_is_told() {
     let data = Answer { bytes: 9, ..quiet(5) };
     let answers = [(key(0), quiet(5)), (key(1), data), (key(2), quiet(6))];
     assert_eq!(context.finish(&sessions, &answers, 1), Ok((id, vec![false, true, true])));
-    // The one with data goes to the end.
+    // The partition that returned data moves to the end.
     let context = sessions.begin(ask(id, 2, &[]), 2).unwrap();
     let interests: Vec<_> = context.interests().into_iter().map(|(key, _)| key).collect();
     assert_eq!(interests, [key(0), key(2), key(1)]);
@@ -94,7 +94,7 @@ fn wrong_epochs_and_ids_are_refused() {
     assert_eq!(refused(ask(id.wrapping_add(1), 1, &[])), Some(ErrorCode::FetchSessionIdNotFound));
     let by_id = FetchAsk { uses_topic_ids: true, ..ask(id, 1, &[]) };
     assert_eq!(refused(by_id), Some(ErrorCode::FetchSessionTopicIdError));
-    // A final fetch closes it.
+    // The final epoch closes the session.
     assert!(matches!(sessions.begin(ask(id, -1, &[0]), 1), Ok(FetchContext::Sessionless { .. })));
     assert_eq!(refused(ask(id, 1, &[])), Some(ErrorCode::FetchSessionIdNotFound));
 }
@@ -123,7 +123,7 @@ fn a_full_cache_keeps_what_counts_more() {
     let (follower_id, _) = follower.finish(&sessions, &answers, 2).unwrap();
     assert_ne!(follower_id, NO_SESSION);
     assert_eq!(sessions.begin(ask(id, 1, &[]), 3).err(), Some(ErrorCode::FetchSessionIdNotFound));
-    // Unused for two minutes, even a follower's session goes.
+    // After two idle minutes, even a follower's session is evicted.
     let late = sessions.begin(ask(0, 0, &[0]), 200_000).unwrap();
     assert_ne!(late.finish(&sessions, &answers, 200_000).unwrap().0, NO_SESSION);
 }
@@ -141,13 +141,13 @@ fn beyond_so_many_partitions_there_are_no_more_sessions() {
     let small = open(0..10, 0);
     assert!(large != NO_SESSION && small != NO_SESSION);
     assert_eq!(open(0..1, 1), NO_SESSION);
-    // One that grows loses its place; the client then asks in full.
+    // A session that grows past the limit is evicted; the client then sends a full fetch.
     assert!(sessions.begin(ask(small, 1, &[1, 2]), 2).is_ok(), "it has these");
     let grown = sessions.begin(ask(small, 2, &[10]), 3);
     assert_eq!(grown.err(), Some(ErrorCode::FetchSessionIdNotFound));
     assert_ne!(open(0..10, 4), NO_SESSION);
     assert_eq!(open(0..1, 5), NO_SESSION);
-    // What was not used for two minutes makes room.
+    // Sessions idle for two minutes are evicted.
     assert_ne!(open(0..11, 120_005), NO_SESSION);
 }
 
@@ -162,7 +162,7 @@ fn who_gets_no_session_pushes_nobody_out() {
         context.finish(&sessions, &[], 0).unwrap().0
     };
     let (consumer, follower) = (open(false, 40), open(true, 50));
-    // The consumer's would go for it, but the other follower's is new, too, and leaves too little.
+    // Evicting the consumer frees too little, and the other follower is too new to evict.
     assert_eq!(open(true, 60), NO_SESSION);
     assert!(sessions.begin(ask(consumer, 1, &[]), 1).is_ok());
     assert!(sessions.begin(ask(follower, 1, &[]), 1).is_ok());
@@ -186,14 +186,14 @@ fn a_follower_looks_only_at_what_is_due() {
     let looked_at = |context: &FetchContext| -> Vec<_> {
         context.interests().into_iter().map(|(key, _)| key.partition).collect()
     };
-    // Nobody has watched them while they were read for the first time.
+    // Changes were not tracked during the first read, so every partition is due.
     let context = sessions.begin(of_follower(1, id, &[]), 0).unwrap();
     assert_eq!(looked_at(&context), [0, 1, 2, 3]);
     let data = Answer { bytes: 9, is_settled: false, ..quiet(5) };
     let lagging = Answer { is_settled: false, ..quiet(5) };
     let answers = [(key(0), quiet(5)), (key(1), data), (key(2), lagging), (key(3), quiet(5))];
     context.finish(&sessions, &answers, 0).unwrap();
-    // What was given is given again until the follower says that it has it.
+    // Records are resent until the follower's fetch offset acknowledges them.
     let context = sessions.begin(of_follower(2, id, &[3]), 0).unwrap();
     assert_eq!(looked_at(&context), [2, 3, 1]);
     let answers = [(key(2), quiet(5)), (key(3), quiet(5)), (key(1), quiet(5))];

@@ -13,8 +13,7 @@ use crate::request::Request;
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
 
-/// Adds the partition of `__consumer_offsets` that holds the group. Clients of
-/// `transaction.version` 2 do not ask for it.
+/// Adds the group's `__consumer_offsets` partition. Unused with `transaction.version` 2 clients.
 pub(crate) async fn handle(
     request: Request,
     message: AddOffsetsToTxnRequest,

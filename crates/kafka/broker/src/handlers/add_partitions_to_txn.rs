@@ -1,5 +1,5 @@
-//! AddPartitionsToTxn: partitions become part of transactions, or brokers ask whether they are
-//! (kafka-semantics 140 to 142).
+//! AddPartitionsToTxn: adds partitions to transactions, or verifies for a broker that they were
+//! added (kafka-semantics 140 to 142).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -23,10 +23,10 @@ use crate::topic_name;
 
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
-/// From this version on brokers ask, about several transactions at a time.
+/// The first version that is sent by brokers and batches several transactions.
 const BATCHED_FROM: i16 = 4;
 
-/// Handles each transaction by itself.
+/// Handles each transaction independently.
 pub(crate) async fn handle(
     request: Request,
     message: AddPartitionsToTxnRequest,
@@ -45,7 +45,7 @@ pub(crate) async fn handle(
             ..AddPartitionsToTxnResponse::default()
         };
     }
-    // All coordinators have their question before the first answer is awaited.
+    // Send all coordinator calls before awaiting the first result.
     let asked: Vec<_> = message
         .transactions
         .into_iter()
@@ -62,10 +62,10 @@ pub(crate) async fn handle(
     AddPartitionsToTxnResponse { results_by_transaction, ..AddPartitionsToTxnResponse::default() }
 }
 
-/// The results of one transaction, which may still be on their way.
+/// The pending results of one transaction.
 type Results = Pin<Box<dyn Future<Output = Vec<AddPartitionsToTxnTopicResult>> + Send>>;
 
-/// All of a transaction's partitions, or none of them (kafka-semantics 140).
+/// Adds or verifies all of a transaction's partitions, or none (kafka-semantics 140).
 fn one(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Results {
     let topics = &transaction.topics;
     let id = Resource::TransactionalId(&transaction.transactional_id);

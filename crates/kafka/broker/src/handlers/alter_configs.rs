@@ -1,5 +1,5 @@
-//! AlterConfigs, the older API that replaces all settings of a resource. The broker checks settings
-//! of brokers and passes valid changes on to the controller.
+//! AlterConfigs, the legacy API that replaces all settings of a resource. The broker validates
+//! broker settings and forwards valid changes to the controller.
 
 use config::{Change, DynamicSettings, Operation, ServerConfig};
 use metadata::ResourceType;
@@ -14,7 +14,7 @@ use crate::broker_settings::{self, Refused};
 use crate::request::Request;
 use crate::telemetry;
 
-/// Checks, forwards, and puts the answers in the order of the request.
+/// Validates and forwards the changes, and returns the results in request order.
 pub(crate) async fn handle(
     request: Request,
     mut message: AlterConfigsRequest,
@@ -75,7 +75,7 @@ fn check_resource(
     sets: &[Change<'_>],
 ) -> Result<(), Refused> {
     let checked = match resource_type {
-        // The older API does not know log levels.
+        // The legacy API does not support log levels.
         ResourceType::BrokerLogger => {
             return Err(broker_settings::unknown_type(resource_type.code()));
         }

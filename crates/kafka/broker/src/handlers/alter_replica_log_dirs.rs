@@ -18,11 +18,10 @@ use crate::error_map;
 use crate::extensions;
 use crate::request::Request;
 
-/// The directory asked for, by topic and partition.
+/// The requested directory, by topic and partition.
 type Wanted = BTreeMap<(Str, i32), Str>;
 
-/// Starts the moves, and answers once they have started. Directories are created off the request
-/// path.
+/// Responds once the moves have started. Directories are created off the request path.
 pub(crate) async fn handle(
     request: Request,
     message: AlterReplicaLogDirsRequest,

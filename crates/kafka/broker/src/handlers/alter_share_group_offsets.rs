@@ -16,10 +16,10 @@ use crate::error_map;
 use crate::request::Request;
 use crate::share;
 
-/// What becomes of each partition.
+/// The error of each failed partition.
 type Results = BTreeMap<(Uuid, i32), (ErrorCode, Str)>;
 
-/// Creates new states for the partitions, and waits for it.
+/// Reinitializes the partitions' share state, and waits for completion.
 pub(crate) async fn handle(
     request: Request,
     message: AlterShareGroupOffsetsRequest,

@@ -1,4 +1,4 @@
-//! ApiVersions: what this broker understands (kafka-apis 17–25).
+//! ApiVersions: the APIs and features that this broker supports (kafka-apis 17–25).
 
 use requests::advertised;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -7,13 +7,12 @@ use wire::{ApiKey, ErrorCode, ErrorResponse};
 use crate::dispatch::SERVED;
 use crate::request::Request;
 
-/// The APIs of client telemetry.
 const TELEMETRY: [ApiKey; 2] = [ApiKey::GetTelemetrySubscriptions, ApiKey::PushTelemetry];
 
-/// Answers from the table of served APIs and the image's feature levels.
+/// Builds the response from the table of served APIs and the image's feature levels.
 pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> ApiVersionsResponse {
     let unstable = request.broker.config().node.unstable_api_versions_enable;
-    // Without a receiver clients do not see the APIs of telemetry.
+    // The telemetry APIs are advertised only if there is a receiver.
     let has_receiver = request.broker.telemetry.has_receiver();
     let served = SERVED.iter().filter(|api| has_receiver || !TELEMETRY.contains(api));
     let served = served.map(|api| advertised(*api, unstable)).collect();

@@ -19,7 +19,7 @@ use crate::request::Request;
 const CLASSIC_MEMBER: i8 = 0;
 const CONSUMER_MEMBER: i8 = 1;
 
-/// Describes consumer groups; each shard is asked once.
+/// Describes consumer groups with one call per shard.
 pub(crate) async fn handle(
     request: Request,
     mut message: ConsumerGroupDescribeRequest,

@@ -15,7 +15,7 @@ use crate::request::Request;
 
 /// The first version whose members choose their own id (KIP-1082).
 const OWN_MEMBER_ID_FROM: i16 = 1;
-/// What `group.coordinator.rebalance.protocols` calls this protocol.
+/// This protocol's name in `group.coordinator.rebalance.protocols`.
 const PROTOCOL: &str = "consumer";
 
 /// Handles the heartbeat of a member, which may also join or leave.
@@ -50,7 +50,7 @@ fn from_wire(request: &Request, message: ConsumerGroupHeartbeatRequest) -> Consu
     let owned = message
         .topic_partitions
         .map(|topics| topics.into_iter().map(|topic| (topic.topic_id, topic.partitions)).collect());
-    // It takes a system call.
+    // Generating a UUID costs a system call, so do it only when needed.
     let random = if message.member_id.is_empty() {
         Uuid(request.broker.env.random().uuid())
     } else {

@@ -15,7 +15,7 @@ use crate::error_map;
 use crate::request::Request;
 use crate::share;
 
-/// Deletes empty groups with their offsets; each shard is asked once, and for each group once.
+/// Deletes empty groups and their offsets, with one call per shard. Duplicate IDs are ignored.
 pub(crate) async fn handle(
     request: Request,
     mut message: DeleteGroupsRequest,
@@ -50,8 +50,7 @@ pub(crate) async fn handle(
     response
 }
 
-/// Deletes the states of those groups that are share groups and can be deleted; returns the groups
-/// for which that failed.
+/// Deletes the state of the deletable share groups in `wanted`, and returns the failures.
 async fn end_shares(request: &Request, wanted: &BTreeSet<Str>) -> BTreeMap<Str, ErrorCode> {
     let mut failed = BTreeMap::new();
     if !share::is_enabled(&request.image) {

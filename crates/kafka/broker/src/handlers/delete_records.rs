@@ -1,4 +1,4 @@
-//! DeleteRecords: moves the start of logs forward (kafka-semantics 202).
+//! DeleteRecords: advances log start offsets (kafka-semantics 202).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::once::{each_once, join_topics};
 use crate::request::Request;
 use crate::topic_name;
 
-/// Moves the start of each log, and waits until all live replicas have done the same.
+/// Advances each log start offset, and waits until all live replicas have done the same.
 pub(crate) async fn handle(
     request: Request,
     mut message: DeleteRecordsRequest,

@@ -12,7 +12,7 @@ use crate::error_map;
 use crate::request::Request;
 use crate::share;
 
-/// Deletes the states of all partitions of the topics, and waits for it.
+/// Deletes the share state of all partitions of the topics, and waits for completion.
 pub(crate) async fn handle(
     request: Request,
     message: DeleteShareGroupOffsetsRequest,

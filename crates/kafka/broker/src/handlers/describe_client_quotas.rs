@@ -21,10 +21,9 @@ enum Match<'a> {
     Any,
 }
 
-/// The error code and text for a filter that is refused.
+/// The error code and message for a rejected filter.
 type Refusal = (ErrorCode, String);
 
-/// Answers from the image.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeClientQuotasRequest,
@@ -187,7 +186,7 @@ mod tests {
         }
     }
 
-    /// What Apache Kafka 4.3.1 answers for the same quotas.
+    /// The expected values are Apache Kafka 4.3.1's responses for the same quotas.
     #[test]
     fn filters_find_what_they_find_in_apache_kafka() {
         let user = [("user", 2, None)];

@@ -18,7 +18,6 @@ const BROKERS: i8 = 1;
 /// `EndpointType`: controllers.
 const CONTROLLERS: i8 = 2;
 
-/// Answers from the image.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeClusterRequest,
@@ -81,7 +80,7 @@ fn tagged(message: &DescribeClusterRequest, tag: u32) -> Option<&[u8]> {
     tags.find(|(asked, _)| *asked == tag).map(|(_, value)| &value[..])
 }
 
-/// Returns the name of the connection's principal, after it has become the `wanted` one, if any.
+/// Returns the connection's principal name, after impersonating `wanted` if that is not empty.
 fn principal(request: &Request, wanted: &[u8]) -> Result<Str, String> {
     if wanted.is_empty() {
         return Ok(request.principal.name.clone());
@@ -92,8 +91,8 @@ fn principal(request: &Request, wanted: &[u8]) -> Result<Str, String> {
     Ok(Str::copy_from(user))
 }
 
-/// Only a client that asks for its tenant gets its operations within it. Any other would take them
-/// for operations on the whole cluster.
+/// Only a client that requests its tenant gets its tenant-scoped authorized operations. Other
+/// clients would mistake them for cluster-wide operations.
 fn add_tenant(
     request: &Request,
     message: &DescribeClusterRequest,

@@ -22,8 +22,7 @@ use crate::storage::{self, STORAGE};
 use crate::traffic::{self, TRAFFIC};
 use crate::writers::WRITERS;
 
-/// Answers from the current settings and the image; log levels, and who writes, are those of this
-/// process.
+/// Reads the current settings and the image. Log levels and writers are local to this process.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeConfigsRequest,
@@ -40,14 +39,14 @@ pub(crate) async fn handle(
             Some(ResourceType::Broker) if asks_for(resource, TRAFFIC) => {
                 Some(of_process(&request, resource, || report(&request, traffic::report)))
             }
-            // It has the locations of the cluster's backups.
+            // Hidden from tenants: the report contains the cluster's backup locations.
             Some(ResourceType::Broker)
                 if asks_for(resource, STORAGE) && request.access.tenant().is_none() =>
             {
                 Some(of_process(&request, resource, || report(&request, storage::report)))
             }
             Some(ResourceType::Group) if asks_for(resource, PUSH_STATUS) => {
-                // Subscriptions are the operator's, and their errors have stored names.
+                // Push subscriptions belong to the operator, and their errors contain stored names.
                 let is_shown = request.access.tenant().is_none();
                 let report = request.broker.push_report.get().filter(|_| is_shown);
                 let entries = report.map(|report| report(&resource.resource_name));
@@ -61,7 +60,7 @@ pub(crate) async fn handle(
     })
 }
 
-/// Describes something that only the process of the broker knows which is asked for.
+/// Describes process-local state; fails unless the resource names this broker.
 fn of_process(
     request: &Request,
     resource: &DescribeConfigsResource,

@@ -14,12 +14,12 @@ use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
 
-/// The first version that says that a group does not exist (KIP-1043).
+/// The first version that returns GROUP_ID_NOT_FOUND (KIP-1043).
 const NOT_FOUND_FROM: i16 = 6;
 /// The state in the response for a group that does not exist.
 const DEAD: &str = "Dead";
 
-/// Describes classic groups; each shard is asked once.
+/// Describes classic groups with one call per shard.
 pub(crate) async fn handle(
     request: Request,
     mut message: DescribeGroupsRequest,

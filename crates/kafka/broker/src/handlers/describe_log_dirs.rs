@@ -16,7 +16,7 @@ use crate::request::Request;
 
 type Topics = BTreeMap<Str, Vec<DescribeLogDirsPartition>>;
 
-/// Answers for the directories of this broker; reads their file systems off the request path.
+/// Describes this broker's log directories; queries their file systems off the request path.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeLogDirsRequest,
@@ -57,7 +57,7 @@ fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// The partitions asked for; `None` for all.
+/// The requested partitions; `None` for all.
 fn asked(message: DescribeLogDirsRequest) -> Option<BTreeSet<(Str, i32)>> {
     let topics = message.topics?.into_iter();
     let pairs = topics.flat_map(|topic| {

@@ -1,4 +1,4 @@
-//! DescribeProducers: the producers that a replica knows, be it the leader or not (KIP-664).
+//! DescribeProducers: the active producers of a local replica, leader or follower (KIP-664).
 
 use metadata::controller::validate_topic_name;
 use replication::Partition;
@@ -13,7 +13,6 @@ use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
 
-/// Asks each partition's replica here.
 pub(crate) async fn handle(
     request: Request,
     mut message: DescribeProducersRequest,
@@ -39,7 +38,7 @@ pub(crate) async fn handle(
             }
             match request.broker.replicas.get(&topic.name, *index) {
                 Ok(replica) => describe(&replica),
-                // As in Apache Kafka, only an unknown topic is explained.
+                // As in Apache Kafka, only an unknown topic gets an error message.
                 Err(error) => {
                     let error = error_map::lookup(&error);
                     let message = (!is_known).then(|| Str::from_static(error.text()));

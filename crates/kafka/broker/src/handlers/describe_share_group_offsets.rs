@@ -24,7 +24,7 @@ use crate::share::{self, Attempts};
 
 const NONE: i64 = -1;
 
-/// Asks the share coordinators of all partitions, or of those that the group has states of.
+/// Queries the share coordinators for the requested partitions; by default, all that have state.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeShareGroupOffsetsRequest,
@@ -92,7 +92,7 @@ async fn describe(
     }
 }
 
-/// A topic that the client may not know of.
+/// The result for a topic that the client may not describe.
 fn denied(topic_name: Str, partitions: Vec<i32>) -> DescribeShareGroupOffsetsResponseTopic {
     let error = ErrorCode::TopicAuthorizationFailed;
     let partitions = partitions.into_iter();
@@ -133,7 +133,7 @@ async fn describe_topic(
         .iter()
         .map(|index| {
             let summary = summaries.get(index).copied();
-            // Other brokers have their question before the first answer is awaited.
+            // Queue all requests to other brokers before awaiting the first response.
             let end = summary.filter(has_lag).map(|_| broker.end_offset(&name, *index));
             (*index, summary, end)
         })
@@ -164,7 +164,7 @@ fn has_lag(summary: &Summary) -> bool {
     summary.start_offset != NONE && summary.delivery_complete_count >= 0
 }
 
-/// A partition without a state has no offset, which is no error.
+/// A partition without share state has no offset, which is not an error.
 fn describe_partition(
     partition_index: i32,
     summary: Option<Summary>,

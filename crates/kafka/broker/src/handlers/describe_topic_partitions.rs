@@ -61,7 +61,7 @@ pub(crate) async fn handle(
             break;
         }
     }
-    // Also for topics that do not exist.
+    // Authorized operations are also returned for topics that do not exist.
     for topic in &mut response.topics {
         let resource = Resource::Topic(topic.name.as_deref().unwrap_or_default());
         topic.topic_authorized_operations = request.authorized_operations(resource);

@@ -12,7 +12,6 @@ use crate::error_map;
 use crate::once::each_once;
 use crate::request::Request;
 
-/// Asks about each transactional id.
 pub(crate) async fn handle(
     request: Request,
     mut message: DescribeTransactionsRequest,

@@ -1,4 +1,4 @@
-//! DescribeUserScramCredentials: the mechanisms that users can log in with.
+//! DescribeUserScramCredentials: the mechanisms that users can authenticate with.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use wire::{ErrorCode, Str};
 
 use crate::request::Request;
 
-/// Answers for the users of the request, or for all.
+/// Describes the requested users, or all users if the request names none.
 pub(crate) async fn handle(
     request: Request,
     message: DescribeUserScramCredentialsRequest,

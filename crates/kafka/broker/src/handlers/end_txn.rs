@@ -9,10 +9,9 @@ use crate::request::Request;
 
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
-/// From this version on every end bumps the epoch.
+/// The first version in which every commit or abort bumps the producer epoch.
 const EPOCH_BUMP_FROM: i16 = 5;
 
-/// Asks the coordinator of the transactional id.
 pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> EndTxnResponse {
     let (code, producer) = match end(&request, message).await {
         Ok(producer) => (ErrorCode::None, producer),
@@ -29,7 +28,7 @@ pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> EndTxnRe
     }
 }
 
-/// First asks without a new producer id, which is needed only once in 32,766 epochs.
+/// Tries first without a new producer ID, which is needed only once in 32,766 epochs.
 async fn end(request: &Request, message: EndTxnRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
     let broker = &request.broker;
     if message.committed {

@@ -14,11 +14,11 @@ use crate::auto_create::AutoCreation;
 use crate::request::Request;
 use crate::share;
 
-/// The first version that asks for several keys.
+/// The first version that batches several keys.
 const BATCHED_FROM: i16 = 4;
-/// The first version that asks for share coordinators.
+/// The first version that supports share coordinators.
 const SHARE_FROM: i16 = 6;
-/// Key types: what is coordinated.
+/// Coordinator key types.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
@@ -26,7 +26,7 @@ const SHARE: i8 = 2;
 /// The coordinator of a key, or the error.
 struct Found {
     error: ErrorCode,
-    /// The text that Apache Kafka adds where it refuses the whole request.
+    /// Whether to add the error message, as Apache Kafka does when it rejects the whole request.
     refused: bool,
     node_id: i32,
     host: Str,
@@ -39,7 +39,7 @@ impl Found {
     }
 }
 
-/// Answers from the image; a missing internal topic is created (kafka-semantics 243).
+/// Looks up coordinators in the image, creating a missing internal topic (kafka-semantics 243).
 pub(crate) async fn handle(
     request: Request,
     message: FindCoordinatorRequest,
@@ -86,7 +86,7 @@ fn find(request: &Request, key_type: i8, key: &Str) -> Found {
     if let Some((operation, resource)) = resource
         && !request.may(operation, resource)
     {
-        // Without a right on the cluster the whole request is refused.
+        // A cluster authorization failure rejects the whole request.
         return Found { refused: key_type == SHARE, ..Found::nowhere(resource.denied()) };
     }
     match key_type {

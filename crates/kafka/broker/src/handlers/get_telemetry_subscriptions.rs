@@ -1,5 +1,4 @@
-//! GetTelemetrySubscriptions: tells a client which metrics to push, and how often (KIP-714,
-//! kafka-semantics 236).
+//! GetTelemetrySubscriptions: which metrics to push, and how often (KIP-714, kafka-semantics 236).
 
 use records::Compression;
 use wire::ErrorCode;
@@ -8,11 +7,10 @@ use wire::messages::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptions
 use crate::error_map;
 use crate::request::Request;
 
-/// Codecs for what is pushed, the best first.
+/// The accepted compression types, in order of preference.
 const CODECS: [Compression; 4] =
     [Compression::Zstd, Compression::Lz4, Compression::Gzip, Compression::Snappy];
 
-/// Answers from the subscriptions.
 pub(crate) async fn handle(
     request: Request,
     message: GetTelemetrySubscriptionsRequest,

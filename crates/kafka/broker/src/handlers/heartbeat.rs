@@ -20,7 +20,7 @@ pub(crate) async fn handle(request: Request, message: HeartbeatRequest) -> Heart
     let error = match request.broker.groups.call(&group_id, heartbeat).await {
         Ok(Ok(())) => ErrorCode::None,
         Ok(Err(error)) => error_map::group(&error),
-        // Sessions start again when the group is loaded.
+        // Session timeouts restart once the group is loaded.
         Err(Error::CoordinatorLoadInProgress) => ErrorCode::None,
         Err(error) => error_map::coordination(error),
     };

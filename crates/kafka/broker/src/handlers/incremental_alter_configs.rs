@@ -1,6 +1,6 @@
-//! IncrementalAlterConfigs. The broker checks settings of brokers, since they take effect here, and
-//! passes valid changes on to the controller, which stores them (kafka-configs §1 items 4, 6). It
-//! changes log levels itself.
+//! IncrementalAlterConfigs. The broker validates broker settings, since they take effect here, and
+//! forwards valid changes to the controller, which stores them (kafka-configs §1 items 4, 6). Log
+//! levels are changed locally.
 
 use config::{Change, Operation, RequestError, ServerConfig};
 use metadata::ResourceType;
@@ -17,7 +17,7 @@ use crate::loggers::{self, LevelChange};
 use crate::request::Request;
 use crate::telemetry;
 
-/// Checks, forwards, and puts the answers in the order of the request.
+/// Validates and forwards the changes, and returns the results in request order.
 pub(crate) async fn handle(
     request: Request,
     mut message: IncrementalAlterConfigsRequest,
@@ -78,7 +78,7 @@ pub(crate) async fn handle(
     })
 }
 
-/// A broker that is down cannot lift its own cordon, and clients may have no login at the controllers.
+/// A broker that is down cannot uncordon itself, and clients may lack controller credentials.
 fn uncordons_fenced_broker(request: &Request, resource: &AlterConfigsResource) -> bool {
     let broker =
         resource.resource_name.parse().ok().and_then(|id| request.image.cluster.broker(id));
@@ -120,8 +120,8 @@ fn alter_loggers(
     request.broker.loggers.alter(&changes.collect::<Vec<_>>(), validate_only)
 }
 
-/// The changes, with an unknown operation as a set: what holds for all changes is checked before
-/// operations are looked at.
+/// The changes, treating an unknown operation as SET: the common checks run before operations are
+/// validated.
 fn any_changes(resource: &AlterConfigsResource) -> Vec<Change<'_>> {
     let changes = resource.configs.iter().map(|change| Change {
         name: &change.name,

@@ -1,5 +1,5 @@
-//! InitProducerId: gives an id to an idempotent producer, or starts a producer with a transactional
-//! id (kafka-semantics 25, 136 to 139).
+//! InitProducerId: initializes an idempotent or transactional producer (kafka-semantics 25, 136 to
+//! 139).
 
 use txn::{InitProducerId, ProducerIdAndEpoch};
 use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
@@ -12,7 +12,7 @@ use crate::request::Request;
 const PRODUCER_FENCED_FROM: i16 = 4;
 const NONE: ProducerIdAndEpoch = ProducerIdAndEpoch::NONE;
 
-/// Gives the next producer id with epoch 0, or asks the coordinator of the transactional id.
+/// Allocates the next producer ID with epoch 0, or calls the transaction coordinator.
 pub(crate) async fn handle(
     request: Request,
     message: InitProducerIdRequest,
@@ -48,7 +48,7 @@ pub(crate) async fn handle(
     }
 }
 
-/// First asks without a new producer id: most producers keep the one that they have.
+/// Tries first without a new producer ID: most producers keep their current one.
 async fn init(
     request: &Request,
     message: &InitProducerIdRequest,

@@ -10,7 +10,7 @@ use crate::error_map;
 use crate::groups::java_address;
 use crate::request::Request;
 
-/// The first version whose members join again with an id that the broker gives them.
+/// The first version whose members rejoin with a broker-assigned member ID.
 const KNOWN_MEMBER_ID_FROM: i16 = 4;
 /// The first version whose error responses have no protocol name instead of an empty one.
 const NULL_PROTOCOL_FROM: i16 = 7;

@@ -18,7 +18,6 @@ const ALL: [ResourceType; 5] = [
     ResourceType::Topic,
 ];
 
-/// Answers from the image.
 pub(crate) async fn handle(
     request: Request,
     message: ListConfigResourcesRequest,

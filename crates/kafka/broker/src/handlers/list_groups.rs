@@ -1,4 +1,4 @@
-//! ListGroups: the groups whose shards live here (kafka-semantics 88).
+//! ListGroups: the groups that this broker coordinates (kafka-semantics 88).
 
 use coordination::Error;
 use group::ListGroups;
@@ -9,8 +9,8 @@ use wire::messages::{ListGroupsRequest, ListGroupsResponse, list_groups_response
 use crate::error_map;
 use crate::request::Request;
 
-/// Asks every shard of this broker. If one is loading the whole request fails, since clients would
-/// take a part of the list for all of it.
+/// Queries every local shard. If one is loading, the whole request fails, since clients would
+/// mistake a partial list for a complete one.
 pub(crate) async fn handle(request: Request, message: ListGroupsRequest) -> ListGroupsResponse {
     let groups = &request.broker.groups;
     let list =

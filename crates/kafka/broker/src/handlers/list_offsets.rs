@@ -18,18 +18,17 @@ use crate::error_map;
 use crate::once::{each_once, join_topics};
 use crate::request::Request;
 
-/// Consumers.
+/// `replica_id` of consumers.
 const CONSUMER: i32 = -1;
-/// Tools that may also read from followers.
+/// `replica_id` of debugging tools, which may also read from followers.
 const DEBUGGING: i32 = -2;
-/// `current_leader_epoch` of clients that know none.
+/// `current_leader_epoch` when the client does not know the epoch.
 const NO_EPOCH: i32 = -1;
 /// From this version on the response has the leader epoch of the record found.
 const LEADER_EPOCHS: i16 = 4;
 /// From this version on clients know OFFSET_NOT_AVAILABLE.
 const OFFSET_NOT_AVAILABLE: i16 = 5;
 
-/// Asks each partition's replica here.
 pub(crate) async fn handle(
     request: Request,
     mut message: ListOffsetsRequest,
@@ -71,7 +70,7 @@ pub(crate) async fn handle(
             ..Default::default()
         });
     }
-    // The searches in remote storage run at the same time.
+    // The remote storage lookups run concurrently.
     let timeout = u64::try_from(message.timeout_ms).ok().filter(|ms| *ms > 0);
     let deadline = timeout.map(|ms| request.broker.env.now() + Duration::from_millis(ms));
     for (topic, place, search) in searches {
@@ -94,8 +93,7 @@ pub(crate) async fn handle(
     ListOffsetsResponse { topics: responses, ..ListOffsetsResponse::default() }
 }
 
-/// How often the request names each partition; one that is named twice gets an error
-/// (kafka-semantics 81).
+/// Counts each partition's occurrences in the request; duplicates fail (kafka-semantics 81).
 fn duplicates(message: &ListOffsetsRequest) -> HashMap<(Str, i32), usize> {
     let mut counts = HashMap::new();
     for topic in &message.topics {
@@ -154,7 +152,7 @@ impl Lister<'_> {
     }
 }
 
-/// The meaning of a negative timestamp; `None` if the version has none.
+/// Decodes a timestamp or negative sentinel; `None` if the version does not support it.
 fn spec(timestamp: i64, version: i16) -> Option<OffsetSpec> {
     let (spec, since) = match timestamp {
         -1 => (OffsetSpec::Latest, 1),

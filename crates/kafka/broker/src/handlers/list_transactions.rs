@@ -14,7 +14,7 @@ use wire::{ErrorCode, Str};
 
 use crate::request::Request;
 
-/// The most bytes of a compiled pattern.
+/// The size limit of a compiled pattern.
 const BYTES_MAX: usize = 1 << 20;
 
 /// Lists the transactional ids that this broker coordinates.

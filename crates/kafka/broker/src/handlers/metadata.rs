@@ -19,24 +19,22 @@ use crate::request::Request;
 use crate::succession::await_successors;
 use crate::topic_name;
 
-/// From this version on topics may be asked for by id, although older ones have room for it.
+/// The first version that supports lookup by topic ID, although older ones have the field.
 const TOPIC_IDS: i16 = 12;
-/// The longest time that a request waits for a topic that it creates. Clients wait about as long
-/// before they ask again.
+/// How long a request waits for topic auto-creation; about the same as clients' retry backoff.
 const CREATION_MAX: Duration = Duration::from_millis(100);
 
-/// Answers from the image. Topics that do not exist are created where that is allowed, and are
-/// unknown in the response if that takes long.
+/// Responds from the image. Missing topics are auto-created if allowed, and reported as unknown if
+/// creation takes too long.
 pub(crate) async fn handle(mut request: Request, message: MetadataRequest) -> MetadataResponse {
     if request.version < TOPIC_IDS && message.topics.iter().flatten().any(is_by_id) {
         return refused(message.topics.unwrap_or_default());
     }
     let lost = await_successors(&mut request, message.topics.as_deref().unwrap_or_default()).await;
-    // If a leader is replaced and gone in one response, librdkafka often leaves its partitions
-    // without a broker until its next topic scan, for up to a second: the thread that ends with the
-    // old leader undoes the move to the new one. Its consumers, which create no topics, must hear
-    // that it is gone all the same: they would go on dialing it, and be up to 10 s late when it
-    // returns.
+    // If one response both replaces a leader and omits its broker, librdkafka often leaves the
+    // partitions without a broker until its next topic scan, for up to a second: the old leader's
+    // exiting thread undoes the move. Its consumers, which create no topics, must still see the
+    // broker removed, or they keep reconnecting and are up to 10 s late when it returns.
     let still_shown = if message.allow_auto_topic_creation { &lost[..] } else { &[] };
     let mut response = MetadataResponse {
         cluster_id: Some(request.broker.cluster_id.clone()),
@@ -55,7 +53,7 @@ pub(crate) async fn handle(mut request: Request, message: MetadataRequest) -> Me
     response
 }
 
-/// What the client may do with the cluster; nothing is told to one that may not describe it.
+/// The client's authorized operations on the cluster; none without the Describe permission.
 pub(super) fn cluster_operations(context: &RequestContext) -> i32 {
     if context.access.tenant().is_none() && context.may(Describe, Resource::Cluster) {
         context.authorized_operations(Resource::Cluster)
@@ -64,7 +62,7 @@ pub(super) fn cluster_operations(context: &RequestContext) -> i32 {
     }
 }
 
-/// Describes the topics that are asked for, as far as the client may know of them.
+/// Describes the requested topics, subject to authorization.
 async fn topics(request: &mut Request, message: MetadataRequest) -> Vec<MetadataResponseTopic> {
     let Some(asked) = asked(request.version, message.topics) else {
         let topics = request.image.topics.sorted_by_name().into_iter();
@@ -104,7 +102,7 @@ async fn topics(request: &mut Request, message: MetadataRequest) -> Vec<Metadata
     topics
 }
 
-/// Takes the names out that the client may not create, and answers for them.
+/// Removes the topics that the client may not create from `missing`, and returns their errors.
 fn take_not_creatable(
     context: &RequestContext,
     missing: &mut Vec<Str>,
@@ -122,7 +120,7 @@ fn take_not_creatable(
     topics.collect()
 }
 
-/// A topic that the client may not know of, whether it exists or not.
+/// The result for a topic that the client may not describe, whether or not it exists.
 fn denied(asked: MetadataRequestTopic) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::TopicAuthorizationFailed.code(),
@@ -132,7 +130,7 @@ fn denied(asked: MetadataRequestTopic) -> MetadataResponseTopic {
     }
 }
 
-/// Adds what the sender may do with each topic that it may know of, whether it exists or not.
+/// Adds the authorized operations of each topic that the client may describe, existing or not.
 fn add_operations(context: &RequestContext, topics: &mut [MetadataResponseTopic]) {
     let denied = ErrorCode::TopicAuthorizationFailed.code();
     for topic in topics.iter_mut().filter(|topic| topic.error_code != denied) {
@@ -183,8 +181,7 @@ fn brokers(request: &Request, still_shown: &[i32]) -> Vec<MetadataResponseBroker
     reachable.collect()
 }
 
-/// Any live broker: clients send it requests for the controller, and it passes them on (kafka-apis
-/// 33).
+/// A random live broker, which forwards clients' controller requests (kafka-apis 33).
 fn controller_id(request: &Request) -> i32 {
     let alive: Vec<i32> = request.image.cluster.unfenced().map(|broker| broker.id).collect();
     match alive.len() {
@@ -265,7 +262,7 @@ fn is_by_id(asked: &MetadataRequestTopic) -> bool {
     !asked.topic_id.is_zero() || asked.name.is_none()
 }
 
-/// Tells each topic that it was asked for in a way that the version does not have.
+/// Fails every topic of a request that uses topic IDs in a version that does not support them.
 fn refused(topics: Vec<MetadataRequestTopic>) -> MetadataResponse {
     let refused = topics.into_iter().map(|asked| MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest.code(),
@@ -301,8 +298,7 @@ async fn create_absent(request: &Request, names: &[Str], may_create: bool) -> bo
     }
 }
 
-/// A topic that does not exist. Clients take the error as "ask again" while the topic is being
-/// created (kafka-semantics 83).
+/// The result for a missing topic. Clients retry while it is being created (kafka-semantics 83).
 fn absent(name: Str) -> MetadataResponseTopic {
     let error = if topic_name::is_valid(&name) {
         ErrorCode::UnknownTopicOrPartition

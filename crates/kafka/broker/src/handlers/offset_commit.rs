@@ -92,7 +92,7 @@ fn answered(topic: CommittedTopic) -> Outcome {
     Outcome { name: topic.name, id: topic.id, partitions: partitions.collect() }
 }
 
-/// The partitions of a topic that exist.
+/// Returns a topic's existing, authorized partitions, and adds errors for the rest to `response`.
 fn check_topic(
     request: &Request,
     asked: OffsetCommitRequestTopic,
@@ -146,8 +146,8 @@ fn check_partitions(
     partitions
 }
 
-/// The response. Topics stand in the order of their first result, those with errors before the
-/// others. Without such errors the topics are as in the request, also if one comes twice.
+/// The response builder. Topics are ordered by their first result, so those that fail validation
+/// come first. If none fails, the topics match the request, including duplicates.
 #[derive(Default)]
 struct Response {
     topics: Vec<OffsetCommitResponseTopic>,

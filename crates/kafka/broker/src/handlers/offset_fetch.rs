@@ -21,7 +21,7 @@ use crate::request::Request;
 
 /// The first version with an error code for the whole group.
 const GROUP_ERROR_FROM: i16 = 2;
-/// The first version that asks for several groups.
+/// The first version that batches several groups.
 const BATCHED_FROM: i16 = 8;
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
@@ -34,7 +34,7 @@ pub(crate) async fn handle(
     let require_stable = message.require_stable;
     if request.version >= BATCHED_FROM {
         each_once(&mut message.groups, |group| group.group_id.clone());
-        // Ask all groups before waiting for the first.
+        // Send all coordinator calls before awaiting the first result.
         let groups: Vec<_> = message
             .groups
             .into_iter()
@@ -74,8 +74,7 @@ fn fetch(
     let topics = topics.filter(|_| may_describe).map(|topics| {
         let mut known = Vec::with_capacity(topics.len());
         for mut topic in topics {
-            // The metadata of one offset may be a thousand times as long as the part of the request
-            // that asks for it.
+            // Deduplicate: an offset's metadata can be 1,000 times the size of its request entry.
             let key = |index: &i32| (topic.name.clone(), topic.topic_id, *index);
             topic.partition_indexes.retain(|index| seen.insert(key(index)));
             match named(request, topic) {
@@ -117,8 +116,7 @@ fn fetch(
     }
 }
 
-/// A topic by its name; one that is not known, or not to this client, is answered for each
-/// partition.
+/// Resolves a topic's name. An unknown or unauthorized topic gets an error for each partition.
 fn named(
     request: &Request,
     topic: OffsetFetchRequestTopics,
@@ -141,7 +139,7 @@ fn named(
     Err(OffsetFetchResponseTopics { name, topic_id, partitions, ..Default::default() })
 }
 
-/// Consumers before 3.9 try again only after these two errors of the coordinator.
+/// Consumers before 3.9 retry only on NOT_COORDINATOR and COORDINATOR_LOAD_IN_PROGRESS.
 fn coordination(error: Error) -> ErrorCode {
     match error {
         Error::CoordinatorNotAvailable => ErrorCode::NotCoordinator,

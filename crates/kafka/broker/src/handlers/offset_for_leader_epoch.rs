@@ -12,10 +12,9 @@ use wire::{ErrorCode, Str};
 use crate::error_map;
 use crate::request::Request;
 
-/// `current_leader_epoch` of clients that know none.
+/// `current_leader_epoch` when the client does not know the epoch.
 const NO_EPOCH: i32 = -1;
 
-/// Asks each partition's leader here.
 pub(crate) async fn handle(
     request: Request,
     message: OffsetForLeaderEpochRequest,

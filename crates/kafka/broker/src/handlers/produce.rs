@@ -28,33 +28,32 @@ use crate::transactions::producing::{self, BatchError, BatchPosition, Verificati
 const NONE: i16 = 0;
 /// From this version on topics are named by id.
 const TOPIC_IDS: i16 = 13;
-/// From this version on lengths are variable.
+/// The first flexible version, in which lengths are varints.
 const FLEXIBLE: i16 = 9;
 /// From this version on zstd may be used (kafka-semantics 3).
 const ZSTD: i16 = 7;
-/// From this version on the response has the errors of single records.
+/// The first version whose response has per-record errors.
 const RECORD_ERRORS: i16 = 8;
-/// From this version on the response names the leader the client should go to (KIP-951).
+/// The first version whose response includes the current leader (KIP-951).
 const LEADER_HINTS: i16 = 10;
 /// The only client id that may write to internal topics (kafka-semantics 22).
 const ADMIN_CLIENT: &str = "__admin_client";
 
-/// Bytes of memory for a partition of a request, its answer and an error message.
+/// Bytes of memory for one partition's request entry, response entry and error message.
 const PARTITION_BYTES: usize =
     size_of::<PartitionProduceData>() + size_of::<PartitionProduceResponse>() + 128;
-/// The number of partitions whose memory is not worth being charged.
+/// Requests with up to this many partitions are not charged for per-partition memory.
 const PARTITIONS_FREE: usize = 100;
 
-/// Appends what the request holds, in its order, before it first waits; only transactions wait for
-/// their coordinator first, and new schemas for their registry.
+/// Appends the batches in request order before the first await. Only transactional batches wait for
+/// their coordinator first, and batches with new schemas for the schema registry.
 pub(crate) fn handle(
     mut request: Request,
     mut message: ProduceRequest,
 ) -> Handled<ProduceResponse, impl Future<Output = Reply<ProduceResponse>> + Send> {
     message.topic_data.retain(|topic| !topic.partition_data.is_empty());
     let partitions: usize = message.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
-    // Partitions without records take a few bytes of the request, and hundreds until it is
-    // answered.
+    // An empty partition takes a few bytes on the wire, but hundreds in memory until the response.
     let extra = (partitions > PARTITIONS_FREE)
         .then(|| request.connection.charge_more(partitions * PARTITION_BYTES));
     let needs_verification = !matches!(transaction(&request, &message), Transaction::None)
@@ -84,7 +83,7 @@ pub(crate) fn handle(
     })
 }
 
-/// Sends the response, unless it would keep the client here in vain.
+/// Sends the response, or closes the connection if this broker is isolated and cannot serve it.
 fn reply(request: &Request, response: ProduceResponse) -> Reply<ProduceResponse> {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     match isolation::sends_away(request, partitions.map(|partition| partition.error_code)) {
@@ -93,7 +92,7 @@ fn reply(request: &Request, response: ProduceResponse) -> Reply<ProduceResponse>
     }
 }
 
-/// What is left to do once the handler has returned.
+/// The work that remains after the handler returns.
 enum Rest {
     Everything(ProduceRequest),
     Acknowledgements(Unacknowledged),
@@ -120,7 +119,7 @@ async fn verify_and_append(
             Ok(verification) => verification,
             Err(error) => return Handled::Done(error_for_all(message, error)),
         },
-        // Without an id nobody can say that the producer may write in its name.
+        // Without a transactional ID, the write cannot be authorized.
         Transaction::MissingId => {
             let error = ErrorCode::TransactionalIdAuthorizationFailed;
             return Handled::Done(error_for_all(message, error));
@@ -158,7 +157,7 @@ fn append(
     if waiting.is_empty() {
         return Handled::Done(reply(request, response));
     }
-    // The frame is freed with its last slice, and the next request gets memory that is in the cache.
+    // Dropping the last slice frees the frame, so the next request reuses cache-warm memory.
     response.responses.iter_mut().for_each(|topic| topic.name = topic.name.detach());
     let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
     Handled::Waits(Unacknowledged { waiting, timeout, response })
@@ -178,7 +177,7 @@ pub(crate) fn names_transaction(version: i16, body: &[u8]) -> bool {
 /// The transaction that batches of a request belong to.
 enum Transaction<'a> {
     None,
-    /// By its transactional id.
+    /// The transactional ID.
     Of(&'a Str),
     /// The request has no transactional id.
     MissingId,
@@ -209,7 +208,7 @@ async fn verify(
     producing::verify(request, message, transactional_id, name).await
 }
 
-/// Answers every partition of the request with one error.
+/// Fails every partition of the request with the same error.
 fn error_for_all(message: ProduceRequest, error: ErrorCode) -> Reply<ProduceResponse> {
     if message.acks == NONE {
         return Reply::Close("a produce request with acks=0 was rejected");
@@ -367,7 +366,7 @@ impl<'a> Produce<'a> {
             NotAppended::from(AppendError::from(error))
         })?;
         if target.topic_id != Uuid::ZERO && target.topic_id != replica.topic_id() {
-            // The name belongs to another topic since the id was looked up.
+            // The topic was recreated after its ID was resolved.
             return Err(NotAppended::Other(ErrorCode::UnknownTopicId.into()));
         }
         let rules = replica.produce_rules();
@@ -439,7 +438,7 @@ fn resolve(request: &Request, topic: &TopicProduceData) -> Result<Str, ErrorCode
         let known = request.image.topics.by_id(topic.topic_id);
         known.map(|topic| topic.name.clone()).ok_or(ErrorCode::UnknownTopicId)?
     };
-    // Brokers carry out the links in that topic with their own permissions.
+    // Brokers run the mirror links in this topic with their own permissions.
     let is_denied =
         *name == *config::MIRROR_STATE_TOPIC && !request.may(Operation::Alter, Resource::Cluster);
     if !is_denied && request.may(Operation::Write, Resource::Topic(&name)) {
@@ -449,7 +448,6 @@ fn resolve(request: &Request, topic: &TopicProduceData) -> Result<Str, ErrorCode
     }
 }
 
-/// Why a batch was not appended.
 enum NotAppended {
     /// The batch is invalid; with the log start offset where the response has it.
     Invalid(Rejection, Option<i64>),
@@ -467,7 +465,7 @@ impl NotAppended {
         Self::Invalid(rejection, log_start_offset)
     }
 
-    /// Counts it for the metrics of the partition. Client errors do not count as failed produce
+    /// Records the error in the partition's metrics. Client errors do not count as failed produce
     /// requests (Kafka's `failedProduceRequestRate`).
     fn count(&self, replica: &Partition, bytes: usize) {
         let code = match self {
@@ -500,9 +498,8 @@ struct Unacknowledged {
 }
 
 impl Unacknowledged {
-    /// Waits until every batch is on the replicas, and on the disk, that `acks` asks for. Batches
-    /// that are not by the deadline get REQUEST_TIMED_OUT, although they may still be committed
-    /// (kafka-semantics 39, 40).
+    /// Waits until every batch is replicated and flushed as `acks` requires. Batches that miss the
+    /// deadline get REQUEST_TIMED_OUT, but may still be committed (kafka-semantics 39, 40).
     async fn acknowledged(self, request: &Request) -> ProduceResponse {
         let Self { waiting, timeout, mut response } = self;
         let _waiting = request.broker.waiting_produces.enter();

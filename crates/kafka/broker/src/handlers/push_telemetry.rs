@@ -9,7 +9,7 @@ use crate::error_map;
 use crate::request::Request;
 use crate::telemetry::NotReceived;
 
-/// The compression formats are those of batches of this version.
+/// Metrics use the compression formats of this record batch version.
 const MAGIC: i8 = 2;
 
 /// Accepts the metrics if the client may push now.
@@ -41,7 +41,7 @@ pub(crate) async fn handle(
     PushTelemetryResponse { error_code: error.code(), ..PushTelemetryResponse::default() }
 }
 
-/// Decompresses metrics, within the bound of a push, and gives them to the receiver.
+/// Decompresses metrics, up to `telemetry.max.bytes`, and passes them to the receiver.
 fn receive(
     request: &Request,
     client: &Client,

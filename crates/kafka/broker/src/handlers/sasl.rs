@@ -1,4 +1,4 @@
-//! SaslHandshake and SaslAuthenticate, when no login is due.
+//! SaslHandshake and SaslAuthenticate, when no authentication is expected.
 
 use requests::sasl_apis;
 use wire::messages::{

@@ -15,10 +15,10 @@ use crate::leader_hint::LeaderHints;
 use crate::request::Request;
 use crate::share::{self as shares, AckResult, PartitionAcks, PendingAcks};
 
-/// The most characters of a member id: those of a UUID.
+/// The maximum length of a member ID, in characters: that of a UUID.
 const MEMBER_ID_MAX: usize = 36;
 
-/// Acknowledges records; closes the session if the member asks for it.
+/// Acknowledges records, and closes the session on the final epoch.
 pub(crate) async fn handle(
     request: Request,
     message: ShareAcknowledgeRequest,
@@ -105,8 +105,7 @@ fn failed(error: ErrorCode) -> ShareAcknowledgeResponse {
     ShareAcknowledgeResponse { error_code: error.code(), ..ShareAcknowledgeResponse::default() }
 }
 
-/// The session of a request, if the cluster has share groups and the names of group and member are
-/// valid.
+/// The request's session key, if share groups are enabled and the group and member IDs are valid.
 pub(super) fn session_key(
     request: &Request,
     group_id: Option<&Str>,
@@ -124,12 +123,11 @@ pub(super) fn session_key(
     }
 }
 
-/// Whether a member id is valid.
 pub(super) fn is_member_id(member_id: &str) -> bool {
     !member_id.is_empty() && member_id.encode_utf16().count() <= MEMBER_ID_MAX
 }
 
-/// kafka-semantics 164.
+/// The code for a share session error (kafka-semantics 164).
 pub(super) fn session_error(error: SessionError) -> ErrorCode {
     match error {
         SessionError::NotFound => ErrorCode::ShareSessionNotFound,

@@ -26,13 +26,13 @@ use crate::share::{AckResult, FetchAsk, Found, PartitionAcks, PendingAcks};
 
 /// The first version that renews locks and limits records.
 const RENEWS_FROM: i16 = 2;
-/// The acquire mode that gives whole batches.
+/// The acquire mode that acquires whole batches.
 const BATCHES: i8 = 0;
-/// The acquire mode that gives no record more than asked for.
+/// The acquire mode that never exceeds `max_records`.
 const RECORD_LIMIT: i8 = 1;
 
-/// Acknowledges records, then acquires others; waits for both. Records that were acquired are sent
-/// also where they are more than the quota of the client: it is held up afterwards.
+/// Acknowledges records, then acquires others, and waits for both. Acquired records are sent even
+/// if they exceed the client's quota; the client is throttled afterwards.
 pub(crate) async fn handle(
     request: Request,
     message: ShareFetchRequest,
@@ -64,7 +64,7 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
         Ok(partitions) => partitions,
         Err(error) => {
             if error == ErrorCode::ShareSessionLimitReached {
-                // Without a pause the member would ask again at once.
+                // Without a delay, the member would retry immediately.
                 request.broker.env.sleep(wait).await;
             }
             return failed(error);
@@ -98,7 +98,7 @@ fn asks_for_records(message: &ShareFetchRequest) -> bool {
     [max_bytes, min_bytes, max_records, max_wait_ms].iter().any(|value| **value != 0)
 }
 
-/// The partitions that a request fetches, as its session says (kafka-semantics 164).
+/// Updates the share session, and returns the partitions to fetch (kafka-semantics 164).
 fn session(
     request: &Request,
     key: &SessionKey,
@@ -144,7 +144,7 @@ fn has_acknowledgements(message: &ShareFetchRequest) -> bool {
     partitions.any(|partition| !partition.acknowledgement_batches.is_empty())
 }
 
-/// Each request starts with another partition.
+/// Rotates by the session epoch, so that each request starts with a different partition.
 fn rotated(mut partitions: Vec<TopicIdPartition>, epoch: i32) -> Vec<TopicIdPartition> {
     if !partitions.is_empty() {
         let by = usize::try_from(epoch).unwrap_or(0) % partitions.len();
@@ -261,7 +261,7 @@ struct Builder<'a> {
 }
 
 impl Builder<'_> {
-    /// Changes the answer for a partition, which is added if it is missing.
+    /// Updates a partition's response entry, adding it if it is missing.
     fn put(&mut self, of: TopicIdPartition, fill: impl FnOnce(&mut Self, &mut PartitionData)) {
         let TopicIdPartition { topic_id, partition } = of;
         if let Some((topic, place)) = self.places.get(&of).copied() {

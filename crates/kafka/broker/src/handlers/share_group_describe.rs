@@ -17,7 +17,7 @@ use crate::share;
 
 const ASSIGNOR: Str = Str::from_static("simple");
 
-/// Describes share groups; each shard is asked once.
+/// Describes share groups with one call per shard.
 pub(crate) async fn handle(
     request: Request,
     mut message: ShareGroupDescribeRequest,

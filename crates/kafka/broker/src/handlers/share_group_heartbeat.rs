@@ -14,7 +14,7 @@ use crate::groups::java_address;
 use crate::request::Request;
 use crate::share;
 
-/// Answers with the member's assignment; states that it needs are created in the background.
+/// Returns the member's assignment. Missing share state is initialized in the background.
 pub(crate) async fn handle(
     request: Request,
     message: ShareGroupHeartbeatRequest,

@@ -1,8 +1,7 @@
-//! The shape that five APIs have in common: they ask share coordinators about many share partitions
-//! at once (kafka-semantics 168).
+//! The common handler of the five batched share coordinator APIs (kafka-semantics 168).
 
-/// Declares the handler of such an API. `call` makes the question about a partition of the request;
-/// `result` adds the answer to the partition's result, which is an error if there is none.
+/// Declares the handler of a share group state API. `call` builds the coordinator call for one
+/// partition; `result` merges the output of a successful call into the partition's result.
 macro_rules! share_group_state_handler {
     (
         $request:ident -> $response:ident { $topic:ident { $partition:ident } }
@@ -10,7 +9,7 @@ macro_rules! share_group_state_handler {
         call: $call:expr,
         result: $result:expr,
     ) => {
-        /// Answers for all share partitions in the order of the request.
+        /// Returns a result for every share partition, in request order.
         pub(crate) async fn handle(
             request: crate::request::Request,
             message: $request,

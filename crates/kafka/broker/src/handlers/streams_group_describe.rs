@@ -24,7 +24,7 @@ use crate::error_map;
 use crate::groups::serves_streams;
 use crate::request::Request;
 
-/// The text for a group whose topics the client may not see.
+/// The error message for a group whose topics the client may not describe.
 const HIDDEN_TOPICS: Str = Str::from_static(
     "The described group uses topics that the client is not authorized to describe.",
 );
@@ -32,7 +32,7 @@ const HIDDEN_TOPICS: Str = Str::from_static(
 /// The only task assignor.
 const ASSIGNOR: Str = Str::from_static("sticky");
 
-/// Describes streams groups; each shard is asked once.
+/// Describes streams groups with one call per shard.
 pub(crate) async fn handle(
     request: Request,
     mut message: StreamsGroupDescribeRequest,
@@ -48,7 +48,7 @@ pub(crate) async fn handle(
     let denied = denied.map(|group_id| failed(group_id, ErrorCode::GroupAuthorizationFailed));
     response.groups.extend(denied);
     let groups = &request.broker.groups;
-    // A description can be large, so a repeated ID is answered once.
+    // A description can be large, so duplicate IDs are dropped.
     let mut seen = BTreeSet::new();
     message.group_ids.retain(|group_id| seen.insert(group_id.clone()));
     let (nameless, named): (Vec<Str>, Vec<Str>) =

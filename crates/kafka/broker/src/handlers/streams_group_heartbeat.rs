@@ -23,10 +23,10 @@ use crate::request::Request;
 use crate::streams_topics::StreamsTopics;
 use crate::topic_name;
 
-/// The most failures that a status lists; it has the number of the others.
+/// The maximum number of failures that a status lists; the rest are only counted.
 const FAILURES_SHOWN_MAX: usize = 3;
 
-/// Asks the coordinator, and creates the internal topics that are missing.
+/// Calls the group coordinator, and creates any missing internal topics.
 pub(crate) async fn handle(
     request: Request,
     message: StreamsGroupHeartbeatRequest,
@@ -65,7 +65,6 @@ fn refused(code: ErrorCode, text: Option<String>) -> StreamsGroupHeartbeatRespon
     }
 }
 
-/// All topics of a topology.
 fn topic_names(topology: &ask::Topology) -> impl Iterator<Item = &Str> {
     topology.subtopologies.iter().flat_map(|part| {
         let sinks = part.source_topics.iter().chain(&part.repartition_sink_topics);
@@ -103,7 +102,7 @@ fn wrong_names(request: &Request, topology: &ask::Topology) -> Option<String> {
     })
 }
 
-/// Creates the internal topics, and tells the member why earlier attempts failed.
+/// Creates the internal topics, and reports earlier failures to the member.
 fn create_topics(request: &Request, beat: &mut StreamsBeat) {
     let denied = not_creatable(request, beat);
     if !denied.is_empty() {
@@ -136,7 +135,7 @@ fn not_creatable(request: &Request, beat: &StreamsBeat) -> Vec<String> {
     denied.map(Str::to_string).collect()
 }
 
-/// Says more about missing internal topics.
+/// Appends `text` to the detail of the MISSING_INTERNAL_TOPICS status.
 fn add_detail(beat: &mut StreamsBeat, text: &str) {
     for (status, detail) in &mut beat.statuses {
         if *status == StreamsStatus::MissingInternalTopics {

@@ -172,7 +172,7 @@ fn in_terms_of_groups(code: ErrorCode) -> ErrorCode {
     }
 }
 
-/// The partitions of a topic that exist.
+/// Returns a topic's existing, authorized partitions, and adds errors for the rest to `response`.
 fn check_topic(
     request: &Request,
     asked: TxnOffsetCommitRequestTopic,

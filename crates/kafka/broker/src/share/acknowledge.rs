@@ -1,4 +1,4 @@
-//! Acknowledgements of members, from a request to the share partitions and back.
+//! Applies a request's acknowledgements to the share partitions, and collects the results.
 
 use std::collections::HashMap;
 
@@ -19,38 +19,33 @@ const RENEW: i8 = 4;
 
 /// The acknowledgements of a member for one partition.
 pub(crate) struct PartitionAcks {
-    /// The partition.
     pub(crate) partition: TopicIdPartition,
     pub(crate) acknowledgements: Vec<Acknowledgement>,
 }
 
 /// The result for one partition.
 pub(crate) struct AckResult {
-    /// The partition.
     pub(crate) partition: TopicIdPartition,
-    /// The error, if the acknowledgements were refused.
+    /// The error, if the acknowledgements were rejected.
     pub(crate) error: ErrorCode,
-    /// The text of the error.
     pub(crate) text: Option<Str>,
 }
 
-/// Acknowledgements that share partitions are working on.
+/// Acknowledgements that are in progress.
 pub(crate) struct PendingAcks(Vec<(TopicIdPartition, PendingAck)>);
 
-/// One partition's acknowledgements.
 enum PendingAck {
     Done(Result<()>),
     Waits(oneshot::Receiver<Result<()>>),
 }
 
 impl PendingAcks {
-    /// None.
     pub(crate) fn none() -> Self {
         Self(Vec::new())
     }
 
-    /// Gives acknowledgements to the share partitions, which begin to work on them before this
-    /// returns. `renews` says whether locks may be renewed (KIP-1222).
+    /// Submits acknowledgements to the share partitions, which start on them before this returns.
+    /// `renews` is whether acquisition locks may be renewed (KIP-1222).
     pub(crate) fn begin(
         request: &Request,
         group_id: &Str,
@@ -60,8 +55,7 @@ impl PendingAcks {
     ) -> Self {
         let broker = &request.broker;
         let settings = broker.share_settings(group_id);
-        // As in Apache Kafka the last acknowledgements for a partition count, and the response has
-        // one result for it.
+        // As in Apache Kafka, only a repeated partition's last entry is applied and gets a result.
         let places = acknowledged
             .iter()
             .enumerate()
@@ -88,7 +82,7 @@ impl PendingAcks {
         Self(acks)
     }
 
-    /// Waits until all of them are durable or refused.
+    /// Waits until all acknowledgements are durable or rejected.
     pub(crate) async fn finish(self) -> Vec<AckResult> {
         let mut results = Vec::with_capacity(self.0.len());
         for (partition, pending) in self.0 {

@@ -25,7 +25,7 @@ impl Broker {
         drop(self.env.spawn("begin share states", work));
     }
 
-    /// Initializes states and tells the group. Returns the partitions that failed.
+    /// Initializes share state and reports to the group coordinator. Returns the failed partitions.
     pub(crate) async fn begin_states(
         self: &Arc<Self>,
         begin: &BeginStates,
@@ -68,11 +68,11 @@ impl Broker {
                 failed.insert((topic_id, partition), (error, text));
             }
         }
-        // A queue is loaded again at once, perhaps still with its old state.
+        // A queue reloads immediately, so it may have read its old state.
         if *is_reset && self.share_settings(group_id).is_queue {
             self.forget_shares(group_id);
         }
-        // If the group has moved away, it tries again where it is loaded next.
+        // If the group has moved, its new coordinator retries.
         let _ = self.groups.call(group_id, told).await;
         failed
     }

@@ -18,23 +18,20 @@ use crate::authorization::may_read;
 use crate::error_map;
 use crate::request::Request;
 
-/// How long a fetch without a wait still waits for a queue that is loaded or scanned. Its empty
-/// response then means that there is no record.
+/// How long a zero-wait fetch still waits for a queue that is loading or scanning, so that an empty
+/// response means that there are no records.
 const PENDING_WAIT: Duration = Duration::from_secs(3);
 
 /// The request of a member.
 pub(crate) struct FetchAsk {
-    /// The group.
     pub(crate) group_id: Str,
-    /// The member.
     pub(crate) member: Str,
-    /// The order decides which partition gives records first.
+    /// The partitions, in the order in which they are read.
     pub(crate) partitions: Vec<TopicIdPartition>,
-    /// The most records to acquire.
     pub(crate) max_records: i64,
     /// Records above the limit are never acquired.
     pub(crate) has_record_limit: bool,
-    /// The size of a range of records.
+    /// The number of records per acquired range.
     pub(crate) batch_size: i32,
     pub(crate) min_bytes: i64,
     pub(crate) max_bytes: u64,
@@ -57,7 +54,6 @@ impl Found {
     }
 }
 
-/// A fetch that is running.
 pub(super) struct Fetch<'a> {
     request: &'a Request,
     ask: &'a FetchAsk,
@@ -119,7 +115,7 @@ impl<'a> Fetch<'a> {
                 return found;
             }
             if is_pending {
-                // A long scan goes on at once, and must leave time for other connections.
+                // A long scan resumes immediately, so yield to other connections.
                 tokio::task::yield_now().await;
             }
             tokio::select! {
@@ -131,7 +127,7 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Also returns whether a partition of a queue may have records that it could not give yet.
+    /// Tries to acquire records. The flag is set if a queue may have more that are not ready yet.
     fn attempt(&self, waits: bool) -> (Vec<Found>, bool) {
         if self.settings.is_queue { self.deliver() } else { (self.acquire(waits), false) }
     }
@@ -206,7 +202,7 @@ impl<'a> Fetch<'a> {
         }
     }
 
-    /// Whether there are enough bytes for the member.
+    /// Whether `min_bytes` are available, or a read fails.
     fn has_bytes(&self, bytes: u32) -> bool {
         let mut sum = 0;
         for target in &self.targets {
@@ -371,8 +367,7 @@ pub(super) fn is_out_of_range(error: &ReadError) -> bool {
     error_map::read(error) == ErrorCode::OffsetOutOfRange
 }
 
-/// The log ends before the share partition's start. The member gets no error, because the log will
-/// grow.
+/// Maps a read error. A share partition starting past the log end is not an error: the log grows.
 fn failed(error: &ReadError) -> Found {
     if is_out_of_range(error) { Found::Nothing } else { Found::Failed(error_map::read(error)) }
 }
@@ -382,7 +377,7 @@ fn is_enough(found: &[Found]) -> bool {
     found.iter().any(Found::has_records) || found.iter().all(is_failed)
 }
 
-/// Lets the next request of the session end a wait, until it is dropped.
+/// A guard that lets the session's next request interrupt a waiting fetch.
 struct Interruption<'a> {
     fetch: &'a Fetch<'a>,
     key: SessionKey,

@@ -1,12 +1,10 @@
 //! Share groups on this broker.
 //!
-//! `state` is the share coordinator, which keeps the state of share partitions. `persister` asks the
-//! coordinators of states, here and on other brokers (`state_request`). `partition` is a
-//! share partition on its leader, `table` all of them and the share sessions; `fetch` waits for
-//! records to acquire, `acknowledge` takes what members say of them, `walk` looks at the batches of a
-//! stretch of a log file. `begin` lets the states of a group's share partitions begin and end at their
-//! coordinators. `settings` are those of a group. `queue` serves the groups with dead letters, delays
-//! or key order.
+//! `state` is the share coordinator. `persister` calls share coordinators, local or remote
+//! (`state_request`). `partition` is a share partition on its leader; `table` holds them all, and
+//! the share sessions. `fetch` acquires records, `acknowledge` applies acknowledgements, and `walk`
+//! reads batch headers. `begin` initializes and deletes share state. `settings` holds group
+//! settings. `queue` serves groups with dead letters, delays or key ordering.
 
 mod acknowledge;
 mod begin;

@@ -1,11 +1,10 @@
-//! A share partition on the leader of its partition: the machine, its state's way to the share
-//! coordinator, its timer, and those who wait for its records.
+//! A share partition on its leader: state machine, persistence, lock timer and waiting fetches.
 //!
-//! One task belongs to it. It reads the state, then writes what changes, one write after the other:
-//! changes that come meanwhile share the next. So the coordinator hears of them in their order.
-//! A queue has another machine and another loop (`queue`), behind the same lock.
+//! Each share partition has one task, which loads the state and then writes changes one write at a
+//! time, so the share coordinator receives them in order. Changes made during a write are batched
+//! into the next. A queue uses a different state machine and loop (`queue`), behind the same lock.
 //!
-//! **Invariant:** nothing under its lock awaits.
+//! **Invariant:** the lock is never held across an await.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -29,7 +28,7 @@ use crate::error_map;
 use crate::other_brokers::RemoteRequest;
 use crate::state::Broker;
 
-/// The visibility for the search for the latest offset.
+/// The visibility used to look up the start offset.
 const LOOKS_FOR_LATEST: Visibility = Visibility::HighWatermark;
 
 /// A result, or an error code with its message.
@@ -38,15 +37,14 @@ pub(super) type Result<T> = std::result::Result<T, StateRefusal>;
 /// What a share partition is loaded for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A member of a group that behaves as Kafka's.
+    /// A member of a standard Kafka share group.
     Plain,
     /// A member of a queue.
     Queue,
-    /// `queue.topics`.
+    /// A topic in `queue.topics`, which stays loaded without members.
     UnattendedQueue,
 }
 
-/// A share partition.
 pub(super) struct SharedPartition {
     pub(super) key: ShareKey,
     pub(super) replica: Arc<Partition>,
@@ -71,7 +69,7 @@ pub(super) enum Phase {
 }
 
 impl Phase {
-    /// The result of an access that does not find its machine.
+    /// The result of an access when this phase lacks the expected state machine.
     pub(super) fn refusal<T>(&self) -> Access<T> {
         match self {
             Self::Loading => Access::Loading,
@@ -87,7 +85,7 @@ pub(super) struct Inner {
     pub(super) phase: Phase,
     /// Changes that are not written yet.
     writes: Vec<Change>,
-    /// No member fetches any more. The share partition ends when everything is written.
+    /// No member is fetching; the share partition is unloaded once all changes are written.
     pub(super) retires: bool,
 }
 
@@ -101,10 +99,10 @@ enum Next {
     End,
 }
 
-/// The result of an access to the machine.
+/// The result of accessing the state machine.
 pub(super) enum Access<T> {
     Done(T),
-    /// The task still reads the state.
+    /// The state is still loading.
     Loading,
     Refused(ErrorCode),
 }
@@ -128,7 +126,7 @@ impl SharedPartition {
         })
     }
 
-    /// Calls `act` with the machine, if the state is loaded.
+    /// Calls `act` with the state machine, if the state is loaded.
     pub(super) fn with<T>(&self, act: impl FnOnce(&mut SharePartition) -> T) -> Access<T> {
         let mut inner = self.lock();
         inner.retires = false;
@@ -148,7 +146,7 @@ impl SharedPartition {
         }
     }
 
-    /// A member of a queue fetches.
+    /// Marks a queue as in use by a member. An idle queue rechecks its state epoch.
     pub(super) fn attend(&self) {
         let mut inner = self.lock();
         if std::mem::take(&mut inner.retires)
@@ -159,7 +157,7 @@ impl SharedPartition {
         }
     }
 
-    /// Applies acknowledgements. They count when the receiver gets a result.
+    /// Applies acknowledgements. They are durable once the returned receiver yields `Ok`.
     pub(super) fn acknowledge(
         &self,
         broker: &Broker,
@@ -211,13 +209,13 @@ impl SharedPartition {
         matches!(self.lock().phase, Phase::Loading)
     }
 
-    /// No member fetches any more. Returns whether the share partition can end at once; otherwise
-    /// it ends when everything is written.
+    /// Marks the share partition as unused. Returns whether it can be unloaded immediately;
+    /// otherwise it is unloaded once all changes are written.
     pub(super) fn retire(&self) -> bool {
         let mut inner = self.lock();
         inner.retires = true;
         if self.is_queue {
-            // Its task knows what is left to do.
+            // The queue's task decides when to unload.
             self.work.notify_one();
             return false;
         }
@@ -225,11 +223,11 @@ impl SharedPartition {
         inner.writes.is_empty() && !machine.has_writes()
     }
 
-    /// Ends the share partition. Waiting acknowledgements fail, because another broker leads.
+    /// Shuts the share partition down. Pending acknowledgements fail with NOT_LEADER_OR_FOLLOWER.
     pub(super) fn fence(&self) {
         let writes = {
             let mut inner = self.lock();
-            // Woken fetches may fence it again.
+            // Woken fetches may call `fence` again.
             if matches!(inner.phase, Phase::Fenced | Phase::Failed(_)) {
                 return;
             }
@@ -248,7 +246,6 @@ impl SharedPartition {
         self.waiting.lock().push(Arc::clone(parked));
     }
 
-    /// Removes a fetch that was registered.
     pub(super) fn forget(&self, parked: &Arc<Parked>) {
         let mut waiting = self.waiting.lock();
         waiting.retain(|other| !Arc::ptr_eq(other, parked));
@@ -264,8 +261,7 @@ impl SharedPartition {
         self.inner.lock()
     }
 
-    /// The task of a share partition. It ends when the share partition is fenced. While it waits it
-    /// does not keep the broker alive.
+    /// The share partition's task. Runs until fenced, and holds the broker only weakly while idle.
     pub(super) async fn run(self: Arc<Self>, broker: Weak<Broker>, env: Env) {
         let Some(loading) = broker.upgrade() else { return };
         let loaded = self.load(&loading).await;
@@ -285,7 +281,7 @@ impl SharedPartition {
         self.wake();
         if self.is_queue && !is_failed {
             self.run_queue(&broker, &env).await;
-            // It may be needed again, in another leader epoch or with another state.
+            // The queue may need reloading, with a new leader epoch or state.
             broker.upgrade().inspect(|broker| broker.shares.unattended.wake());
             return;
         }
@@ -424,8 +420,7 @@ impl SharedPartition {
         listed.get(topic_id).is_some_and(|partitions| partitions.contains(partition))
     }
 
-    /// The share coordinator has no state, perhaps after a power failure. Asks the group to
-    /// initialize it again.
+    /// Has the group reinitialize state that the share coordinator lost, as in a power failure.
     async fn tell_of_lost_state(&self, broker: &Broker) {
         let ShareKey { group_id, topic_id, partition } = &self.key;
         let told = StatesBegun {
@@ -434,13 +429,12 @@ impl SharedPartition {
             failed: Partitions::new(),
             lost: Partitions::from([(*topic_id, [*partition].into())]),
         };
-        // The next fetch tries again.
+        // On failure, the next fetch retries.
         let _ = broker.groups.call(group_id, told).await;
     }
 
-    /// Chooses where the group begins (kafka-semantics 159). Stores an offset that depends on the
-    /// time of the choice: otherwise the next leader would choose a later one, and the group would
-    /// never see the records between the two.
+    /// Chooses the group's start offset (kafka-semantics 159). A time-dependent offset is
+    /// persisted, or the next leader would choose a later one and skip the records in between.
     async fn begin(
         &self,
         broker: &Arc<Broker>,
@@ -497,7 +491,7 @@ impl SharedPartition {
         };
         match look(spec).await? {
             Some(found) => Ok(found.offset),
-            // All records are older.
+            // All records are older than the timestamp.
             None => look(OffsetSpec::Latest)
                 .await?
                 .map(|found| found.offset)
@@ -505,7 +499,7 @@ impl SharedPartition {
         }
     }
 
-    /// Asks the share coordinator, and tries again while it is not ready.
+    /// Calls the share coordinator, retrying while it is unavailable.
     pub(super) async fn ask<C, A>(&self, broker: &Arc<Broker>, call: impl Fn() -> C) -> Result<A>
     where
         C: Call<Shard = coordinator::Shard, Answer = std::result::Result<A, coordinator::Error>>

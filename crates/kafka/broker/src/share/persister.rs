@@ -1,4 +1,4 @@
-//! Asks the coordinators of share partitions about their states, on whatever brokers they are.
+//! The client for share coordinators, local or remote.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,25 +16,24 @@ use crate::error_map;
 use crate::other_brokers::RemoteRequest;
 use crate::state::Broker;
 
-/// How long coordinators that are not ready are asked again.
+/// The retry limit for unavailable coordinators.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attempts {
     count: u32,
 }
 
 impl Attempts {
-    /// A quarter of a minute: another broker becomes coordinator within that time, even if the one
-    /// before did not say that it stops.
+    /// About 15 s: enough for a coordinator failover, even without a controlled shutdown.
     pub(crate) const LONG: Self = Self { count: 19 };
-    /// A quarter of a second.
+    /// About 350 ms.
     pub(crate) const SHORT: Self = Self { count: 4 };
 }
 
-/// The pause after the first attempt. It doubles with each one.
+/// The initial retry backoff; doubles with each attempt.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Asks the coordinators of share partitions, all at once, and those that are not ready again.
+/// Calls the coordinators of share partitions concurrently, retrying the unavailable ones.
 pub(crate) async fn ask_coordinators<C, A>(
     broker: &Arc<Broker>,
     keys: Vec<ShareKey>,
@@ -75,7 +74,7 @@ where
     results
 }
 
-/// Whether another attempt can help: the coordinator may be elected or loaded by then.
+/// Whether the error is retriable: the coordinator may be elected or loaded by the next attempt.
 fn is_temporary(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -88,7 +87,7 @@ fn is_temporary(code: ErrorCode) -> bool {
 
 type Answer<A> = Pin<Box<dyn Future<Output = Result<A, StateRefusal>> + Send>>;
 
-/// Asks the coordinator of a share partition, once.
+/// Calls a share partition's coordinator, without retries.
 fn ask<C, A>(broker: &Arc<Broker>, key: &ShareKey, call: C) -> Answer<A>
 where
     C: Call<Shard = Shard, Answer = Result<A, Error>>

@@ -25,11 +25,9 @@ pub(crate) struct GroupSettings {
 /// Where a group starts in a partition (kafka-semantics 159).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OffsetReset {
-    /// At the end.
     Latest,
-    /// At the beginning.
     Earliest,
-    /// At the first record from this time on.
+    /// At the first record that is at most this many milliseconds old.
     ByDuration(i64),
 }
 

@@ -17,7 +17,6 @@ use crate::error_map;
 use crate::request::Request;
 use crate::state::Broker;
 
-/// Creates the coordinator with the settings of the configuration.
 pub(crate) fn coordinator(
     env: &Env,
     config: &ServerConfig,
@@ -38,7 +37,7 @@ pub(crate) fn coordinator(
     };
     let partitions = share.state_topic_num_partitions;
     let perform = move |origin: Origin, effect| {
-        // The broker is gone while the node stops.
+        // The broker may already have been dropped during shutdown.
         if let Some(broker) = broker.upgrade() {
             let performing = Arc::clone(&broker);
             let Effect::DeleteRecords { before_offset } = effect;
@@ -66,12 +65,12 @@ fn exists(image: &Image, key: &ShareKey) -> bool {
 }
 
 impl Broker {
-    /// Whether the cluster has the partition of a share partition.
+    /// Whether a share partition's topic partition exists.
     pub(crate) fn exists(&self, key: &ShareKey) -> bool {
         exists(&self.image(), key)
     }
 
-    /// Deletes records of a shard, and tells the shard.
+    /// Deletes a shard's records below `before_offset`, and notifies the shard.
     async fn prune(&self, partition: i32, before_offset: i64) {
         let Ok(replica) = self.replicas.get(SHARE_TOPIC, partition) else { return };
         let asked = vec![(replica, before_offset)];
@@ -79,7 +78,7 @@ impl Broker {
         match deleted.into_iter().next() {
             Some(Ok(_)) => {
                 let pruned = Pruned { before_offset };
-                // If the shard has moved away, it asks again where it is loaded next.
+                // If the shard has moved, it repeats the request after loading.
                 let _ = self.share_states.call_shard(partition, pruned).await;
             }
             Some(Err(error)) => {
@@ -89,7 +88,7 @@ impl Broker {
         }
     }
 
-    /// Follows a change of the cluster, after the replicas have. States go with their topics.
+    /// Applies a metadata update after the replicas have. Removes the state of deleted topics.
     pub fn follow_share_states(&self, update: &Update) {
         self.follow_topic(&self.share_states, update);
         let topic_ids: Vec<_> = update.changes.deleted_topics.iter().map(|it| it.id).collect();
@@ -99,13 +98,12 @@ impl Broker {
     }
 }
 
-/// Why a request about a state failed: an error code and a message.
+/// The error code and message of a failed share state request.
 pub(crate) type StateRefusal = (ErrorCode, Str);
 
 /// Requests about the states of one group's share partitions.
 pub(crate) struct StateCall<'a> {
     pub(crate) request: &'a Request,
-    /// The group.
     pub(crate) group_id: &'a Str,
     /// The verb in messages, such as `read`.
     pub(crate) verb: &'static str,
@@ -119,9 +117,8 @@ impl StateCall<'_> {
         (key, exists)
     }
 
-    /// Asks about the share partitions of many topics at once, and returns the results in the same
-    /// order. A request without a group id, or with a topic without partitions, asks nothing and has
-    /// no results.
+    /// Calls the coordinator for all partitions concurrently, and returns the results in request
+    /// order. An empty group ID or a topic without partitions yields no calls and no results.
     pub(crate) async fn ask_topics<P, C, A, R>(
         &self,
         topics: Vec<(Uuid, Vec<P>)>,
@@ -163,7 +160,7 @@ impl StateCall<'_> {
         results
     }
 
-    /// Asks the coordinator of a share partition. The request is in its queue when this returns.
+    /// Calls the local share coordinator. The call is queued before this returns.
     pub(crate) fn ask<C, A>(
         &self,
         key: &ShareKey,

@@ -29,11 +29,11 @@ pub(crate) struct StateRequests {
     summary: Waiting<ReadSummary>,
 }
 
-/// Where the result for a partition stands in a response.
+/// Identifies a partition's result in a response.
 type PartitionKey = (Uuid, i32);
 
-/// Declares the wire form of one of these requests. `partition` makes the question about a partition;
-/// `answer` reads the result.
+/// Implements `RemoteRequest` for a share state call. `partition` builds a partition's request
+/// entry; `answer` decodes its result.
 macro_rules! state_question {
     (
         $question:ident in $waiting:ident: $request:ident, $response:ident,
@@ -50,7 +50,7 @@ macro_rules! state_question {
                 &broker.remote_requests.share_states.$waiting
             }
 
-            /// A request is about one group.
+            /// A wire request covers only one group.
             fn fits(&self, others: &[Self]) -> bool {
                 others.first().is_none_or(|first| first.key.group_id == self.key.group_id)
                     && others.iter().all(|other| other.key != self.key)
@@ -152,7 +152,7 @@ state_question! {
     read_share_group_state_summary_request::ReadStateSummaryData,
     partition: |question: &ReadSummary| read_share_group_state_summary_request::PartitionData {
         partition: question.key.partition,
-        // Asks without being the leader.
+        // The caller is not acting as the partition leader.
         leader_epoch: -1,
         ..Default::default()
     },

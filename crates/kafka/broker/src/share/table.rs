@@ -43,7 +43,7 @@ impl Shares {
         }
     }
 
-    /// The time for locks. Changes of the wall clock do not affect it.
+    /// Monotonic time for acquisition locks, unaffected by wall clock changes.
     pub(super) fn now_ms(&self, env: &Env) -> i64 {
         let ms = env.now().saturating_duration_since(self.began).as_millis();
         i64::try_from(ms).unwrap_or(i64::MAX)
@@ -75,8 +75,8 @@ impl Shares {
         self.waiting.lock()
     }
 
-    /// Ends the wait of a session's fetch, because the member has sent another request. Otherwise
-    /// its response would wait too. Kafka's clients have one request in flight.
+    /// Interrupts a session's waiting fetch when the member sends another request, whose response
+    /// would otherwise queue behind it. Kafka's own clients keep only one request in flight.
     pub(crate) fn interrupt(&self, key: &SessionKey) {
         let waiting = self.waiting().remove(key);
         waiting.inspect(|fetch| fetch.notify_one());
@@ -91,8 +91,7 @@ impl Shares {
         }
     }
 
-    /// Removes a share partition after an error that shows that it is not led here, or has no
-    /// state.
+    /// Removes a share partition if `error` means that it is not led here or has no state.
     pub(super) fn remove(&self, partition: &SharedPartition, error: ErrorCode) {
         let is_gone = matches!(
             error,
@@ -121,7 +120,6 @@ impl Shares {
 }
 
 impl Broker {
-    /// The settings of a share group as they are now.
     pub(crate) fn share_settings(&self, group_id: &str) -> GroupSettings {
         GroupSettings::of(&self.image(), &self.config(), group_id)
     }
@@ -141,7 +139,7 @@ impl Broker {
             if here.is_queue == (kind != Kind::Plain) {
                 return Ok(here);
             }
-            // The settings have changed while it was created.
+            // The group's settings changed while the share partition was being created.
             self.shares.remove(&here, ErrorCode::NotLeaderOrFollower);
         }
         let topic = image.topics.by_id(topic_id).ok_or(ErrorCode::UnknownTopicId)?;
@@ -218,8 +216,8 @@ impl Broker {
         self.shares.fence(Some(group_id), |_| true);
     }
 
-    /// Follows a change of the cluster, after the replicas have. Fences share partitions whose
-    /// partition has another leader or leader epoch.
+    /// Applies a metadata update after the replicas have. Fences share partitions whose leader or
+    /// leader epoch has changed.
     pub fn follow_shares(self: &Arc<Self>, update: &Update) {
         if update.changes.features && !is_enabled(&update.after) {
             self.shares.sessions().clear();

@@ -8,20 +8,19 @@ use wire::FileRange;
 
 /// The bytes of one read. It covers many small batches, or the header of a large one.
 const CHUNK: usize = 8 * 1024;
-/// The most bytes of a transaction marker, which has a few dozen.
+/// An upper bound on the size of a transaction marker, which is a few dozen bytes.
 const MARKER_BYTES_MAX: usize = 1_024;
 
 /// The batches of a file range, and their positions.
 #[derive(Debug, Default)]
 pub(super) struct Walked {
-    /// The batches.
     pub(super) batches: Vec<FetchedBatch>,
-    /// Positions in the range: the start of the first batch, and the end of each.
+    /// The end position of each batch, relative to the range.
     ends: Vec<u64>,
 }
 
-/// Reads batches up to the one with the offset `until`. Stops before a batch that is cut off or
-/// corrupt. Markers are only read for readers of committed records.
+/// Reads batch headers through the first batch that ends after offset `until`. Stops before a
+/// truncated or corrupt batch. Markers are decoded only for `read_committed` consumers.
 pub(super) fn walk(range: &FileRange, until: i64, reads_markers: bool) -> io::Result<Walked> {
     let mut walked = Walked::default();
     let mut window = Window { range, from: 0, bytes: Vec::new() };

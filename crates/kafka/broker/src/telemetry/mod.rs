@@ -51,7 +51,7 @@ impl Telemetry {
         }
     }
 
-    /// Whether there is a receiver; otherwise clients do not see the APIs of telemetry.
+    /// Without a receiver, the telemetry APIs are not advertised.
     pub(crate) fn has_receiver(&self) -> bool {
         self.receiver.is_some()
     }
@@ -64,7 +64,7 @@ impl Telemetry {
         Ok(subscribed)
     }
 
-    /// Whether a push is accepted.
+    /// Validates a push, and returns the client if it is accepted.
     pub(crate) fn push(&self, request: &Request, push: &Push) -> Result<Arc<Client>, Refusal> {
         let taken = self.clients().push(self.now_ms(), push, &client(request));
         if !matches!(taken, Err(Refusal::InvalidInstanceId)) {
@@ -92,7 +92,7 @@ impl Telemetry {
         Ok(())
     }
 
-    /// Logs that the metrics of a client were not received.
+    /// Marks a client's last push as failed.
     pub(crate) fn not_received(&self, id: Uuid) {
         self.clients().not_received(id);
     }
@@ -157,7 +157,7 @@ impl Broker {
     }
 }
 
-/// Refuses the `match` of a subscription if it has an invalid expression.
+/// Rejects a subscription's `match` setting if it has an invalid regular expression.
 pub(crate) fn check_match(value: Option<&str>) -> Result<(), RequestError> {
     let items = value.unwrap_or_default().split(',').map(str::trim);
     for item in items {
@@ -184,7 +184,7 @@ fn client(request: &Request) -> Client {
     }
 }
 
-/// What telemetry keeps for a connection.
+/// A connection's telemetry state.
 #[derive(Debug, Default)]
 pub(crate) struct Session(Mutex<SessionState>);
 

@@ -11,11 +11,11 @@ use env::{Env, File, Files, Instant, OpenOptions};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-/// A file that is larger is renamed, and a new one is created.
+/// The size at which the file is rotated.
 const FILE_BYTES_MAX: u64 = 64 << 20;
-/// The number of older files that are kept.
+/// The number of rotated files to keep.
 const OLDER_MAX: u32 = 3;
-/// The most bytes that may wait for the disk; lines beyond them are dropped.
+/// The write buffer limit; lines that exceed it are dropped.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 /// The shortest time between two log lines about dropped metrics.
 const COMPLAINT_INTERVAL: Duration = Duration::from_secs(60);
@@ -104,7 +104,6 @@ impl Receiver {
     }
 }
 
-/// The file that is written.
 struct Output {
     file: File,
     length: u64,
@@ -118,7 +117,7 @@ impl Output {
     }
 }
 
-/// Appends lines to the file, and starts a new file when it is large.
+/// Appends lines to the file, rotating it first if it would exceed the size limit.
 fn write(files: &Files, path: &Path, output: Option<Output>, lines: &str) -> io::Result<Output> {
     let mut output = match output {
         Some(output) => output,
@@ -135,8 +134,7 @@ fn write(files: &Files, path: &Path, output: Option<Output>, lines: &str) -> io:
     Ok(output)
 }
 
-/// Renames the file to the newest older one, that one to the next older, and so on; the oldest is
-/// deleted.
+/// Shifts each file to the next numeric suffix, overwriting the oldest.
 fn rotate(files: &Files, path: &Path) -> io::Result<()> {
     for age in (0..OLDER_MAX).rev() {
         let from = aged(path, age);

@@ -20,7 +20,7 @@ use crate::state::Broker;
 pub(crate) enum Marker {
     /// The marker waits for the replicas of its partition.
     Appended(Arc<Partition>, Appended),
-    /// A shard of the group coordinator writes it.
+    /// A group coordinator shard is writing the marker.
     AtGroups(Reply<()>),
     /// The result is known.
     Done(ErrorCode),
@@ -115,7 +115,7 @@ impl Broker {
                     Err(error) => error_map::append(&error),
                 }
             }
-            // Errors of the group coordinator become one that the transaction coordinator knows.
+            // Map transient group coordinator errors to one that the transaction coordinator knows.
             Marker::AtGroups(reply) => match reply.await {
                 Ok(()) => ErrorCode::None,
                 Err(error) if error.is_temporary() => ErrorCode::NotLeaderOrFollower,
@@ -132,7 +132,7 @@ fn result(code: ErrorCode, partition: &TopicPartition) -> MarkerResult {
         ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced => {
             MarkerResult::Fenced
         }
-        // Another broker becomes the leader, or is not there yet.
+        // Leadership is moving, or the leader is not reachable yet.
         ErrorCode::NotLeaderOrFollower | ErrorCode::NetworkException => {
             tracing::debug!("retrying the transaction marker for {topic}-{partition}: {code}");
             MarkerResult::Retry

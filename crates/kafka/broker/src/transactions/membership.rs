@@ -1,5 +1,4 @@
-//! Asks the coordinator of a transaction whether partitions are part of it, or adds them to it
-//! (KIP-890, kafka-semantics 141, 142).
+//! Verifies partitions in a transaction, or adds them to it (KIP-890, kafka-semantics 141, 142).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use super::membership_request::RemoteMembership;
 use crate::error_map;
 use crate::state::Broker;
 
-/// What this broker may do about a client's transactions, given the version of its request.
+/// The transaction features that a client supports, given its request version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Support {
     /// The client adds partitions, and does not know `TRANSACTION_ABORTABLE`.
@@ -44,13 +43,13 @@ impl Support {
         }
     }
 
-    /// Whether every end of a transaction bumps the epoch.
+    /// Whether every commit or abort bumps the producer epoch.
     pub(crate) fn bumps_epoch(self) -> bool {
         self == Self::Add
     }
 }
 
-/// A question to the coordinator of a transaction.
+/// A request to the transaction coordinator to verify or add partitions.
 #[derive(Clone, Debug)]
 pub(crate) struct MembershipCheck {
     pub(crate) transactional_id: Str,
@@ -59,7 +58,7 @@ pub(crate) struct MembershipCheck {
     pub(crate) support: Support,
 }
 
-/// Limits the attempts to add partitions to a transaction while the one before is being completed.
+/// Limits retries of adding partitions while the previous transaction is completing.
 struct RetryLimit {
     backoff: Duration,
     until: Instant,
@@ -76,8 +75,8 @@ impl RetryLimit {
         }
     }
 
-    /// Waits before the next attempt; returns false if there is no time left. Apache Kafka tries
-    /// again after a backoff; here the coordinator says when the transaction before is completed.
+    /// Waits before a retry; returns false after the deadline. Apache Kafka uses a fixed backoff;
+    /// here a local coordinator signals when the previous transaction has completed.
     async fn wait(&self, broker: &Broker, transactional_id: &Str) -> bool {
         if broker.env.now() >= self.until {
             return false;
@@ -98,9 +97,8 @@ impl RetryLimit {
 }
 
 impl Broker {
-    /// Asks the coordinator of a transaction; returns the partitions that are not part of it, with
-    /// the reason. While the transaction before is being completed, it tries again for a while
-    /// (kafka-semantics 141).
+    /// Calls the transaction coordinator, and returns an error for each partition not in the
+    /// transaction. Adds are retried briefly on CONCURRENT_TRANSACTIONS (kafka-semantics 141).
     pub(crate) async fn ask_transaction(
         self: &Arc<Self>,
         question: &MembershipCheck,

@@ -15,7 +15,7 @@ use super::marker_request::by_topic;
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
-/// Whether partitions are part of a transaction, or that they become a part of it.
+/// A request to verify that partitions are in a transaction, or to add them.
 #[derive(Clone, Debug)]
 pub(crate) struct RemoteMembership {
     pub(crate) transactional_id: Str,

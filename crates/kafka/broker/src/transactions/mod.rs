@@ -16,7 +16,6 @@ use txn::{Effect, ProducerIdAllocated, TransactionVersion, VersionChanged};
 
 use crate::state::Broker;
 
-/// Creates the coordinator with the settings of the configuration.
 pub(crate) fn coordinator(
     env: &Env,
     config: &ServerConfig,
@@ -40,7 +39,7 @@ pub(crate) fn coordinator(
     };
     let partitions = transaction.state_log_num_partitions;
     let perform = move |origin, effect| {
-        // The broker is gone while the node stops.
+        // The broker may already have been dropped during shutdown.
         if let Some(broker) = broker.upgrade() {
             let performing = Arc::clone(&broker);
             let work = async move { performing.perform(origin, effect).await };
@@ -51,12 +50,12 @@ pub(crate) fn coordinator(
 }
 
 impl Broker {
-    /// Carries out a command of a shard, and tells the result to the shard.
+    /// Performs a shard's effect, and reports the result to the shard.
     async fn perform(self: &Arc<Self>, origin: Origin, effect: Effect) {
         match effect {
             Effect::WriteMarkers(markers) => {
                 let written = self.write_markers(origin.leader_epoch, markers).await;
-                // If the shard has moved, it starts again after it is loaded.
+                // If the shard has moved, it resends the markers after loading.
                 let _ = self.transactions.call_shard(origin.partition, written).await;
             }
             Effect::AllocateProducerId { transactional_id } => {
@@ -65,7 +64,7 @@ impl Broker {
                         let allocated = ProducerIdAllocated { transactional_id, producer_id };
                         let _ = self.transactions.call_shard(origin.partition, allocated).await;
                     }
-                    // The shard soon looks again for transactions that take too long.
+                    // The shard's next check for timed-out transactions retries.
                     Err(error) => tracing::warn!(
                         "cannot allocate a producer ID to end a transaction: {error}"
                     ),
@@ -74,8 +73,7 @@ impl Broker {
         }
     }
 
-    /// Applies a change of the cluster after the replicas have applied it: shards start and stop
-    /// with the leadership of their partitions.
+    /// Applies a metadata update after the replicas have: shards follow partition leadership.
     pub fn follow_transactions(&self, update: &Update) {
         let version = version(&update.after);
         let is_new = self.transactions.set_cluster(version) != version;
@@ -85,8 +83,7 @@ impl Broker {
         }
     }
 
-    /// Starts the shards of the partitions that this broker leads in an image, and stops all
-    /// others. The replicas have to exist before.
+    /// Starts the shards that this broker leads, and stops the rest. The replicas must exist first.
     pub(crate) fn place_transactions(&self, image: &Image) {
         self.transactions.set_cluster(version(image));
         self.place_shards(&self.transactions, image);

@@ -15,10 +15,10 @@ use super::membership::{MembershipCheck, Support};
 use crate::error_map;
 use crate::request::Request;
 
-/// The position of a batch in its request: that of its topic, and that of its partition there.
+/// A batch's position in its request: the indexes of its topic entry and partition entry.
 pub(crate) type BatchPosition = (usize, usize);
 
-/// Why a batch is not appended, with a text where Apache Kafka has one.
+/// The error for a rejected batch, with a message where Apache Kafka has one.
 #[derive(Clone, Debug)]
 pub(crate) struct BatchError {
     pub(crate) code: ErrorCode,
@@ -31,7 +31,7 @@ impl From<ErrorCode> for BatchError {
     }
 }
 
-/// Which batches of a request may be appended as far as their transaction goes.
+/// The transaction verification results for a request's batches.
 #[derive(Debug, Default)]
 pub(crate) struct Verification {
     is_required: bool,
@@ -77,7 +77,7 @@ pub(crate) fn is_transactional(record_data: Option<&Records>) -> bool {
 /// Checks that the request's transaction is open in its partitions, or opens it there.
 ///
 /// # Errors
-/// What the whole request is answered with.
+/// An error code that fails the whole request.
 pub(crate) async fn verify(
     request: &Request,
     message: &ProduceRequest,
@@ -107,7 +107,7 @@ pub(crate) async fn verify(
     Ok(verification)
 }
 
-/// The producer of the request's transaction, and the batches whose partition this broker leads.
+/// The producer of the request's transaction, and the batches whose partition has a local replica.
 fn candidates(
     request: &Request,
     message: &ProduceRequest,
@@ -120,7 +120,7 @@ fn candidates(
         for (position, data) in topic.partition_data.iter().enumerate() {
             let Some(Records::Bytes(bytes)) = &data.records else { continue };
             let Some((from, base_sequence)) = transactional(bytes) else { continue };
-            // The append comes to the same error, and answers with it.
+            // The append hits the same error and reports it.
             let Ok(replica) = request.broker.replicas.get(&name, data.index) else { continue };
             if *producer.get_or_insert(from) != from {
                 return Err(ErrorCode::InvalidProducerIdMapping);
@@ -141,8 +141,7 @@ fn transactional(bytes: &Bytes) -> Option<(ProducerIdAndEpoch, i32)> {
     is_part.then(|| (producer, header.base_sequence()))
 }
 
-/// Collects the partitions where the transaction is not open: the coordinator has to be asked about
-/// them.
+/// Returns the partitions where the transaction is not open yet, which the coordinator must verify.
 fn begin(
     request: &Request,
     producer: ProducerIdAndEpoch,
@@ -174,8 +173,8 @@ fn begin(
     asked
 }
 
-/// The error for a partition that is not part of the producer's transaction. Errors after which old
-/// clients do not try again become one after which they do.
+/// The error for a partition that is not in the producer's transaction. Transient errors that old
+/// clients do not retry become the retriable NOT_ENOUGH_REPLICAS.
 fn batch_error(code: ErrorCode, support: Support) -> BatchError {
     let unable = || {
         let words = "Unable to verify the partition has been added to the transaction. \
@@ -191,7 +190,7 @@ fn batch_error(code: ErrorCode, support: Support) -> BatchError {
             BatchError { code, message }
         }
         ErrorCode::NetworkException
-        // Another partition of the question is not known there yet.
+        // The coordinator does not know another partition in the request yet.
         | ErrorCode::OperationNotAttempted
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable

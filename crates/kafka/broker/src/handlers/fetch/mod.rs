@@ -23,16 +23,16 @@ use plan::{Outcome, Plan};
 
 /// `isolation_level` of a consumer that sees records of open transactions.
 const READ_UNCOMMITTED: i8 = 0;
-/// The same of one that must not see them.
+/// `isolation_level` of a consumer that reads only up to the last stable offset.
 const READ_COMMITTED: i8 = 1;
 
-/// A follower that may not know yet what this broker leads waits at most this long for news. Until
-/// it fetches a new partition, no record there can be acknowledged by all.
+/// The maximum fetch wait of a follower that may not have seen a leadership change yet. Until it
+/// fetches a new partition, no `acks=all` write to that partition can complete.
 const WAIT_OF_UNAWARE: Duration = Duration::from_millis(20);
-/// For so long after a change of leaderships followers may not know of it.
+/// How long after a leadership change followers may still have stale metadata.
 const UNAWARE: Duration = Duration::from_secs(1);
 
-/// Reads the records that are there; waits if they are fewer than the client wants.
+/// Reads the available records, and waits if they total less than `min_bytes`.
 pub(crate) fn handle(
     request: Request,
     message: FetchRequest,
@@ -92,10 +92,10 @@ pub(crate) fn handle(
     })
 }
 
-/// The fewest and the most bytes of a response.
+/// The size bounds of a response.
 struct Limits {
     min_bytes: i64,
-    /// Below zero nothing can be read.
+    /// If negative, nothing can be read.
     max_bytes: i32,
 }
 
@@ -123,7 +123,7 @@ fn follower(version: i16, message: &FetchRequest) -> Option<(i32, i64)> {
 struct Wait {
     began: Instant,
     longest: Duration,
-    /// For a follower: when the leaderships of this broker have last changed.
+    /// For follower fetches: the time of this broker's last leadership change.
     led_since: Option<watch::Receiver<Option<Instant>>>,
 }
 
@@ -137,7 +137,6 @@ impl Wait {
         }
     }
 
-    /// Returns when the client gets its answer at the latest.
     fn deadline(&mut self) -> Instant {
         let changed_at = self.led_since.as_mut().and_then(|since| *since.borrow_and_update());
         match changed_at {
@@ -148,7 +147,7 @@ impl Wait {
         }
     }
 
-    /// Waits until the deadline, or until there may be another one.
+    /// Waits until the deadline, or until a leadership change may have moved it.
     async fn over(&mut self, connection: &Connection, deadline: Instant) {
         let changed = async {
             match &mut self.led_since {
@@ -165,19 +164,19 @@ impl Wait {
     }
 }
 
-/// A fetch whose partitions are known. It reads until there are enough bytes, a partition has an
-/// answer that must not wait, or the time is up (kafka-semantics 75).
+/// A fetch with resolved partitions. It reads until there are enough bytes, a partition's result
+/// must be returned immediately, or the wait times out (kafka-semantics 75).
 struct Fetch {
     request: Request,
     context: FetchContext,
     limits: Limits,
     wait: Wait,
-    /// Whether the client has asked why remote records cannot be read.
+    /// Whether the client requested the cause of remote read failures.
     explains: bool,
 }
 
 impl Fetch {
-    /// Whether the client gets these outcomes.
+    /// Whether the fetch completes with these outcomes.
     fn is_over(&mut self, outcomes: &[Outcome]) -> bool {
         if is_enough(outcomes, &self.limits) {
             return true;
@@ -197,8 +196,7 @@ impl Fetch {
         loop {
             {
                 let parked = Registered::new(plan, self.limits.min_bytes);
-                // A change between the last read and the registration would be missed without
-                // another read.
+                // Read again, or a change between the last read and registration would be missed.
                 plan.read_again(&mut outcomes, self.limits.max_bytes);
                 if self.is_over(&outcomes) {
                     return outcomes;
@@ -208,7 +206,7 @@ impl Fetch {
                 tokio::select! {
                     biased;
                     () = parked.parked.woken() => {}
-                    // The last read relies on no event, and so finds what came without one.
+                    // On timeout, reread every partition to catch changes that raised no event.
                     () = self.wait.over(&self.request.connection, deadline) => outcomes.clear(),
                 }
             }
@@ -219,7 +217,7 @@ impl Fetch {
         }
     }
 
-    /// The same for a follower in a session, which looks only at partitions that have changed.
+    /// Like `await_records`, for a follower session, which reads only changed partitions.
     async fn await_changes(
         &mut self,
         changes: &Changes,
@@ -243,7 +241,7 @@ impl Fetch {
 
     fn read_changes(&self, follower: Option<(i32, i64)>) -> (Plan, Vec<Outcome>) {
         let plan = Plan::new(&self.request, &self.context, Visibility::LogEnd, follower);
-        // What changes after this is noted, whatever the read sees of it.
+        // Subscribe first, so that later changes are recorded whether or not the read sees them.
         self.context.watch(plan.watched());
         let outcomes = plan.read(self.limits.max_bytes);
         (plan, outcomes)

@@ -16,12 +16,11 @@ use crate::request::Request;
 /// From this version on topics are named by id.
 pub(super) const TOPIC_IDS: i16 = 13;
 
-/// From this version on consumers tell their rack, and know what to do where a follower answers.
+/// The first version in which consumers send their rack and can fetch from followers.
 const RACKS: i16 = 11;
-/// The one selector of replicas that comes with Apache Kafka (KIP-392).
+/// The only replica selector that ships with Apache Kafka (KIP-392).
 const BY_RACK: &str = "RackAwareReplicaSelector";
 
-/// One partition of the plan.
 struct Entry {
     key: FetchKey,
     interest: Interest,
@@ -35,22 +34,19 @@ pub(super) struct Plan {
     visibility: Visibility,
     /// Node id and broker epoch.
     follower: Option<(i32, i64)>,
-    /// Whether followers may answer, too.
+    /// Whether a follower replica may serve the fetch.
     from_any_replica: bool,
-    /// The rack of a consumer that is to be sent to a replica near it.
+    /// The consumer's rack, if a preferred read replica is to be selected.
     rack: Option<Str>,
 }
 
-/// The outcome for one partition.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// It was read; there may be no records.
+    /// The read succeeded, possibly with no records.
     Read(ReadOutcome),
-    /// It cannot be read.
     Failed(ErrorCode),
-    /// There is no such partition, or the client may not read it. It learns this with the next
-    /// answer, but not before there is one to give: a consumer of a deleted topic would else ask
-    /// without a pause.
+    /// The partition does not exist, or the client may not read it. This error does not complete
+    /// the fetch early, or a consumer of a deleted topic would retry in a tight loop.
     Unknown(ErrorCode),
 }
 
@@ -78,7 +74,7 @@ impl Outcome {
         }
     }
 
-    /// Whether its records are on their way from remote storage.
+    /// Whether the partition's records are being loaded from remote storage.
     pub(super) fn is_loading(&self) -> bool {
         matches!(self, Self::Read(read) if read.remote == Some(RemoteState::Loading))
     }
@@ -116,7 +112,6 @@ impl Outcome {
 }
 
 impl Plan {
-    /// Resolves the partitions of a context.
     pub(super) fn new(
         request: &Request,
         context: &FetchContext,
@@ -130,7 +125,7 @@ impl Plan {
         Self { entries: entries.collect(), visibility, follower, from_any_replica, rack: None }
     }
 
-    /// Sends a consumer to replicas in its rack, if the broker is configured to.
+    /// Enables rack-aware selection of a preferred read replica, if the broker is configured to.
     pub(super) fn prefer(mut self, request: &Request, rack: Str) -> Self {
         if rack.is_empty() || !self.from_any_replica {
             return self;
@@ -146,7 +141,7 @@ impl Plan {
         self.follower.is_some()
     }
 
-    /// Of the first partition that has one.
+    /// The first remote read failure among the partitions.
     #[cold]
     pub(super) fn remote_read_failure(&self) -> Option<String> {
         let of =
@@ -171,7 +166,7 @@ impl Plan {
         self.entries[place].topic.as_ref()
     }
 
-    /// All partitions, with their replicas here.
+    /// All partitions, with their local replicas.
     pub(super) fn watched(&self) -> impl Iterator<Item = (&FetchKey, Option<&Arc<Partition>>)> {
         self.entries.iter().map(|entry| (&entry.key, entry.replica.as_ref().ok()))
     }
@@ -197,16 +192,16 @@ impl Plan {
         }
     }
 
-    /// Reads all partitions in order. The first batch found is given whole whatever its size
-    /// (kafka-apis 38). Where less than nothing is asked for, records that are there are an error.
+    /// Reads all partitions in order. The first batch found is returned whole, whatever its size
+    /// (kafka-apis 38). With a negative byte limit, a partition that has records gets an error.
     pub(super) fn read(&self, max_bytes: i32) -> Vec<Outcome> {
         let mut outcomes = Vec::with_capacity(self.entries.len());
         self.read_again(&mut outcomes, max_bytes);
         outcomes
     }
 
-    /// The same, but keeps the earlier outcomes of partitions that have stayed idle. A consumer at
-    /// the end of many partitions is usually woken by one.
+    /// Like [`Self::read`], but keeps the earlier outcomes of idle partitions. A consumer that is
+    /// caught up on many partitions is usually woken by just one.
     pub(super) fn read_again(&self, outcomes: &mut Vec<Outcome>, max_bytes: i32) {
         let mut left = u64::try_from(max_bytes).unwrap_or(0);
         let mut nothing_yet = true;
@@ -235,7 +230,7 @@ impl Plan {
             Err(ErrorCode::TopicAuthorizationFailed) => {
                 return Outcome::Unknown(ErrorCode::TopicAuthorizationFailed);
             }
-            // A follower may have heard of a new topic before this broker, and soon asks again.
+            // Followers fail fast and retry: they may learn of a new topic before this broker.
             Err(error @ (ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition))
                 if self.follower.is_none() =>
             {
@@ -291,8 +286,7 @@ fn epoch(epoch: i32) -> Option<i32> {
     (epoch >= 0).then_some(epoch)
 }
 
-/// Finds topics and the right to read them. The partitions of a topic follow each other, so that is
-/// done once for them.
+/// Resolves and authorizes topics. Caches the last one, since a topic's partitions are adjacent.
 struct Topics<'a> {
     request: &'a Request,
     of_follower: bool,
@@ -329,7 +323,7 @@ impl Entry {
             None => Err(ErrorCode::UnknownTopicId),
             Some((_, false)) => Err(ErrorCode::TopicAuthorizationFailed),
             Some((name, true)) => match (replicas.get(name, key.partition), &key.topic) {
-                // The name belongs to another topic since the id was looked up.
+                // The topic was recreated after its ID was resolved.
                 (Ok(replica), TopicRef::Id(id)) if *id != replica.topic_id() => {
                     Err(ErrorCode::UnknownTopicId)
                 }

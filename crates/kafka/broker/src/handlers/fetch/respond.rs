@@ -1,4 +1,4 @@
-//! Makes the response of the outcomes of a fetch.
+//! Builds the Fetch response from the partition outcomes.
 
 use replication::{ReadOutcome, RemoteState};
 use wire::messages::{
@@ -14,14 +14,14 @@ use crate::fetch_session::{FetchContext, FetchKey, TopicRef};
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
 
-/// From this version on the response names the leader the client should go to (KIP-951).
+/// The first version whose response includes the current leader (KIP-951).
 const LEADER_HINTS: i16 = 16;
 
-/// `preferred_read_replica` where the consumer is in the right place.
+/// `preferred_read_replica` when the consumer should keep fetching from this broker.
 const NO_REPLICA: i32 = -1;
 
-/// Makes the response, without partitions that have not changed for the session. Neighbouring
-/// partitions of one topic share an entry.
+/// Builds the response, omitting partitions that are unchanged in the session. Adjacent partitions
+/// of one topic share an entry.
 pub(super) fn to_wire(
     request: &Request,
     context: &FetchContext,
@@ -55,15 +55,14 @@ pub(super) fn to_wire(
             }),
         }
     }
-    // Followers know the cluster from its metadata.
+    // Followers get broker endpoints from the cluster metadata.
     let is_consumer = !is_of_follower;
     let node_endpoints =
         if is_consumer { hints.fetch_endpoints(request) } else { Default::default() };
     FetchResponse { session_id, responses, node_endpoints, ..FetchResponse::default() }
 }
 
-/// The response to a client that has to wait for its quota: it has no partitions, and the session
-/// goes on (kafka-apis 27).
+/// The response to a throttled client: no partitions, and the session stays open (kafka-apis 27).
 pub(super) fn throttled(context: &FetchContext) -> FetchResponse {
     match context.finish_empty() {
         Ok(session_id) => FetchResponse { session_id, ..FetchResponse::default() },
@@ -71,8 +70,7 @@ pub(super) fn throttled(context: &FetchContext) -> FetchResponse {
     }
 }
 
-/// Answers a whole request with one error, which versions without topic ids are told again for
-/// each partition.
+/// Fails the whole request. Versions without topic IDs repeat the error for each partition.
 pub(super) fn refused(version: i16, message: FetchRequest, error: ErrorCode) -> FetchResponse {
     let (error_code, session_id) = (error.code(), message.session_id);
     let topics = message.topics.into_iter().filter(|_| version < TOPIC_IDS);
@@ -170,7 +168,7 @@ fn read_partition(index: i32, read: ReadOutcome) -> PartitionData {
     }
 }
 
-/// Clients before version 6 do not know of storage errors (kafka-apis 44).
+/// Clients before version 6 do not understand KAFKA_STORAGE_ERROR (kafka-apis 44).
 fn old_code(version: i16, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,

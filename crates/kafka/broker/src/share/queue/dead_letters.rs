@@ -1,7 +1,7 @@
-//! Forwards the records that a queue has given up to its dead letter topic.
+//! Forwards a queue's undeliverable records to its dead letter topic.
 //!
-//! A record is finished only when that topic has it. Failures are repeated without a limit, and a
-//! record that cannot be written does not hold up the others.
+//! A record is finished only once it is in that topic. Failed writes are retried indefinitely, and
+//! a record that cannot be written does not block the others.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -20,19 +20,19 @@ use super::target::{Error, Target, takes_dead_letters};
 use crate::share::partition::{Access, SharedPartition};
 use crate::state::Broker;
 
-/// The most records, and about the most bytes, that are read for one round.
+/// The record limit and the approximate byte limit for one round's reads.
 const ROUND_RECORDS: usize = 500;
 const ROUND_BYTES: usize = 1 << 20;
-/// More than the encoding adds to a record in a batch, and to a header.
+/// An upper bound on the encoding overhead of a record or a header.
 const OVERHEAD_BYTES: usize = 32;
-/// The first and the longest pause after a failure.
+/// The initial and maximum retry backoff.
 const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
-/// Failures are logged once they last for the first time, and then at intervals of the second.
+/// How long failures must persist before the first warning, and the interval between warnings.
 const WARNINGS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// Dead letters that are written together.
 struct Round {
-    /// Their offsets in the source, including those that would continue a cycle.
+    /// The source offsets, including those of records dropped to break a cycle.
     offsets: Vec<i64>,
     batch: BatchBuilder,
 }
@@ -123,8 +123,8 @@ impl SharedPartition {
         Ok(())
     }
 
-    /// Reads the records of the first dead letters, and says how many these are. A record that is
-    /// corrupt, or that compaction has removed, is missing.
+    /// Reads the source records for a prefix of `dead`, and returns the prefix length with them.
+    /// Records that are corrupt or were removed by compaction are omitted.
     fn read_sources(
         &self,
         settings: &QueueSettings,
@@ -156,7 +156,7 @@ impl SharedPartition {
     }
 }
 
-/// A tenant's own names if all of them are that tenant's, and otherwise the stored ones.
+/// The tenant-local names if all three belong to one tenant, otherwise the stored names.
 fn names_in_headers<'a>(image: &Image, stored: [&'a str; 3]) -> [&'a str; 3] {
     let tenant = image.tenants.owner(stored[0]);
     match stored.map(|name| tenant?.local(name)) {
@@ -194,7 +194,7 @@ fn size_of_letter(letter: &Record) -> usize {
     size(letter.key.as_ref().map_or(0, Bytes::len), &letter.value) + headers.sum::<usize>()
 }
 
-/// A record may have fitted into its own topic only because it was compressed.
+/// Compresses an oversized batch: a record may have fit its source topic only when compressed.
 fn fitted(batch: BatchBuilder, bytes_max: usize) -> Option<Bytes> {
     let batch = if batch.size() > bytes_max { batch.codec(Compression::Zstd) } else { batch };
     Some(batch.build()).filter(|batch| batch.len() <= bytes_max)

@@ -17,7 +17,7 @@ const READ_BYTES: u32 = 1 << 20;
 /// Up to this many offsets, walking over batches is cheaper than another look-up.
 const WALK_MAX: i64 = 32;
 
-/// What a member wants from one partition.
+/// A member's fetch limits for one partition.
 #[derive(Clone, Copy)]
 pub(in crate::share) struct Wanted<'a> {
     pub(in crate::share) member: &'a Str,
@@ -25,14 +25,14 @@ pub(in crate::share) struct Wanted<'a> {
     pub(in crate::share) bytes: u64,
     /// The member may get more records, up to the end of the last batch.
     pub(in crate::share) takes_whole_batches: bool,
-    /// The first batch comes whatever its size.
+    /// The first batch is returned whatever its size.
     pub(in crate::share) at_least_one_batch: bool,
 }
 
 /// The result for one partition.
 pub(in crate::share) struct Delivery {
     pub(in crate::share) found: Found,
-    /// The partition has records left, or does not know yet. Waiting fetches are woken when it does.
+    /// More records are available, or may be. Waiting fetches are woken once that is known.
     pub(in crate::share) has_more: bool,
 }
 
@@ -81,8 +81,8 @@ impl SharedPartition {
         Ok(Delivery { found, has_more: is_scanning || machine.can_deliver() })
     }
 
-    /// Finds the batches of ascending offsets, as far as `max_bytes` go. An offset that compaction
-    /// has removed gets the next batch, and its reader finds the gap.
+    /// Finds the batches that hold the ascending `offsets`, up to `max_bytes`. An offset removed by
+    /// compaction maps to the next batch, where the consumer detects the gap.
     pub(super) fn pick(
         &self,
         offsets: &[i64],

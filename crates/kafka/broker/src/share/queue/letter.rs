@@ -1,7 +1,7 @@
-//! Builds the record that the dead letter topic gets (KIP-1191), and ends cycles.
+//! Builds dead letter records (KIP-1191), and breaks cycles.
 //!
-//! A cycle consists of dead letter topics only. So a record from such a topic gets two more headers.
-//! A record that would continue a cycle is not written again: these topics have it already.
+//! Only dead letter topics can form a cycle, so only their records get the two tracking headers. A
+//! record that would continue a cycle is dropped: the topics in the cycle already have it.
 
 use records::{Header, Record};
 use share::queue::{Cause, DeadLetter};
@@ -10,7 +10,7 @@ use wire::queue::{self, header};
 
 use super::scan::{TIME_HEADERS, number};
 
-/// The most steps from one dead letter topic to another.
+/// The maximum number of hops between dead letter topics.
 const HOPS_MAX: i64 = 100;
 
 /// What all dead letters of a share partition have in common.
@@ -34,7 +34,7 @@ fn last<'a>(headers: &'a [Header], name: &str) -> Option<&'a [u8]> {
 }
 
 impl Route<'_> {
-    /// `None` if it would continue a cycle. Without its `source`, a dead letter has only headers.
+    /// Builds a dead letter, with only headers if `source` is missing. `None` if it would cycle.
     pub(super) fn letter(&self, dead: DeadLetter, source: Option<Record>) -> Option<Record> {
         let source_headers = source.as_ref().map_or(&[][..], |source| &source.headers);
         let history =
@@ -49,7 +49,7 @@ impl Route<'_> {
                 headers: Vec::new(),
             },
         };
-        // With its times, it would expire again when it is redriven.
+        // With its time headers, the record would expire again when redriven.
         letter.headers.retain(|header| {
             !header.key.starts_with(header::DEAD_LETTER_PREFIX.as_bytes())
                 && !TIME_HEADERS.iter().any(|name| header.key == name.as_bytes())

@@ -1,9 +1,9 @@
-//! Queues: share groups with a dead letter topic or a `queue.*` setting. `share::queue` decides.
+//! Queues: share groups with a dead letter topic or a `queue.*` setting (logic in `share::queue`).
 //!
-//! `served` is a queue's share partition on its leader, and `task` stores its state. `scan` reads
-//! keys and times from the log, `deliver` finds the batches of the records that a member acquires.
-//! `dead_letters` forwards records that were given up: `letter` builds them, `target` writes them.
-//! `unattended` serves `queue.topics` without consumers. `stats` and `peek` answer tools and metrics.
+//! `served` is a queue's share partition on its leader, and `task` persists its state. `scan` reads
+//! keys and times from the log; `deliver` finds the batches of acquired records. `dead_letters`
+//! forwards undeliverable records: `letter` builds them, `target` writes them. `unattended` serves
+//! `queue.topics` without consumers. `stats` and `peek` supply tools and metrics.
 
 mod dead_letters;
 mod deliver;

@@ -1,7 +1,7 @@
 //! Reports the states of a share partition's first records, for `ottla queue peek`.
 //!
-//! DescribeConfigs of a group returns them if it is asked for `ottla.queue.records:PARTITION:TOPIC`
-//! alone. The value has a line `FIRST LAST ATTEMPTS STATE` for each range of offsets, in order.
+//! DescribeConfigs on a group returns them if `ottla.queue.records:PARTITION:TOPIC` is the only
+//! requested key. The value has a line `FIRST LAST ATTEMPTS STATE` for each offset range, in order.
 //! There is no entry unless this broker has loaded the share partition.
 
 use std::fmt::Write as _;
@@ -18,20 +18,20 @@ use crate::request::Request;
 use crate::share::partition::{Access, Phase};
 
 const PREFIX: &str = "ottla.queue.records:";
-/// As many as one peek can show.
+/// The maximum number of records that one peek shows.
 const RECORDS_MAX: usize = 1_000;
 const FINISHED: &str = "finished";
 
 type Range = (i64, i64, i16, &'static str);
 
-/// `None` if the request asks for something else.
+/// `None` if the request is for other config keys.
 pub(crate) fn record_states(
     request: &Request,
     group: &DescribeConfigsResource,
 ) -> Option<Vec<(&'static str, String)>> {
     let [key] = group.configuration_keys.as_deref()? else { return None };
     let (partition, topic) = key.strip_prefix(PREFIX)?.split_once(':')?;
-    // No mapping knows that this key has a topic in it.
+    // Tenant name mapping does not cover the topic name embedded in this key.
     let stored = request.access.tenant().map(|tenant| tenant.stored(topic));
     let topic = stored.as_deref().unwrap_or(topic);
     let ranges = || {
@@ -45,7 +45,7 @@ pub(crate) fn record_states(
             return Some(machine.runs().map(of_share_group).collect());
         }
         let scanned = |served: &mut Served| {
-            // Without consumers, nothing else may have looked at the records yet.
+            // Without consumers, the records may not have been scanned yet.
             _ = scan(&shared, served, RECORDS_MAX);
             of_queue(served)
         };

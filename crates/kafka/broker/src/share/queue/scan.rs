@@ -17,14 +17,14 @@ use crate::share::walk::walk;
 
 /// The bytes of one read. A larger batch is read whole.
 const CHUNK_BYTES: u32 = 256 << 10;
-/// The most reads in one call, which holds the lock of the share partition.
+/// The read limit per call, since the call holds the share partition's lock.
 const CHUNKS_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scan {
-    /// The queue has what it wants, or the log has no more.
+    /// Enough records are ready, or the scan reached the end of the log.
     Done,
-    /// The next call goes on.
+    /// The next call resumes the scan.
     More,
 }
 
@@ -95,7 +95,7 @@ fn scan_range(
         let is_aborted = skipped.binary_search(&(batch.base_offset(), batch.last_offset())).is_ok();
         if !batch.is_control() && !is_aborted {
             let fits = scan_batch(machine, &batch, &mut decompressor, bytes_max).unwrap_or_else(|error| {
-                // Its consumers cannot read it either, and so it goes the way of a rejected one.
+                // Consumers cannot decode it either, so its records end up like rejected ones.
                 let offset = batch.base_offset();
                 tracing::error!(partition = ?shared.replica, offset, "cannot read a batch: {error}");
                 let record = Record { timestamp: batch.max_timestamp(), ..Record::default() };
@@ -128,8 +128,8 @@ fn scan_batch(
     Ok(true)
 }
 
-/// Of several headers with one name the last counts. Of a time and a duration, the later delivery
-/// and the earlier expiry count.
+/// Extracts a record's key hash, times and priority. The last of duplicate headers wins. Given both
+/// a timestamp and a duration, the later delivery and the earlier expiry win.
 fn facts(view: &RecordView<'_>) -> Record {
     let key_hash = view.key.map(|key| {
         let mut hasher = DefaultHasher::new();

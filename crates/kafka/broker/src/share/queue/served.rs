@@ -12,7 +12,7 @@ use super::settings::QueueSettings;
 use crate::share::partition::{Access, Phase, Result, SharedPartition, refused};
 use crate::state::Broker;
 
-/// The machine, and what its driver keeps under the same lock.
+/// A queue's state machine, and the driver state kept under the same lock.
 pub(in crate::share) struct Served {
     pub(super) machine: Queue,
     pub(super) settings: Arc<QueueSettings>,
@@ -22,7 +22,7 @@ pub(in crate::share) struct Served {
     /// Acknowledgements that wait for the next write.
     pub(super) waiters: Vec<oneshot::Sender<Result<()>>>,
     pub(super) epoch_check: EpochCheck,
-    /// A task writes the dead letters.
+    /// Whether a task is writing dead letters.
     pub(super) is_forwarding: bool,
     /// When the task wakes by itself, on the monotonic clock.
     pub(super) wakes_at_ms: i64,
@@ -57,7 +57,7 @@ impl Served {
         })
     }
 
-    /// The first member has come.
+    /// Forces a write that validates the state epoch. Called when the first member arrives.
     pub(in crate::share) fn check_epoch(&mut self) {
         self.epoch_check = EpochCheck::Due;
         self.machine.force_write();
@@ -68,7 +68,7 @@ impl Served {
         self.settings = Arc::new(settings);
     }
 
-    /// Applies acknowledgements. They count when the receiver gets a result.
+    /// Applies acknowledgements. They are durable once the returned receiver yields `Ok`.
     pub(in crate::share) fn acknowledge(
         &mut self,
         member: &Str,
@@ -86,7 +86,7 @@ impl Served {
         self.machine.release(member);
     }
 
-    /// The conditions that a waiting fetch may lack.
+    /// The conditions that a fetch may be waiting for.
     fn prospects(&self) -> [bool; 4] {
         let machine = &self.machine;
         let is_checked = self.epoch_check == EpochCheck::Passed;
@@ -105,7 +105,7 @@ impl Served {
     }
 }
 
-/// The two clocks do not tick at the same moment.
+/// The monotonic and wall clocks do not tick at the same moment.
 const TIMER_SLACK_MS: i64 = 1;
 
 pub(super) fn now(broker: &Broker) -> Now {
@@ -113,8 +113,7 @@ pub(super) fn now(broker: &Broker) -> Now {
 }
 
 impl SharedPartition {
-    /// Calls `act` with the queue as it is now. Wakes the fetches and the task that a change
-    /// concerns.
+    /// Advances the queue's time and calls `act`, then wakes fetches and the task as needed.
     pub(in crate::share) fn with_queue<T>(
         &self,
         broker: &Broker,

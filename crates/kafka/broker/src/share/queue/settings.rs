@@ -9,7 +9,6 @@ use wire::{Str, queue};
 
 use crate::share::settings::GroupSettings;
 
-/// The current settings of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::share) struct QueueSettings {
     pub(super) machine: Settings,
@@ -53,7 +52,7 @@ impl QueueSettings {
     }
 }
 
-/// `queue.topics`, each once.
+/// `queue.topics`, deduplicated.
 pub(super) fn topics(own: &ConfigMap) -> Vec<Str> {
     let names = own.get(queue::TOPICS).into_iter().flat_map(|list| list.split(','));
     let mut names: Vec<&str> = names.map(str::trim).filter(|name| !name.is_empty()).collect();

@@ -49,7 +49,7 @@ impl Counters {
         }
     }
 
-    /// The group is not a queue any more.
+    /// Drops the counters of a group that is no longer a queue.
     pub(in crate::share) fn forget(&self, group_id: &Str) {
         self.lock().remove(group_id);
     }

@@ -1,7 +1,7 @@
-//! Writes to a dead letter topic, here or on another broker.
+//! Writes to a dead letter topic, locally or on another broker.
 //!
-//! The broker writes with its own permissions. So the topic has to allow it, and the controller has
-//! checked the permissions of whoever named it.
+//! The broker writes with its own permissions, so the topic must opt in, and the controller
+//! authorizes the principal that configures it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,6 @@ const TIMEOUT_MS: u16 = 15_000;
 /// A request with this many bytes takes no more batches.
 const REQUEST_BYTES: usize = 4 << 20;
 
-/// Why dead letters are not written.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error("{0}")]
@@ -51,8 +50,7 @@ fn refused(error: impl ToString) -> Error {
     Error::Refused(error.to_string())
 }
 
-/// Checks the name of a dead letter topic; an empty one stands for none. In a tenant, the rule is
-/// for the tenant's own name.
+/// Validates a dead letter topic name (for a tenant, its local name). An empty name means none.
 pub(crate) fn check_dead_letter_topic(
     image: &Image,
     config: &ServerConfig,
@@ -86,8 +84,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// The partition for the dead letters of a source partition. Has a missing topic created, if
-    /// that is allowed.
+    /// Finds the target for a source partition. Auto-creates a missing topic if that is enabled.
     pub(super) fn find(
         broker: &Arc<Broker>,
         name: &Str,

@@ -1,5 +1,4 @@
-//! The task of a queue's share partition. It keeps the timers, stores changes, and looks at new
-//! records if they can expire or are delayed.
+//! A queue partition's task: runs timers, persists changes, and scans for expiry and delays.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -16,24 +15,23 @@ use super::served::{EpochCheck, Served, now};
 use crate::share::partition::{Access, Phase, Result, SharedPartition, as_leader};
 use crate::state::Broker;
 
-/// Without a fetch, records are scanned until this many are ready. Those behind expire when they
-/// are reached.
+/// Without a fetch, scanning stops at this many ready records. Later ones expire when reached.
 const LOOKAHEAD: usize = 1_000;
-/// The least time between two scans for new records. Fetches are the first to see them.
+/// The minimum interval between background scans, so that fetches see new records first.
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);
-/// The longest sleep with timers, because the wall clock can be set.
+/// The maximum sleep while timers are pending, because the wall clock can jump.
 const SLEEP_MAX_MS: i64 = 10_000;
-/// The first and the longest pause after a failed write.
+/// The initial and maximum backoff after a failed write.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 enum Step {
     Write(Write, Vec<oneshot::Sender<Result<()>>>),
     Scan,
-    /// Sleeps, for at most that long. With `true`, new records matter.
+    /// Sleep for at most the duration; with `true`, also watch for new records.
     Wait(Option<Duration>, bool),
 }
 
-/// A wait for new records, until it is dropped.
+/// A registered wait for new records; unregisters on drop.
 struct Watch<'a>(&'a SharedPartition, Arc<Parked>);
 
 impl Drop for Watch<'_> {
@@ -117,7 +115,7 @@ impl SharedPartition {
             let forward = Arc::clone(self).forward_dead_letters(Arc::downgrade(broker));
             drop(broker.env.spawn("dead letters", forward));
         }
-        // The task looks again after a write or a scan.
+        // No wakeup is needed: the task runs another step after a write or a scan.
         served.wakes_at_ms = i64::MIN;
         if let Some(write) = served.machine.take_write() {
             if served.epoch_check == EpochCheck::Due {

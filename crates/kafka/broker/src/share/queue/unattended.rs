@@ -1,7 +1,7 @@
 //! Serves the `queue.topics` of groups without consumers, and deletes their finished records.
 //!
-//! The broker that coordinates a group has its states initialized. Each broker keeps the share
-//! partitions loaded that it leads. One task does this for all queues, once there is one.
+//! A group's coordinator initializes its share state, and each broker keeps the share partitions
+//! that it leads loaded. One task, started with the first such queue, does this for all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +23,7 @@ use crate::share::partition::{Access, Kind};
 use crate::share::settings::is_enabled;
 use crate::state::Broker;
 
-/// The least time between two passes, and the first pause while something is missing.
+/// The minimum interval between passes, and the initial backoff after an incomplete pass.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 /// The time between two full passes, which also delete finished records.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -47,7 +47,7 @@ struct Kept {
 type Initialized = BTreeSet<(Str, Uuid, i32)>;
 
 impl Unattended {
-    /// Has the task look again, if it runs.
+    /// Triggers another pass, if the task is running.
     pub(in crate::share) fn wake(&self) {
         self.changed.notify_one();
     }
@@ -155,7 +155,7 @@ fn load(broker: &Arc<Broker>, image: &Image, kept: &Kept) -> bool {
     is_loaded
 }
 
-/// Deletes the records below the stored start offsets. A topic of several queues keeps them.
+/// Deletes the records below the stored start offsets, except in topics shared by several queues.
 async fn trim(broker: &Broker, all: &[Kept]) {
     let mut readers: BTreeMap<Uuid, usize> = BTreeMap::new();
     all.iter().for_each(|kept| *readers.entry(kept.topic_id).or_default() += 1);
@@ -176,7 +176,7 @@ async fn trim(broker: &Broker, all: &[Kept]) {
         }
     }
     if !finished.is_empty() {
-        // The next pass repeats what fails.
+        // The next full pass retries failures.
         replication::delete_records(&broker.env, finished).await;
     }
 }
