@@ -1,4 +1,4 @@
-//! Accepts connections and gives each to a data thread.
+//! Accepts connections and assigns each to a data thread.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,11 +14,11 @@ use crate::open_connections::{Registration, Shard};
 use crate::server::Shared;
 use crate::unauthenticated::Slot;
 
-/// The pause after the system has refused to accept a connection.
+/// The backoff after `accept` fails.
 const PAUSE: Duration = Duration::from_millis(100);
-/// Connections that are kept open for a while although they are refused.
+/// The maximum number of rejected connections that are held open for their throttle time.
 const REFUSED_OPEN_MAX: usize = 1_000;
-/// The time that a client has to say who it is.
+/// The time that a client has to authenticate.
 const LOGIN_MAX: Duration = Duration::from_secs(30);
 
 /// Accepts on one listener of one data thread until it is aborted.
@@ -141,7 +141,7 @@ async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
     }
 }
 
-/// Serves a connection until it closes, which is soon if its client does not say who it is.
+/// Serves a connection until it closes or its client fails to authenticate in time.
 async fn serve(shared: &Shared, served: &mut Served) -> End {
     let is_known = |context: &Connection| {
         context.tls.as_ref().is_none_or(tls::Peer::is_known) && shared.handler.is_known(context)
@@ -149,7 +149,7 @@ async fn serve(shared: &Shared, served: &mut Served) -> End {
     let context = Arc::clone(&served.context);
     if !is_known(&context) {
         let place = place(shared, served);
-        // Only connections that wait for a login have the timer.
+        // Only unauthenticated connections have this timer.
         let mut over = Box::pin(shared.env.sleep(LOGIN_MAX));
         tokio::select! {
             biased;
@@ -169,7 +169,7 @@ async fn serve(shared: &Shared, served: &mut Served) -> End {
     served.serve().await
 }
 
-/// Counts a connection among those that wait for a login. Too many of them close the oldest.
+/// Registers an unauthenticated connection, and closes the oldest one if there are too many.
 fn place<'a>(shared: &'a Shared, served: &Served) -> Slot<'a> {
     let member = served.member();
     let max = shared.admission.limits().strangers_max;

@@ -38,7 +38,7 @@ struct ListenerState {
     rate: Rate,
 }
 
-/// A counted connection. Dropping it takes it out of the count.
+/// Counts a connection against the limits until dropped.
 #[derive(Debug)]
 pub(crate) struct Admitted {
     admission: Arc<Admission>,
@@ -56,13 +56,13 @@ enum Verdict {
     Refuse(Refusal),
 }
 
-/// Why a connection is not served.
+/// Why a connection is rejected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Refusal {
-    /// Its address has this many connections, which is its limit.
+    /// The IP address has reached this connection limit.
     TooMany(usize),
-    /// Its address opens connections too fast. The client learns it after this time, so that it
-    /// does not come again at once.
+    /// The IP address exceeds its connection rate. The connection is closed only after this delay,
+    /// so that the client does not reconnect at once.
     TooFast(Duration),
 }
 
@@ -109,15 +109,14 @@ impl Admission {
         self.state().is_full(listener)
     }
 
-    /// Connections above the total that is allowed.
+    /// The number of connections above `max.connections`.
     pub(crate) fn excess(&self) -> usize {
         let state = self.state();
         state.total.saturating_sub(state.limits.connections_max)
     }
 
-    /// Waits until a connection from `address` may be served. Refuses it if its address has too
-    /// many, or opens too many in a short time. A protected listener may exceed the total: see
-    /// [`Self::excess`].
+    /// Waits until a connection may be served, or rejects it if `address` exceeds its connection
+    /// limit or rate. A protected listener may exceed the total: see [`Self::excess`].
     pub(crate) async fn admit(
         self: &Arc<Self>,
         listener: usize,
@@ -214,16 +213,16 @@ impl Drop for Admitted {
     }
 }
 
-/// New connections by address, for addresses with a bound.
+/// The connection creation rate of each IP address that has a quota.
 #[derive(Debug)]
 struct AddressRates {
     began: Instant,
     rates: HashMap<IpAddr, quota::Rate>,
-    /// Addresses that nobody came from of late are dropped when there are as many.
+    /// The size of `rates` at which idle addresses are purged.
     purge_at: usize,
 }
 
-/// So many addresses are kept in any case.
+/// Idle addresses are not purged below this count.
 const ADDRESSES_KEPT: usize = 1_024;
 
 impl AddressRates {
@@ -231,8 +230,8 @@ impl AddressRates {
         Self { began, rates: HashMap::new(), purge_at: ADDRESSES_KEPT }
     }
 
-    /// Counts a connection unless it is one too many; then it returns the time after which the next
-    /// one may come, which is a sample of the window at most (kafka-semantics 181).
+    /// Records a connection and returns zero. Over the quota, records nothing and returns the
+    /// throttle time, which is at most one sample of the window (kafka-semantics 181).
     fn take(&mut self, address: IpAddr, limits: &Limits, now: Instant) -> Duration {
         let Some(bound) = limits.connection_rate_max(address) else { return Duration::ZERO };
         let window = limits.connection_rate_window;
@@ -252,7 +251,7 @@ impl AddressRates {
     }
 }
 
-/// A rate per second: the connections of a whole second may come at once, then evenly.
+/// A rate limiter that allows a burst of one second's connections.
 #[derive(Debug, Default)]
 struct Rate {
     /// The time at which the connections so far would have come at an even pace.
@@ -263,11 +262,11 @@ const UNLIMITED: u32 = i32::MAX as u32;
 const SECOND: Duration = Duration::from_secs(1);
 
 impl Rate {
-    /// The time of the next connection, if it may not come now.
+    /// When the next connection is allowed; `None` if it is allowed now.
     fn next(&self, per_second: u32, now: Instant) -> Option<Instant> {
         match (per_second, self.due) {
             (UNLIMITED.., _) => None,
-            // The rate is zero: look again when the limits change, or in an hour.
+            // The rate is zero: check again when the limits change, or in an hour.
             (0, _) => Some(now + SECOND * 3600),
             (_, Some(due)) => {
                 // A new connection moves this time by `1 ÷ rate`; it may be up to a second ahead.

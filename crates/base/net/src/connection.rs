@@ -25,15 +25,15 @@ use crate::output::Output;
 use crate::server::Shared;
 use crate::times::{Leaving, Timeline};
 
-/// The most requests in one turn; then the other connections of the thread have theirs.
+/// Requests handled in one turn, before the task yields to the thread's other connections.
 const REQUESTS_PER_TURN: usize = 64;
 /// The capacity that an idle connection keeps for requests whose replies are being sent.
 const KEPT_LEAVING: usize = 4;
-/// Replies in memory that are sent before more requests are taken.
+/// Bytes of buffered replies at which they are sent before more requests are handled.
 const OUTPUT_BATCH: usize = 64 * 1024;
-/// Replies that wait for one more. A producer has five requests in flight, and must not run dry.
+/// Replies held back for batching. A producer has five requests in flight, and must not stall.
 const HELD_REPLIES_MAX: usize = 2;
-/// Replies wait for no longer request than this.
+/// Replies are not held back for a request larger than this.
 const HELD_FOR_BYTES_MAX: usize = 256 * 1024;
 
 /// A connection with all its state. Dropping it closes the connection.
@@ -48,14 +48,14 @@ pub(crate) struct Served {
     requests: VecDeque<Request>,
     /// Requests whose replies are in the output, or had none.
     leaving: Vec<Leaving>,
-    /// When bytes last came.
+    /// When bytes were last received.
     arrived: Instant,
-    /// The time at the last reading of the clock in this turn, unless something has taken time
-    /// since: reading the clock is a large part of the cost of a request.
+    /// The cached time of this turn, refreshed after work that takes time: reading the clock is a
+    /// large part of the cost of a request.
     now: Option<Instant>,
     /// Bytes of memory in replies that wait for their turn.
     parked: usize,
-    /// The last request must be answered before the next one is handled.
+    /// The last request must complete before the next one is handled.
     exclusive: bool,
     held: Held,
     /// The request at the front of the input, and the bytes that it was charged.
@@ -65,12 +65,11 @@ pub(crate) struct Served {
     muted: Option<Pin<Box<Sleep>>>,
     /// No request is handled before there is reply memory again.
     relief: Option<Pin<Box<OwnedNotified>>>,
-    /// The replies in memory as they are counted in the shared budget.
+    /// Bytes of replies currently charged to the shared budget.
     counted: usize,
-    /// No request is handled any more: a reply closes the connection, or the client has sent bytes
-    /// that are no request.
+    /// No more requests are handled: a reply closes the connection, or the input is invalid.
     sealed: bool,
-    /// The reason to close once all earlier requests are answered.
+    /// The reason to close once all earlier requests have completed.
     last: Option<End>,
     /// The reason to close once the output is sent.
     closing: Option<End>,
@@ -109,7 +108,7 @@ pub(crate) enum End {
 enum Stop {
     /// The input has no complete request.
     Starved,
-    /// Something that wakes the task when it ends.
+    /// The connection waits for an event that will wake the task.
     Blocked,
     /// Replies have to be sent first.
     OutputFull,
@@ -117,7 +116,7 @@ enum Stop {
     TurnOver,
 }
 
-/// What the client has to do before the connection goes on.
+/// What the client has to do before the connection can make progress.
 enum Owed {
     /// Read its replies. No request is read meanwhile.
     Taking,
@@ -171,7 +170,7 @@ impl Served {
         .await
     }
 
-    /// Serves the connection until its client is known; returns the reason if it closes before.
+    /// Serves the connection until it is authenticated; returns the reason if it closes first.
     pub(crate) async fn serve_until(&mut self, is_known: impl Fn() -> bool) -> Option<End> {
         let mut serving = std::pin::pin!(self.serve());
         poll_fn(|cx| match serving.as_mut().poll(cx) {
@@ -242,15 +241,15 @@ impl Served {
         }
     }
 
-    /// Whether the replies can wait for that of the request that is being read, if the socket already
-    /// has its rest. Each send wakes the client, which costs about a fifth of a produce request.
+    /// Whether to batch the replies with that of a partly read request, if the socket has the rest
+    /// of it. Each send wakes the client, which costs about a fifth of a produce request.
     fn may_hold_replies(&self) -> bool {
         !self.output.is_empty()
             && self.leaving.len() <= HELD_REPLIES_MAX
             && self.reading.is_some_and(|(head, _)| head.length <= HELD_FOR_BYTES_MAX)
     }
 
-    /// Ends a turn; the next one starts when the client does its part.
+    /// Ends a turn, and records the memory that the connection holds while it waits.
     fn sleep(&mut self, owed: Option<Owed>) -> Poll<End> {
         let waits = !self.requests.is_empty() || self.muted.is_some() || self.held.is_waiting();
         let member = &self.registration.member;
@@ -267,7 +266,7 @@ impl Served {
         Poll::Pending
     }
 
-    /// Counts replies that stay in memory; nothing happens while they leave at once.
+    /// Charges unsent replies to the shared budget. Replies sent at once never touch it.
     fn count(&mut self, memory: usize) {
         if memory != self.counted {
             self.shared.replies.change(self.counted, memory);
@@ -275,7 +274,7 @@ impl Served {
         }
     }
 
-    /// Gives complete requests to the handler until something stops it.
+    /// Passes complete requests to the handler; returns the reason for stopping.
     fn take_requests(&mut self, cx: &mut Context<'_>, turn: &mut usize) -> Stop {
         loop {
             if self.output.memory() >= OUTPUT_BATCH || self.output.has_file() {
@@ -449,14 +448,13 @@ impl Served {
         }
     }
 
-    /// Reads the clock.
     fn tick(&mut self) -> Instant {
         let now = self.shared.env.now();
         self.now = Some(now);
         now
     }
 
-    /// The time of the last reading in this turn.
+    /// The cached time of this turn; reads the clock if there is none.
     fn time(&mut self) -> Instant {
         match self.now {
             Some(now) => now,
@@ -464,7 +462,7 @@ impl Served {
         }
     }
 
-    /// Counts the requests whose replies the socket has taken.
+    /// Records the times of requests whose replies were written to the socket.
     fn note_sent(&mut self) {
         if self.leaving.is_empty() {
             return;
@@ -501,7 +499,7 @@ impl Served {
                 }
                 None => {
                     let mut relief = Box::pin(Arc::clone(replies.relieved()).notified_owned());
-                    // Register before reading the budget again, so that no notice is missed.
+                    // Register before rechecking the budget, so that no notification is missed.
                     relief.as_mut().enable();
                     self.relief = Some(relief);
                 }
@@ -525,7 +523,7 @@ impl Served {
         sent
     }
 
-    /// The time, if somebody wants to know how long transfers take.
+    /// The current time, if transfer times are measured.
     fn stopwatch(&self) -> Option<Instant> {
         self.context.transfers.is_measured().then(|| self.shared.env.now())
     }

@@ -38,9 +38,9 @@ counters! {
     connections_opened,
     /// Connections that ended.
     connections_closed,
-    /// Connections refused since their address had too many, or opened too many in a short time.
+    /// Connections rejected because their IP address exceeded its connection limit or rate.
     connections_refused,
-    /// Connections whose clients did not say who they are in time, or before too many others came.
+    /// Unauthenticated connections closed by the timeout or by the limit on their number.
     strangers_closed,
     /// Connections whose TLS handshake failed.
     handshakes_failed,
@@ -59,7 +59,7 @@ counters! {
     bytes_out,
     /// Requests that waited for memory before they were read.
     memory_waits,
-    /// Connections closed for a length that is negative or over the bound.
+    /// Connections closed for a request size that is negative or over the limit.
     bad_lengths,
     /// Connections that spoke another protocol: HTTP or TLS.
     foreign_protocols,

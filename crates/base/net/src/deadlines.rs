@@ -1,9 +1,8 @@
 //! Deadlines that are rarely reached.
 //!
-//! A fetch without new records waits half a second at most, and mostly gets some before. A timer of
-//! the runtime for each of these waits would be the next one to end, again and again, and the
-//! thread would be woken each time only to hear of it. Here a whole data thread has one timer, which
-//! runs on when the wait that it was set for is over.
+//! A fetch typically waits up to half a second, and mostly gets records earlier. A runtime timer
+//! per wait would often be the next to expire, and registering it would wake the thread. So each
+//! data thread has one timer, which keeps running when the wait that set it ends early.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -27,7 +26,7 @@ struct Waits {
     wakers: BTreeMap<(Instant, u64), Waker>,
     /// The number of the latest wait or timer.
     last: u64,
-    /// When the timer ends, and its number. Timers before it wake nobody.
+    /// The expiry and number of the current timer. Superseded timers wake no task.
     timer: Option<(Instant, u64)>,
 }
 
@@ -38,7 +37,7 @@ impl Waits {
     }
 }
 
-/// Ends at its deadline. Dropping it ends the wait.
+/// A future that completes at its deadline. Dropping it cancels the wait.
 #[derive(Debug)]
 pub(crate) struct Reached {
     deadlines: Arc<Deadlines>,
@@ -52,7 +51,6 @@ impl Deadlines {
         Arc::new(Self { env, executor, waits: Mutex::default() })
     }
 
-    /// Waits until a time.
     pub(crate) fn reached(self: &Arc<Self>, at: Instant) -> Reached {
         Reached { deadlines: Arc::clone(self), at, number: None }
     }
@@ -70,7 +68,7 @@ impl Deadlines {
         number
     }
 
-    /// Wakes whose time has come, until nobody waits or an earlier timer does it.
+    /// Wakes the tasks that are due, until no wait remains or an earlier timer takes over.
     async fn watch(self: Arc<Self>, mut timer: (Instant, u64)) {
         loop {
             self.env.sleep_until(timer.0).await;
@@ -140,7 +138,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Runs a check on a simulated thread, where time passes only while all wait.
+    /// Runs a check on a simulated thread, where time advances only while all tasks wait.
     fn simulated<C: Future<Output = ()>>(check: impl FnOnce(Env, Arc<Deadlines>) -> C) {
         let env = Env::sim(1);
         let executor = env.data_threads(1).expect("a thread").swap_remove(0);
@@ -159,7 +157,7 @@ mod tests {
                 assert!(took >= SECOND * seconds && took < SECOND * (seconds + 1), "{took:?}");
                 ended.lock().push(seconds);
             };
-            // Some come before the timer that runs, some after it.
+            // Some deadlines are before the running timer, some after it.
             tokio::join!(wait(5), wait(3), wait(4), wait(1), wait(9), wait(0));
             assert_eq!(*ended.lock(), [0, 1, 3, 4, 5, 9]);
             deadlines.reached(start).await;

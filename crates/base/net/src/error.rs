@@ -1,24 +1,22 @@
-//! Why a server does not start.
+//! Server startup errors.
 
 use env::ListenError;
 
 use crate::SecurityProtocol;
 
-/// A server cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A listener asks for what this version does not speak.
+    /// A TLS listener has no certificate and private key.
     #[error("listener {listener} uses {protocol} but has no TLS certificate and private key")]
     Unsupported {
-        /// The listener's name.
+        /// The name in `listeners`.
         listener: String,
-        /// What it asks for.
         protocol: SecurityProtocol,
     },
-    /// An address cannot be listened on.
+    /// Binding or listening failed.
     #[error("listener {listener}: {source}")]
     Listen {
-        /// The listener's name.
+        /// The name in `listeners`.
         listener: String,
         /// Address, cause and what to do.
         #[source]
@@ -27,7 +25,7 @@ pub enum StartError {
     /// A data thread ended while the server started on it.
     #[error("the data thread of listener {listener} has stopped")]
     ThreadGone {
-        /// The listener's name.
+        /// The name in `listeners`.
         listener: String,
     },
 }

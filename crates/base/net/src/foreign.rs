@@ -12,7 +12,7 @@ pub(crate) enum Foreign {
     Tls,
 }
 
-/// Read as the length of a request all of these are above 369 MB, beyond any sensible bound.
+/// As a request size, each of these prefixes is above 369 MB, beyond any sensible limit.
 pub(crate) fn recognize(first: [u8; 4]) -> Option<Foreign> {
     match &first {
         b"GET " | b"POST" | b"PUT " | b"HEAD" | b"DELE" | b"OPTI" | b"PATC" | b"CONN" | b"TRAC"
@@ -23,12 +23,12 @@ pub(crate) fn recognize(first: [u8; 4]) -> Option<Foreign> {
     }
 }
 
-/// The most bytes that are read from an HTTP client after the answer, and for how long: closing a
-/// connection with unread bytes makes the client's system throw the answer away.
+/// Limits on draining an HTTP client's input after the response. Closing a socket with unread bytes
+/// resets the connection, and the client's OS discards the response.
 const DRAIN_BYTES_MAX: usize = 64 * 1024;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Tells an HTTP client that this is a Kafka port.
+/// Sends an HTTP 400 response explaining that this is a Kafka port.
 pub(crate) async fn answer_http(
     env: &Env,
     listener: &str,
@@ -56,7 +56,7 @@ pub(crate) async fn answer_http(
         }
         std::io::Result::Ok(())
     };
-    // The server goes on whether or not the client reads it.
+    // Best effort: the client may never read the response.
     tokio::select! {
         biased;
         _ = farewell => {}

@@ -1,4 +1,4 @@
-//! The interface between a server and the code that answers its requests.
+//! The interface between a server and its request handler.
 
 use std::any::Any;
 use std::net::SocketAddr;
@@ -14,25 +14,23 @@ use wire::{Frame, Piece};
 use crate::deadlines::Deadlines;
 use crate::memory::{ExtraMemory, RequestMemory};
 
-/// Answers requests. One handler serves all connections of a server.
+/// Handles requests. One handler serves all connections of a server.
 pub trait Handler: Send + Sync + 'static {
-    /// Takes one request: header and body, without the length before them.
+    /// Handles one request: header and body, without the length prefix.
     ///
-    /// Calls on one connection come in the order of its requests, each after the one before has
-    /// returned and, if it may have to wait, has been polled once. So all that a request does
-    /// up to its first wait happens before the next request is looked at; replies leave in the
-    /// order of the requests whatever the waits.
+    /// Calls on one connection are in request order, each after the previous one has returned and
+    /// its future, if any, has been polled once. So a request runs up to its first wait before the
+    /// next one starts. Replies are always sent in request order.
     ///
-    /// The future of a pending call is polled on the connection's thread, also without having asked
-    /// for it, and dropped when the connection ends.
+    /// The future of a pending call is polled on the connection's thread, also spuriously, and
+    /// dropped when the connection ends.
     ///
     /// A panic, here or in the future, closes this connection and is counted.
     ///
-    /// `frame` may share a buffer with its neighbours: what is kept beyond the reply is better
-    /// copied.
+    /// `frame` may share a buffer with other requests: copy data that outlives the reply.
     fn call(&self, connection: &Arc<Connection>, frame: Bytes) -> Call;
 
-    /// The handler's own state for a new connection, found again by [`Connection::state`].
+    /// Creates the handler's state for a new connection; see [`Connection::state`].
     fn connected(&self, _peer: SocketAddr, _listener: &str) -> Box<dyn Any + Send + Sync> {
         Box::new(())
     }
@@ -40,13 +38,13 @@ pub trait Handler: Send + Sync + 'static {
     /// The connection has ended; its futures are dropped.
     fn disconnected(&self, _connection: &Connection) {}
 
-    /// The longest request of an API, without its length; a longer one closes its connection.
-    /// [`Limits::request_bytes_max`](crate::Limits::request_bytes_max) also applies.
+    /// The maximum request size of an API, without the length prefix. A larger request closes its
+    /// connection. [`Limits::request_bytes_max`](crate::Limits::request_bytes_max) also applies.
     fn request_bytes_max(&self, _connection: &Connection, _api_key: i16) -> usize {
         usize::MAX
     }
 
-    /// Whether the client has said who it is, or does not have to. It has half a minute for that.
+    /// Whether the client is authenticated or need not be. It has 30 seconds to authenticate.
     fn is_known(&self, _connection: &Connection) -> bool {
         true
     }
@@ -71,7 +69,7 @@ pub struct Connection {
     pub(crate) transfers: Transfers,
 }
 
-/// Time on the connection's thread for reading and writing. It is measured once somebody asks.
+/// Thread time spent on socket I/O, measured from the first `take_transfer_time` on.
 #[derive(Debug, Default)]
 pub(crate) struct Transfers {
     is_measured: AtomicBool,
@@ -90,19 +88,18 @@ impl Transfers {
 }
 
 impl Connection {
-    /// A number no other connection of this server has or had.
+    /// An ID that is unique for the lifetime of the server.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// The name of the listener it came in through.
+    /// The name of the listener that accepted the connection.
     #[must_use]
     pub fn listener(&self) -> &str {
         &self.listener
     }
 
-    /// The address of the other side.
     #[must_use]
     pub fn peer_address(&self) -> SocketAddr {
         self.peer
@@ -123,8 +120,7 @@ impl Connection {
         Duration::from_nanos(self.transfers.nanos.swap(0, Ordering::Relaxed))
     }
 
-    /// Waits until a time, on the connection's thread. It costs less than a timer where the wait
-    /// mostly ends before.
+    /// Waits until `at` on the connection's thread. Cheaper than a timer if usually cancelled.
     pub fn reached(&self, at: Instant) -> impl Future<Output = ()> + Send + Unpin + 'static {
         self.deadlines.reached(at)
     }
@@ -135,13 +131,13 @@ impl Connection {
         self.tls.is_some()
     }
 
-    /// The name in the client's certificate; `None` if it has shown none.
+    /// The name in the client's certificate; `None` if it presented none.
     #[must_use]
     pub fn certified_name(&self) -> Option<String> {
         self.tls.as_ref().and_then(tls::Peer::name)
     }
 
-    /// What [`Handler::connected`] made, if it is a `T`.
+    /// The state that [`Handler::connected`] returned, if it is a `T`.
     #[must_use]
     pub fn state<T: 'static>(&self) -> Option<&T> {
         self.state.downcast_ref()
@@ -150,35 +146,33 @@ impl Connection {
 
 /// The state of a request when [`Handler::call`] returns.
 pub enum Call {
-    /// It is answered. Costs no allocation.
+    /// The reply is ready. Costs no allocation.
     Ready(Reply),
-    /// It may have to wait. Polled once before the next request, which does not wait for it.
+    /// The request may wait. It is polled once before the next one, which it does not block.
     Pending(Waiting),
-    /// It may have to wait, and the next request waits until this one's reply has its turn. Apache
-    /// Kafka does so with every request. It is for requests whose effects come with the reply and
-    /// are visible to later requests (an offset commit, a new topic).
+    /// The request may wait, and blocks the next one until its reply is in the output, as every
+    /// request does in Apache Kafka. For requests whose effects must be visible to later requests
+    /// (an offset commit, a new topic).
     Exclusive(Waiting),
 }
 
-/// The rest of a request that has to wait.
+/// The future of a pending request.
 pub type Waiting = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
 impl Call {
-    /// A request that may have to wait; the next does not wait for it.
+    /// Boxes a future as [`Call::Pending`].
     pub fn pending(future: impl Future<Output = Reply> + Send + 'static) -> Self {
         Self::Pending(Box::pin(future))
     }
 
-    /// A request that may have to wait, and the next with it.
+    /// Boxes a future as [`Call::Exclusive`].
     pub fn exclusive(future: impl Future<Output = Reply> + Send + 'static) -> Self {
         Self::Exclusive(Box::pin(future))
     }
 }
 
-/// The reply to a request.
 #[derive(Debug)]
 pub struct Reply {
-    /// What goes over the connection.
     pub outcome: Outcome,
     /// The time for which no further request of the connection is handled, from the moment this
     /// reply has its turn (throttling, KIP-219).
@@ -188,7 +182,7 @@ pub struct Reply {
 /// What goes over the connection.
 #[derive(Debug)]
 pub enum Outcome {
-    /// A response, with the length before it ([`wire::Writer::framed`]).
+    /// A response with its length prefix ([`wire::Writer::framed`]).
     Frame(Frame),
     /// Nothing: the request has no response (Produce with acks=0).
     Nothing,
@@ -200,19 +194,16 @@ pub enum Outcome {
 }
 
 impl Reply {
-    /// A response.
     #[must_use]
     pub fn frame(frame: Frame) -> Self {
         Outcome::Frame(frame).into()
     }
 
-    /// No response.
     #[must_use]
     pub fn nothing() -> Self {
         Outcome::Nothing.into()
     }
 
-    /// Closes the connection, for this reason.
     #[must_use]
     pub fn close(reason: impl Into<String>) -> Self {
         Outcome::Close(reason.into()).into()

@@ -1,4 +1,4 @@
-//! Cuts requests from the bytes of a connection.
+//! Splits the byte stream of a connection into requests.
 //!
 //! A connection has a buffer only while it has bytes. A request that does not fit into the buffer
 //! gets one of its own size and is read into it directly. A small request is copied out, so that
@@ -11,20 +11,20 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes, BytesMut};
 use env::SocketReader;
 
-/// The usual buffer.
+/// The default buffer size.
 const BUFFER: usize = 16 * 1024;
 /// The largest buffer without a memory permit: one that fits the latest requests.
 const BUFFER_MAX: usize = 64 * 1024;
-/// A read that leaves room in the buffer has emptied the socket, which saves the read that would
-/// say so. Reading more would take in, and copy, more of the request that follows.
+/// A short read shows that the socket is drained, which saves a system call. More slack would read,
+/// and later copy, more of the next request.
 const SLACK: usize = 1;
 /// With less room than this, a read is not worth its system call.
 const SPARE_MIN: usize = 512;
-/// Requests below this are copied.
+/// Requests below this size are copied.
 const COPY_BELOW: usize = 1024;
-/// Requests below this part of the buffer are copied.
+/// Requests smaller than the buffer's capacity divided by this are copied.
 const COPY_BELOW_PART: usize = 16;
-/// The length before each request.
+/// The size of the length prefix.
 pub(crate) const PREFIX: usize = 4;
 /// API key and version, first in each header.
 const KEY_AND_VERSION: usize = 4;
@@ -54,12 +54,12 @@ pub(crate) struct Input {
     buffer: BytesMut,
     /// The capacity the buffer was made with.
     capacity: usize,
-    /// The longest of the latest requests, with its length prefix; it shrinks over time.
+    /// A decaying maximum of recent request sizes, including the length prefix.
     usual: usize,
 }
 
 impl Input {
-    /// The first four bytes, if there are as many.
+    /// The first four bytes, once they have arrived.
     pub(crate) fn prefix(&self) -> Option<[u8; PREFIX]> {
         self.buffer.first_chunk().copied()
     }
@@ -131,8 +131,7 @@ impl Input {
         read
     }
 
-    /// Makes room for a request of `total` bytes with its prefix or, if that is 0, for the next
-    /// bytes.
+    /// Makes room for a request of `total` bytes with its prefix; 0 if the size is unknown.
     fn make_room(&mut self, total: usize) {
         let spare = self.buffer.capacity() - self.buffer.len();
         let enough = match total {
@@ -143,12 +142,12 @@ impl Input {
             return;
         }
         self.capacity = if total > BUFFER {
-            // With the head of the next request, that one too is read straight into its own buffer.
+            // Include the next request's head, so that it too is read straight into its own buffer.
             total + PREFIX + KEY_AND_VERSION + SLACK
         } else if self.usual <= BUFFER_MAX {
             (self.usual + SLACK).max(BUFFER)
         } else if total == 0 {
-            // What comes is probably large, and all that is read before its length is known is copied.
+            // Expect a large request: all bytes read before its size is known must be copied.
             2 * SPARE_MIN
         } else {
             BUFFER

@@ -1,13 +1,12 @@
 //! Listeners, framing, ordered replies, limits.
 //!
-//! A [`Server`] takes connections in on its named listeners and gives every request to a
-//! [`Handler`]. A connection is one task on one data thread. Its loop cuts frames from the socket,
-//! calls the handler strictly in the order of the requests, parks what has to wait, and sends the
-//! replies in the order of the requests.
+//! A [`Server`] accepts connections on its named listeners and passes every request to a
+//! [`Handler`]. A connection is one task on one data thread. Its loop reads frames, calls the
+//! handler strictly in request order, parks pending requests, and sends the replies in order.
 //!
-//! Bounds: a frame is read only when the shared budget has room for it ([`Limits`]); a connection
-//! has a bounded number of requests under way and takes no new one while its replies are not
-//! sent; connections are counted in total, per listener, per address and per second.
+//! Limits: a frame is read only when the shared budget has room for it ([`Limits`]). A connection
+//! has a bounded number of requests in flight and reads no more while its replies cannot be sent.
+//! Connections are limited in total, per listener, per IP address and per second.
 
 mod accept;
 mod admission;

@@ -1,4 +1,4 @@
-//! What a server listens on.
+//! Listener configuration.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -8,26 +8,24 @@ use std::sync::Arc;
 /// A named listener to start.
 #[derive(Clone, Debug)]
 pub struct ListenerSpec {
-    /// Its name, as in `listeners`.
+    /// The name in `listeners`.
     pub name: String,
-    /// What it speaks.
     pub protocol: SecurityProtocol,
     /// The keys for SSL and SASL_SSL.
     pub tls: Option<Arc<tls::Acceptor>>,
-    /// Where it listens; port 0 takes a free one.
+    /// The bind address; port 0 picks a free port.
     pub address: SocketAddr,
-    /// Bounds of its own.
     pub limits: ListenerLimits,
-    /// Connections that wait while none is accepted (`socket.listen.backlog.size`).
+    /// The length of the accept queue (`socket.listen.backlog.size`).
     pub backlog: u32,
-    /// `socket.receive.buffer.bytes`; `None` leaves it to the system.
+    /// `socket.receive.buffer.bytes`; `None` uses the OS default.
     pub receive_buffer: Option<usize>,
-    /// `socket.send.buffer.bytes`; `None` leaves it to the system.
+    /// `socket.send.buffer.bytes`; `None` uses the OS default.
     pub send_buffer: Option<usize>,
 }
 
 impl ListenerSpec {
-    /// A listener with Kafka's default backlog and no bounds of its own.
+    /// A listener with Kafka's default backlog and no limits of its own.
     #[must_use]
     pub fn new(name: &str, protocol: SecurityProtocol, address: SocketAddr) -> Self {
         Self {
@@ -43,17 +41,15 @@ impl ListenerSpec {
     }
 }
 
-/// The bounds of one listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerLimits {
     /// Connections at a time (`listener.name.X.max.connections`). Above it none is accepted.
     pub connections_max: usize,
     /// Connections per second (`listener.name.X.max.connection.creation.rate`). Further ones wait.
-    /// `i32::MAX` is no bound, 0 lets none in.
+    /// `i32::MAX` is unlimited, 0 accepts none.
     pub connection_creation_rate: u32,
-    /// Whether the bound on all listeners does not stop this one, as it is for the listener that
-    /// brokers use among themselves if it is not the only one. Instead the connection that was
-    /// idle longest on another listener is closed.
+    /// Whether the listener is exempt from the total limit, as the inter-broker listener is unless
+    /// it is the only one. The longest-idle connection of another listener is closed instead.
     pub protected: bool,
 }
 
@@ -67,10 +63,10 @@ impl Default for ListenerLimits {
     }
 }
 
-/// How a listener protects what goes over it.
+/// The encryption and authentication of a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecurityProtocol {
-    /// Not at all.
+    /// No encryption or authentication.
     Plaintext,
     /// TLS.
     Ssl,
@@ -80,7 +76,7 @@ pub enum SecurityProtocol {
     SaslSsl,
 }
 
-/// A name that is none of Kafka's security protocols.
+/// A name that is not a Kafka security protocol.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a valid security protocol; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
 pub struct UnknownSecurityProtocol(pub String);
@@ -88,7 +84,7 @@ pub struct UnknownSecurityProtocol(pub String);
 impl FromStr for SecurityProtocol {
     type Err = UnknownSecurityProtocol;
 
-    /// In capitals or not, as Kafka takes it.
+    /// Case-insensitive, as in Kafka.
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         match name.to_ascii_uppercase().as_str() {
             "PLAINTEXT" => Ok(Self::Plaintext),

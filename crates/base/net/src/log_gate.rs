@@ -18,7 +18,7 @@ struct State {
 const PERIOD: Duration = Duration::from_secs(1);
 
 impl LogGate {
-    /// If a line may be written now: the number of lines left out since the last one.
+    /// Returns the number of lines suppressed since the last one, or `None` to suppress this one.
     pub(crate) fn pass(&self, clock: &Clock) -> Option<u64> {
         let now = clock.now();
         let mut state = self.0.lock();

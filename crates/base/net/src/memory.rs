@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
-/// The memory budget for requests. Connections that wait for it get it in their order.
+/// The memory budget for requests. Waiting connections are served in FIFO order.
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
     permits: Arc<Semaphore>,
@@ -33,7 +33,7 @@ impl RequestMemory {
         self.capacity - self.permits.available_permits()
     }
 
-    /// Takes the free part of `bytes`, without waiting.
+    /// Reserves as much of `bytes` as is free, without waiting.
     pub(crate) fn take_free(self: &Arc<Self>, bytes: usize) -> ExtraMemory {
         let taken = self.permits.forget_permits(self.charge(bytes) as usize);
         ExtraMemory { memory: Arc::clone(self), taken }
@@ -42,12 +42,12 @@ impl RequestMemory {
     /// The bytes that a request is charged. One longer than the whole budget is charged all of it,
     /// so it waits until no other request has any.
     fn charge(&self, bytes: usize) -> u32 {
-        // The capacity fits.
+        // The capacity fits in a `u32`.
         bytes.min(self.capacity) as u32
     }
 }
 
-/// Memory of the budget for requests; dropping it gives it back.
+/// A reservation of request memory, released on drop.
 #[derive(Debug)]
 pub struct ExtraMemory {
     memory: Arc<RequestMemory>,
@@ -60,7 +60,7 @@ impl Drop for ExtraMemory {
     }
 }
 
-/// The part of the budget that one connection has; dropping it gives it back.
+/// The request memory that one connection has reserved, released on drop.
 pub(crate) struct Held {
     memory: Arc<RequestMemory>,
     bytes: u32,
@@ -107,7 +107,6 @@ impl Held {
         self.waiting.is_some()
     }
 
-    /// The bytes that it has reserved.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes as usize
     }
@@ -118,7 +117,7 @@ impl Held {
         }
     }
 
-    /// Gives back what a request was charged.
+    /// Releases the memory that a request was charged.
     pub(crate) fn give(&mut self, charge: u32) {
         self.bytes -= charge;
         self.memory.permits.add_permits(charge as usize);
@@ -140,7 +139,7 @@ pub(crate) struct ReplyMemory {
     capacity: usize,
     /// Notified when the budget is no longer exceeded.
     relieved: Arc<Notify>,
-    /// Notified when it is exceeded.
+    /// Notified when the budget is exceeded.
     short: Arc<Notify>,
 }
 
@@ -157,7 +156,7 @@ impl ReplyMemory {
         self.stuck.load(Ordering::Relaxed)
     }
 
-    /// Replaces the number of bytes that one connection has waiting.
+    /// Updates the bytes of unsent replies that one connection holds.
     pub(crate) fn change(&self, before: usize, after: usize) {
         if after > before {
             let sum = self.stuck.fetch_add(after - before, Ordering::Relaxed) + (after - before);

@@ -30,8 +30,7 @@ pub(crate) struct Shard {
     joined: Notify,
 }
 
-/// The entry of a connection in the list of its thread and in the count of all connections, until
-/// it is dropped.
+/// Keeps a connection in its thread's list and in the connection counts until dropped.
 #[derive(Debug)]
 pub(crate) struct Registration {
     pub(crate) shard: Arc<Shard>,
@@ -58,7 +57,7 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // A thread that sees the connection gone may already count on its place.
+        // Release the slot first: a thread that sees the connection gone may expect it to be free.
         drop(self.admitted.take());
         self.shard.members().remove(&self.id);
         self.shard.count.fetch_sub(1, Ordering::Relaxed);
@@ -73,33 +72,32 @@ pub(crate) struct Member {
     pub(crate) moved: Counter,
     /// A request is waiting, so the connection is silent because of the server.
     pub(crate) waiting: AtomicBool,
-    /// Bytes of request memory that it holds until the client does its part: sends the rest of a
-    /// request, or reads the replies before it.
+    /// Bytes of request memory held until the client completes a request or reads its replies.
     pub(crate) requests_held: AtomicUsize,
-    /// Bytes of reply memory that it holds until the client reads the replies.
+    /// Bytes of reply memory held until the client reads its replies.
     pub(crate) replies_held: AtomicUsize,
     task: OnceLock<Task<()>>,
     pace: Mutex<Pace>,
 }
 
-/// The progress of a connection at the timer's last look.
+/// The progress of a connection at the timer's last check.
 #[derive(Debug, Default)]
 struct Pace {
     moved: u64,
     held: usize,
     /// The time without a byte sent or received.
     quiet: Duration,
-    /// The time in which it has held memory and moved too few bytes.
+    /// How long the connection has held memory while transferring too few bytes.
     slow: Duration,
 }
 
-/// A connection is slow if it would need longer than this many times `stall_max` to move as many
-/// bytes as it holds. A byte now and then does not keep memory from others.
+/// A connection is slow if it would need more than this many times `stall_max` to transfer as many
+/// bytes as it holds. So a client cannot hold memory by trickling bytes.
 const SLOW_FACTOR: f64 = 60.0;
 
-/// How often an idle connection is looked at before it is closed.
+/// The number of checks per idle timeout.
 const LOOKS: u32 = 16;
-/// How often connections are looked at while others wait for memory.
+/// The check interval under memory pressure.
 const PRESSURE_PERIOD: Duration = Duration::from_secs(1);
 const PERIOD_MIN: Duration = Duration::from_millis(5);
 
@@ -120,7 +118,7 @@ impl Member {
     }
 
     pub(crate) fn started(&self, task: Task<()>) {
-        // It is started once.
+        // The task is set only once.
         _ = self.task.set(task);
     }
 
@@ -130,7 +128,7 @@ impl Member {
         }
     }
 
-    /// For how long not a byte has moved.
+    /// How long the connection has been idle.
     pub(crate) fn quiet(&self) -> Duration {
         self.pace().quiet
     }
@@ -141,11 +139,10 @@ impl Member {
 }
 
 impl Pace {
-    /// Updates the progress `elapsed` after the last look; `moved` bytes have moved in all, and
-    /// `held` are held.
+    /// Records a check, `elapsed` after the last. `moved` is the total of bytes transferred.
     fn note(&mut self, moved: u64, held: usize, elapsed: Duration, stall_max: Duration) {
         let bytes = moved.wrapping_sub(self.moved);
-        // Memory that it has held for a moment only says nothing about the whole interval.
+        // Only memory held at both checks counts for the interval.
         let held_throughout = held.min(self.held) as f64;
         let share = elapsed.as_secs_f64() / (SLOW_FACTOR * stall_max.as_secs_f64());
         let is_slow = held_throughout > 0.0 && bytes as f64 <= held_throughout * share;
@@ -178,7 +175,6 @@ impl Shard {
         }
     }
 
-    /// The connections for which `matches` holds.
     pub(crate) fn select(&self, matches: impl Fn(&Member) -> bool) -> Vec<Arc<Member>> {
         self.members().values().filter(|member| matches(member)).cloned().collect()
     }
@@ -189,8 +185,8 @@ impl Shard {
 
     /// Closes idle and slow connections; sleeps while there is none.
     ///
-    /// A notice that memory is short only brings the next look nearer, and no second one is taken
-    /// before it: where memory is short, notices may come with every request.
+    /// A memory pressure notification only brings the next check forward. Further ones are ignored
+    /// until then, because every request may cause one.
     pub(crate) async fn watch(&self, shared: &Shared) {
         let mut looked = shared.env.now();
         let mut hurried = false;
@@ -200,7 +196,7 @@ impl Shard {
                 continue;
             }
             let mut short = std::pin::pin!(shared.short_of_memory.notified());
-            // Register before reading the memory in use, so that no notice is missed.
+            // Register before reading the memory in use, so that no notification is missed.
             short.as_mut().enable();
             hurried |= shared.shortage().is_any();
             let limits = shared.admission.limits();
@@ -228,7 +224,7 @@ impl Shard {
             let mut pace = member.pace();
             pace.note(member.moved.get(), requests_held + replies_held, elapsed, limits.stall_max);
             let counters = &self.counters[member.listener];
-            // Closing it has to free what others wait for.
+            // Close a connection only if that frees the kind of memory that is exhausted.
             let in_the_way = shortage.of_requests && requests_held > 0
                 || shortage.of_replies && replies_held > 0;
             if in_the_way && pace.slow >= limits.stall_max {

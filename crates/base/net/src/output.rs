@@ -9,10 +9,10 @@ use wire::{Frame, Piece};
 
 /// The capacity for pieces that an idle connection keeps, so that small replies cost no allocation.
 const KEPT_PIECES: usize = 4;
-/// The most pieces of memory in one system call.
+/// The maximum number of slices in one vectored write.
 const SLICES: usize = 32;
-/// What is in files is copied if it leaves with its surroundings in one call of this size: `sendfile`
-/// takes a call for each range, and the client wakes for each.
+/// File ranges are copied if they fit into one write of this size with the pieces before them:
+/// `sendfile` takes a system call for each range, and each wakes the client.
 const COPIED_MAX: u64 = 32 * 1024;
 
 #[derive(Debug, Default)]
@@ -52,8 +52,7 @@ impl Output {
         self.has_file
     }
 
-    /// Sends as much as the socket takes; ready when everything is sent. Calls `sent` with the
-    /// number of bytes.
+    /// Ready when everything is written. Calls `sent` with the byte count of each write.
     pub(crate) fn poll_send(
         &mut self,
         cx: &mut Context<'_>,
@@ -87,7 +86,7 @@ impl Output {
             }
             let Piece::File(range) = piece else { continue };
             let mut copy = vec![0; range.len as usize];
-            // Otherwise sending fails in the same way, and tells.
+            // If the read fails, sending the range fails too and reports the error.
             if range.source.read_range(range.offset, &mut copy).is_ok() {
                 self.memory += copy.len();
                 *piece = Piece::Bytes(copy.into());

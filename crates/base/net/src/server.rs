@@ -20,7 +20,7 @@ use crate::{Counts, Handler, Limits, ListenerLimits, ListenerSpec, SecurityProto
 pub(crate) struct Shared {
     pub(crate) env: Env,
     pub(crate) handler: Arc<dyn Handler>,
-    /// As they were at the start, for what does not change while running.
+    /// The limits at startup. Use only those that cannot change at runtime.
     pub(crate) limits: Limits,
     pub(crate) listeners: Vec<Arc<str>>,
     /// The keys of each listener that speaks TLS.
@@ -32,7 +32,7 @@ pub(crate) struct Shared {
     /// Notified when the memory of either kind is exceeded.
     pub(crate) short_of_memory: Arc<Notify>,
     pub(crate) gate: LogGate,
-    /// Has one more user for each connection that is refused and not closed yet.
+    /// Each rejected connection that is still open holds a clone.
     pub(crate) refused: Arc<()>,
     shards: Vec<Arc<Shard>>,
     next_id: AtomicU64,
@@ -51,7 +51,7 @@ impl Shortage {
     }
 }
 
-/// Listeners that have their ports but accept no connection yet.
+/// Listeners that are bound but do not accept connections yet.
 pub struct BoundServer {
     env: Env,
     executors: Vec<Executor>,
@@ -80,11 +80,9 @@ pub struct Meter(Arc<Shared>);
 /// The counters of one listener on one data thread.
 #[derive(Clone, Debug)]
 pub struct ThreadCounts {
-    /// The listener.
     pub listener: Arc<str>,
-    /// The number of the thread among those of the server.
+    /// The index of the data thread.
     pub thread: usize,
-    /// What happened.
     pub counts: Counts,
 }
 
@@ -105,7 +103,7 @@ impl Meter {
         listeners.flat_map(of_listener).collect()
     }
 
-    /// The requests that were answered, by API.
+    /// The times of completed requests, by API.
     #[must_use]
     pub fn request_times(&self) -> Vec<RequestTimes> {
         let mut sums = Vec::new();
@@ -121,17 +119,15 @@ impl Meter {
 }
 
 impl Server {
-    /// A reader for the counters of the server.
     #[must_use]
     pub fn meter(&self) -> Meter {
         Meter(Arc::clone(&self.shared))
     }
 
-    /// Takes the ports of all listeners. With several data threads each gets a socket of its own on
-    /// every port.
+    /// Binds all listeners. Each data thread gets its own socket on every port.
     ///
     /// # Errors
-    /// A listener asks for TLS without a key, or its address cannot be listened on.
+    /// A TLS listener has no key, or an address cannot be bound.
     pub fn bind(
         env: &Env,
         executors: &[Executor],
@@ -156,18 +152,18 @@ impl Server {
         Self::bind(env, executors, listeners)?.serve(limits, handler).await
     }
 
-    /// Answers clients, those included that have connected since [`BoundServer::listen`].
+    /// Starts accepting connections, including those queued since [`BoundServer::listen`].
     pub fn accept(&self) {
         self.accepts.send_replace(true);
     }
 
-    /// The listeners' names and addresses, with the ports that were taken.
+    /// The listeners' names and bound addresses.
     #[must_use]
     pub fn addresses(&self) -> &[(String, SocketAddr)] {
         &self.addresses
     }
 
-    /// Connections at present.
+    /// The number of open connections.
     #[must_use]
     pub fn connections(&self) -> usize {
         self.shared.shards.iter().map(|shard| shard.count()).sum()
@@ -192,15 +188,14 @@ impl Server {
         (0..self.shared.listeners.len()).map(sum).collect()
     }
 
-    /// Replaces the bounds on connections and idleness; those on memory and requests stay as they
-    /// were at the start. Connections above a lowered total are closed, the longest idle ones
-    /// first, except on protected listeners.
+    /// Updates the connection limits and the idle timeout, but not memory or request limits. Closes
+    /// connections above the new total, longest idle first, except on protected listeners.
     pub fn set_limits(&self, limits: Limits) {
         self.shared.admission.set_limits(limits);
         self.shared.close_excess();
     }
 
-    /// Replaces the bounds of the listener of that index.
+    /// Replaces the limits of the listener at that index.
     pub fn set_listener_limits(&self, listener: usize, limits: ListenerLimits) {
         self.shared.admission.set_listener_limits(listener, limits);
     }
@@ -211,7 +206,7 @@ impl Server {
         self.shared.tls.get(listener)?.as_ref()
     }
 
-    /// Accepts no more connections; existing ones go on.
+    /// Stops accepting connections; existing ones stay open.
     pub fn stop_accepting(&self) {
         for acceptor in &self.acceptors {
             acceptor.abort();
@@ -256,7 +251,7 @@ fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartErr
             .network()
             .bind(address, &options)
             .map_err(|source| StartError::Listen { listener: spec.name.clone(), source })?;
-        // The first one decides the port.
+        // With port 0, the first socket picks the port for the others.
         address = port.address();
         ports.push(port);
     }
@@ -264,7 +259,7 @@ fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartErr
 }
 
 impl BoundServer {
-    /// The listeners' names and addresses, with the ports that were taken.
+    /// The listeners' names and bound addresses.
     #[must_use]
     pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
         let address = |bound: &Bound| (bound.spec.name.clone(), bound.ports[0].address());
@@ -274,7 +269,7 @@ impl BoundServer {
     /// Accepts connections within `limits` and gives their requests to `handler`.
     ///
     /// # Errors
-    /// An address cannot be listened on after all.
+    /// Listening on a bound address fails.
     pub async fn serve(
         self,
         limits: Limits,
@@ -285,7 +280,7 @@ impl BoundServer {
         Ok(server)
     }
 
-    /// Lets clients connect. They wait for an answer until [`Server::accept`] is called.
+    /// Starts listening. Connections wait in the backlog until [`Server::accept`] is called.
     ///
     /// # Errors
     /// As [`serve`](Self::serve).
@@ -350,7 +345,7 @@ impl BoundServer {
     }
 }
 
-/// Listens on the thread that will accept, and leaves a task there that accepts when it may.
+/// Spawns a task on the shard's thread that listens at once, and accepts once `accepts` is true.
 async fn serve_port(
     (shared, shard): (Arc<Shared>, Arc<Shard>),
     listener: usize,
@@ -390,9 +385,8 @@ impl Shared {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The thread with the fewest connections; `own` if none has fewer. The kernel spreads
-    /// connections over the sockets of a port by their addresses, so that two busy ones may well
-    /// meet on one thread.
+    /// The thread with the fewest connections; `own` on a tie. The kernel distributes connections
+    /// over a port's sockets by address, so two busy ones can land on the same thread.
     pub(crate) fn least_loaded(&self, own: &Arc<Shard>) -> Arc<Shard> {
         let least = self.shards.iter().min_by_key(|shard| shard.count());
         match least {
@@ -401,7 +395,7 @@ impl Shared {
         }
     }
 
-    /// Closes what is above the total, the longest idle first, but nothing on protected listeners.
+    /// Closes connections above the total, longest idle first, except on protected listeners.
     pub(crate) fn close_excess(&self) {
         let excess = self.admission.excess();
         if excess == 0 {

@@ -14,24 +14,23 @@ const VERSIONS: usize = 32;
 /// The stages of a request, with Kafka's names (`RequestMetrics`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// From its last byte until it is looked at.
+    /// From the request's last byte until the handler is called.
     RequestQueue,
-    /// Until it is answered or waits.
+    /// Until the handler completes or first waits.
     Local,
-    /// Until it is answered.
+    /// From the handler's first wait until the response is ready.
     Remote,
-    /// While the connection is muted after the answer.
+    /// While the connection is muted after the response.
     Throttle,
-    /// Until the answers before it are in the output.
+    /// Until all earlier responses are in the output.
     ResponseQueue,
-    /// Until the socket has taken the answer.
+    /// Until the response is written to the socket.
     ResponseSend,
-    /// From its last byte until the socket has taken the answer.
+    /// From the request's last byte until the response is written to the socket.
     Total,
 }
 
 impl Stage {
-    /// All of them.
     pub const ALL: [Self; 7] = [
         Self::RequestQueue,
         Self::Local,
@@ -43,18 +42,17 @@ impl Stage {
     ];
 }
 
-/// The requests of one API that a server has answered.
+/// The completed requests of one API.
 #[derive(Clone, Debug)]
 pub struct RequestTimes {
-    /// The API's key.
     pub api_key: i16,
     /// The number of requests, by version.
     pub versions: Vec<(i16, u64)>,
-    /// How long they took, in microseconds, in the order of [`Stage::ALL`].
+    /// Durations in microseconds, in the order of [`Stage::ALL`].
     pub stages: [Distribution; Stage::ALL.len()],
 }
 
-/// The requests that a data thread has answered. APIs without requests take no memory.
+/// The request times of one data thread. APIs without requests take no memory.
 #[derive(Debug)]
 pub(crate) struct Times(Box<[OnceLock<Box<Api>>]>);
 
@@ -69,21 +67,21 @@ struct Api {
 pub(crate) struct Timeline {
     pub(crate) api_key: i16,
     pub(crate) api_version: i16,
-    /// Its last byte was received.
+    /// When the last byte was received.
     pub(crate) arrived: Instant,
-    /// The handler got it.
+    /// When the handler was called.
     pub(crate) called: Instant,
-    /// The handler has reached its first wait, or its end.
+    /// When the handler completed or first waited.
     pub(crate) parked: Instant,
-    /// Its answer is ready.
+    /// When the response was ready.
     pub(crate) answered: Instant,
 }
 
-/// A request whose answer is being sent.
+/// A request whose response is being sent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leaving {
     pub(crate) line: Timeline,
-    /// Its answer was put into the output.
+    /// When the response was put into the output.
     pub(crate) turn: Instant,
     pub(crate) mute: Duration,
 }
@@ -95,7 +93,7 @@ impl Default for Times {
 }
 
 impl Times {
-    /// Counts a request whose answer was sent. To be called on the thread that owns this only.
+    /// Records a request whose response was sent. Call only on the owning thread.
     pub(crate) fn record(&self, leaving: &Leaving, sent: Instant) {
         let Leaving { line, turn, mute } = leaving;
         let Some(slot) = usize::try_from(line.api_key).ok().and_then(|key| self.0.get(key)) else {
@@ -120,7 +118,7 @@ impl Times {
         }
     }
 
-    /// Adds what was counted to `sums`, which are by key.
+    /// Adds the recorded times to `sums`, which is sorted by API key.
     pub(crate) fn add_to(&self, sums: &mut Vec<RequestTimes>) {
         for (key, slot) in self.0.iter().enumerate() {
             let Some(api) = slot.get() else { continue };

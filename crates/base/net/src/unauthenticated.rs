@@ -1,6 +1,6 @@
-//! Connections whose clients have not said who they are yet, where they have to.
+//! Connections that have yet to authenticate.
 //!
-//! They are bounded by themselves, so that strangers cannot take the places of others.
+//! They have a limit of their own, so that they cannot crowd out authenticated clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::open_connections::Member;
 
-/// By the ids of connections, which grow.
+/// Unauthenticated connections by ID, and so oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Strangers(Mutex<BTreeMap<u64, Arc<Member>>>);
 
-/// The place of one of them. Dropping it gives it back.
+/// Counts a connection as unauthenticated until dropped.
 #[derive(Debug)]
 pub(crate) struct Slot<'a> {
     strangers: &'a Strangers,
@@ -21,8 +21,7 @@ pub(crate) struct Slot<'a> {
 }
 
 impl Strangers {
-    /// Gives a connection a place. If there are more than `max`, the one that has waited longest is
-    /// closed; returns whether that was so.
+    /// Adds a connection. If there are more than `max`, closes the oldest and returns true.
     pub(crate) fn enter(&self, id: u64, member: &Arc<Member>, max: usize) -> (Slot<'_>, bool) {
         let mut waiting = self.lock();
         waiting.insert(id, Arc::clone(member));

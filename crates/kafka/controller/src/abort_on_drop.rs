@@ -1,4 +1,4 @@
-//! A task that ends with its handle.
+//! A task that is aborted when its handle is dropped.
 
 use env::Task;
 

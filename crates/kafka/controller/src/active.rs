@@ -17,21 +17,21 @@ const RECORDS_PER_BATCH_MAX: usize = 10_000;
 
 /// Why nothing was appended.
 pub(crate) enum AppendFailure {
-    /// This node does not lead any more; somebody else has to be asked.
+    /// This node is no longer the quorum leader.
     NotLeader,
-    /// The quorum node has stopped, and this one with it.
+    /// The quorum node has stopped, so the controller stops too.
     Stopped,
     /// The records cannot be written.
     Impossible(Error),
 }
 
-/// What is answered when the image has reached an offset.
+/// A response that is deferred until the published image reaches `offset`.
 struct Waiting {
     offset: i64,
     answer: Answer,
 }
 
-/// The machine, and what waits for its records to be committed.
+/// The state machine, and the responses that wait for its records to be committed.
 pub(crate) struct Active {
     pub(crate) epoch: i32,
     pub(crate) machine: Controller,
@@ -56,7 +56,6 @@ impl Active {
         Self { epoch, machine, quorum, last_offset, waiting: VecDeque::new() }
     }
 
-    /// What the machine has to know of the quorum.
     fn quorum_state(&self) -> QuorumState {
         let status = *self.quorum.status().borrow();
         let next_offset = status.log_end_offset.max(self.last_offset + 1);
@@ -68,8 +67,7 @@ impl Active {
         self.last_offset
     }
 
-    /// Lets a request decide, appends its records, and answers when they are committed and the image
-    /// shows them.
+    /// Runs an operation, appends its records, and responds once they are committed and published.
     pub(crate) async fn carry_out(
         &mut self,
         operation: Operation,
@@ -108,8 +106,7 @@ impl Active {
         Ok(())
     }
 
-    /// A response without records was still computed from what may not be committed yet: it waits
-    /// for whatever waits now.
+    /// Even a response without records waits for earlier ones: it may reflect uncommitted state.
     fn answer_when_committed(&mut self, answer: Answer) {
         if self.shown_offset() >= self.last_offset {
             answer(Ok(()));
@@ -118,12 +115,12 @@ impl Active {
         }
     }
 
-    /// Everything up to here is committed and shown.
+    /// The offset up to which records are committed and published.
     fn shown_offset(&self) -> i64 {
         self.machine.image().provenance.last_contained_offset
     }
 
-    /// Appends records, in one batch if they belong together.
+    /// Appends records, in a single batch if `is_atomic`.
     pub(crate) async fn append(
         &mut self,
         records: Vec<MetadataRecord>,
@@ -166,7 +163,7 @@ impl Active {
         };
         for (offset, record) in (appended.base_offset..).zip(records) {
             if let Err(fault) = self.machine.replay(offset, record) {
-                // It was verified a moment ago, so the log and this image have parted.
+                // The record was just verified, so the log and this image have diverged.
                 error!(%fault, offset, "the controller cannot apply its own record");
                 return Err(AppendFailure::NotLeader);
             }
@@ -175,20 +172,20 @@ impl Active {
         Ok(())
     }
 
-    /// Answers what waited for records that the image shows now.
+    /// Sends the responses whose records are in the newly published image.
     pub(crate) fn shown(&mut self, image: &Image) {
         let offset = image.provenance.last_contained_offset;
         while let Some(waiting) = self.waiting.pop_front_if(|waiting| waiting.offset <= offset) {
             (waiting.answer)(Ok(()));
         }
-        // Nothing is under way: what the machine knows is what the image says.
+        // No records are in flight, so the state machine's image equals the published one.
         if offset >= self.last_offset {
             self.last_offset = offset;
             self.machine.share(image);
         }
     }
 
-    /// The epoch is over: nobody knows what becomes of what was not committed.
+    /// Ends the epoch and fails pending requests. The outcome of their records is unknown.
     pub(crate) fn end(self, leader: Option<i32>) {
         for waiting in self.waiting {
             (waiting.answer)(Err(not_controller(leader)));
@@ -196,7 +193,7 @@ impl Active {
     }
 }
 
-/// Another controller has to be asked, in Kafka's words.
+/// The NOT_CONTROLLER error with Kafka's message.
 pub(crate) fn not_controller(leader: Option<i32>) -> Error {
     let text = match leader {
         Some(id) => format!("The active controller appears to be node {id}."),
@@ -205,7 +202,7 @@ pub(crate) fn not_controller(leader: Option<i32>) -> Error {
     Error::new(Reason::NotController, text)
 }
 
-/// Draws from the environment.
+/// Adapts the environment's random number generator to the state machine.
 pub(crate) struct Dice<'a>(pub(crate) &'a env::Random);
 
 impl metadata::controller::Random for Dice<'_> {

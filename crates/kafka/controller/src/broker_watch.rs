@@ -1,18 +1,19 @@
 //! Fences a failed broker before its session expires.
 //!
-//! Every controller keeps a connection to each active broker. When a process ends, the kernel
-//! closes its connections and refuses new ones. The active controller then fences the broker
-//! without waiting for its session to expire, and takes it back as soon as it is started again. All
-//! controllers watch, so that the next active one knows it, too.
+//! Every controller keeps a connection to each active broker. When a process exits, the kernel
+//! closes its connections and refuses new ones. The active controller then fences the broker at
+//! once, and lets it register again as soon as it restarts. Standby controllers watch too, so that
+//! they know of the exit after a failover.
 //!
-//! Apache Kafka's controllers do not watch. Where one of them is the active controller, this node tells
-//! it: it asks in the ended broker's name to be fenced, as a broker may do with a heartbeat.
+//! Apache Kafka's controllers do not watch brokers. If one of them is active, this node sends it a
+//! heartbeat with `want_fence` on behalf of the exited broker.
 //!
-//! A host without power or network closes nothing, and neither does a process that hangs. The active
-//! controller fences such a broker once the failure detector has confirmed its silence. The detector
-//! needs pings, and a majority of at least two voters. Without them, the active controller connects to
-//! a broker that has sent no heartbeat for a third of `broker.session.timeout.ms`, and fences it if that
-//! fails. A broker that this node has never reached or heard is left to its session timeout.
+//! A host without power or network closes nothing, and neither does a process that hangs. The
+//! active controller fences such a broker once the failure detector has confirmed its silence. The
+//! detector needs pings, and a majority of at least two voters. Without them, the active controller
+//! connects to a broker that has sent no heartbeat for a third of `broker.session.timeout.ms`, and
+//! fences it if that fails. A broker that this node has never reached or heard from is left to its
+//! session timeout.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,27 +33,26 @@ use crate::abort_on_drop::AbortOnDrop;
 use crate::handle::Handle;
 use crate::liveness::Liveness;
 
-/// Pause before the next look at a broker whose process has ended.
+/// The interval between checks of a broker whose process has exited.
 const ENDED_PAUSE: Duration = Duration::from_millis(50);
-/// Pause before the next try to connect, doubling up to [`BACKOFF_MAX`].
+/// The reconnect backoff, doubling up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// An active controller that watches brokers itself has fenced an ended one within this time.
+/// An active controller that watches brokers itself fences an exited one within this time.
 const FENCED_AFTER: Duration = Duration::from_millis(300);
-/// After it was told, the active controller has this long until it is told again.
+/// The delay before the active controller is notified again.
 const TOLD_PAUSE: Duration = Duration::from_secs(2);
-/// The version of BrokerHeartbeat that is sent for an ended broker.
 const HEARTBEAT_VERSION: i16 = 0;
-/// A silent broker has this long to answer on a new connection.
+/// The timeout for probing a silent broker with a new connection.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
-/// Pause until a silent broker that answers is asked again.
+/// The interval between probes of a silent broker.
 const ASK_PAUSE: Duration = Duration::from_secs(1);
 /// A closed connection is reported for this long, in case this node becomes the active controller.
 const REPORT_MAX: Duration = Duration::from_secs(10);
 
-/// The offset in a heartbeat that another node sends in the name of a broker whose process has ended. No
-/// broker has read up to there. Without it the heartbeat would count as a sign of life, which keeps the
-/// next process of the broker out until its session expires.
+/// Marks a heartbeat that another node sends on behalf of an exited broker; never a real offset. An
+/// unmarked heartbeat would renew the session, and the restarted broker could not register until
+/// that expires.
 pub const OFFSET_OF_ENDED_BROKER: i64 = -2;
 
 /// One registration of a broker: its id and epoch.
@@ -61,13 +61,12 @@ type Registration = (i32, i64);
 /// Watches the processes of brokers for the active controller.
 #[derive(Clone, Debug)]
 pub struct BrokerWatch {
-    /// Clock and tasks.
     pub env: Env,
-    /// The way to the brokers.
+    /// Connections to the brokers.
     pub peers: Peers,
     /// The controller of this node.
     pub controller: Handle,
-    /// The way to the active controller, which may be another node's.
+    /// Sends requests to the active controller, which may be on another node.
     pub active: Arc<dyn ToController>,
     pub liveness: Liveness,
 }
@@ -119,7 +118,7 @@ impl BrokerWatch {
         }
     }
 
-    /// Fences the broker when its process ends.
+    /// Fences the broker when its process exits.
     async fn watch_process(
         &self,
         registration: Registration,
@@ -187,7 +186,7 @@ impl BrokerWatch {
         }
     }
 
-    /// Fences a broker whose process has ended. This task ends as soon as the metadata shows it.
+    /// Fences an exited broker. The task is aborted once the metadata shows the broker as fenced.
     async fn fence(&self, registration: Registration) {
         if self.controller.fence_ended_broker(registration).await {
             return;
@@ -195,7 +194,7 @@ impl BrokerWatch {
         let mut status = self.controller.quorum().status();
         tokio::select! {
             biased;
-            // The next try is this node's own.
+            // This node became the leader, and fences the broker itself on the next attempt.
             _ = status.wait_for(|status| status.is_leader) => {}
             () = self.tell_active_controller(registration) => {}
         }
@@ -213,13 +212,12 @@ impl BrokerWatch {
         let context = RequestContext::of_this_node(HEARTBEAT_VERSION);
         if self.active.send(request.into(), context).await.is_ok() {
             info!(broker = id, "notified the active controller that a broker's process has exited");
-            // At Apache Kafka's controller each of these requests keeps the broker's next process out.
+            // At an Apache Kafka controller, each such heartbeat delays the next registration.
             self.env.sleep(TOLD_PAUSE).await;
         }
     }
 
-    /// Something listens at the broker's address again. That can be the same process, or the next
-    /// one.
+    /// Reports a disconnect after reconnecting, whether to the same process or a restarted one.
     async fn report_disconnect(&self, (id, epoch): Registration) {
         let until = self.env.now() + REPORT_MAX;
         while !self.controller.note_disconnect(id, epoch).await && self.env.now() < until {
@@ -242,17 +240,16 @@ fn active_brokers(controller: &Handle, image: &Image) -> BTreeMap<Registration, 
 }
 
 impl Handle {
-    /// Fences a broker whose process has ended. Returns false if this node is not the active
-    /// controller.
+    /// Fences an exited broker. Returns false if this node is not the active controller.
     async fn fence_ended_broker(&self, registration: Registration) -> bool {
-        // With any other error the broker has registered again.
+        // Any other error means that the broker has registered again.
         !self
             .fence_ended(registration)
             .await
             .is_err_and(|error| error.reason == Reason::NotController)
     }
 
-    /// Fences a broker whose process has ended, and lets its next process register at once.
+    /// Fences an exited broker, and lets its next process register at once.
     pub(crate) async fn fence_ended(&self, (id, epoch): Registration) -> Result<(), Error> {
         let fenced = self.ask(None, move |ctx| {
             let decision = ctx.machine.fence_ended_broker(id, epoch)?;
@@ -264,7 +261,7 @@ impl Handle {
         fenced.await
     }
 
-    /// Fences a broker if the suspect is its process, and no heartbeat has come since its last ping.
+    /// Fences a broker if the suspect is its process and has sent no heartbeat since its last ping.
     async fn fence_silent(&self, (id, epoch): Registration, suspect: Suspect) {
         let fenced = self.ask(None, move |ctx| {
             let registered = ctx.machine.image().cluster.broker(id);
@@ -279,12 +276,11 @@ impl Handle {
             }
             Ok(decision)
         });
-        // With an error another node is the active controller, or the broker has registered again.
+        // An error means that this controller is not active, or the broker has registered again.
         let _ = fenced.await;
     }
 
-    /// Returns how much longer a broker may stay silent before it has to be asked; `None` if this
-    /// node does not know.
+    /// How much longer a broker may stay silent before it is probed; `None` if unknown.
     async fn silence_left(&self, (id, epoch): Registration) -> Option<Duration> {
         let asked = self.ask(None, move |ctx| {
             let left = ctx.machine.unreachable_broker_has_left(id, epoch, ctx.arrived);
@@ -293,7 +289,7 @@ impl Handle {
         asked.await.ok().flatten().map(Duration::from_millis)
     }
 
-    /// Fences a broker that did not answer, unless a heartbeat has come meanwhile.
+    /// Fences a broker that failed its probe, unless a heartbeat has arrived meanwhile.
     async fn fence_unreachable(&self, (id, epoch): Registration) {
         let fenced = self.ask(None, move |ctx| {
             let decision = ctx.machine.fence_unreachable_broker(id, epoch, ctx.arrived)?;
@@ -305,7 +301,7 @@ impl Handle {
             }
             Ok(decision)
         });
-        // With an error another node is the active controller, or the broker has registered again.
+        // An error means that this controller is not active, or the broker has registered again.
         let _ = fenced.await;
     }
 

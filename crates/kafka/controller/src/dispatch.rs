@@ -1,4 +1,4 @@
-//! From a request to its handler: the only place that knows which API goes where.
+//! Dispatches requests: the only place that maps APIs to handlers.
 
 use requests::Operation::{Alter, ClusterAction, Describe};
 use requests::{
@@ -9,23 +9,22 @@ use wire::{ApiKey, Request, Response};
 
 use crate::handle::Handle;
 
-/// Lists every API a controller listener serves: what answers it, and the permissions it needs.
+/// Lists every API that a controller listener serves, with its handler and required permissions.
 /// Versions are those of the API's definition.
 ///
-/// What is not in this table is neither advertised nor answered (kafka-apis 11).
+/// An API that is not in this table is neither advertised nor served (kafka-apis 11).
 macro_rules! served {
     (
         ($controller:ident, $context:ident, $request:ident)
         here { $($api:ident => $answer:expr, $rights:expr;)* }
         by_quorum { $($quorum:ident => $quorum_rights:expr;)* }
     ) => {
-        /// The APIs that a controller listener answers.
+        /// The APIs that a controller listener serves.
         pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$api,)* $(ApiKey::$quorum,)*];
 
         impl Handle {
-            /// Answers a request of any API that controller listeners serve, if its sender has the
-            /// permissions for it. `None` for an API that is not served: the connection is closed
-            /// then.
+            /// Authorizes and handles a request. Returns `None` if the API is not served or the
+            /// quorum fails to handle it; the connection is then closed.
             pub async fn handle(
                 &self,
                 $context: &RequestContext,

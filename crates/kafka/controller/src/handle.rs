@@ -1,4 +1,4 @@
-//! The controller as others on the node use it.
+//! The controller's interface to the rest of the node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ use crate::operation::{Context, QueuedRequest, operation};
 use crate::publisher::Metadata;
 use crate::task::ControllerTask;
 
-/// Requests in the controller's queue; senders of more wait until there is room.
+/// The capacity of the controller's queue. Senders wait while it is full.
 const QUEUED_REQUESTS_MAX: usize = 1_024;
 
-/// Speaks with the controller's task. Cheap to clone.
+/// Sends requests to the controller's task. Cheap to clone.
 ///
-/// Requests are answered once what they wrote is committed and this node's own image shows it. A
-/// node that is not the active controller answers NOT_CONTROLLER (kafka-semantics 221). A request
-/// that a broker has forwarded fails with [`NoController`] instead, and the broker asks the next one.
+/// A request completes once its records are committed and in this node's image. An inactive
+/// controller responds with NOT_CONTROLLER (kafka-semantics 221). A forwarded request fails with
+/// [`NoController`] instead, and the broker retries at the next active controller.
 #[derive(Clone)]
 pub struct Handle {
     shared: Arc<Shared>,
-    /// Tells whether a request through this handle found that the controller is not active.
+    /// Whether a request through this handle found the controller inactive.
     was_inactive: Arc<AtomicBool>,
 }
 
@@ -93,17 +93,14 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
-    /// The settings of this node.
     pub(crate) fn settings(&self) -> &Settings {
         &self.shared.settings
     }
 
-    /// The image of this node.
     pub(crate) fn metadata(&self) -> &Metadata {
         &self.shared.metadata
     }
 
-    /// The network, to look up names with.
     pub(crate) fn env(&self) -> &Env {
         &self.shared.env
     }
@@ -112,12 +109,11 @@ impl Handle {
         self.shared.env.network()
     }
 
-    /// The secrets of delegation tokens, if the settings allow any.
+    /// The secrets of delegation tokens, if tokens are enabled.
     pub(crate) fn token_secrets(&self) -> Option<Arc<TokenSecrets>> {
         self.shared.token_secrets.clone()
     }
 
-    /// The quorum of this node.
     pub(crate) fn quorum(&self) -> &quorum_node::Handle {
         &self.shared.quorum
     }
@@ -131,8 +127,8 @@ impl Handle {
         self.shared.quotas.mutations(&self.metadata().load(), context, strict_from)
     }
 
-    /// Answers a request that a broker passes on. If the answer would be NOT_CONTROLLER there is
-    /// none, so that the broker asks the next active controller: not every client would.
+    /// Handles a forwarded request. Fails instead of responding with NOT_CONTROLLER, so that the
+    /// broker retries at the next active controller: not every client would.
     pub(crate) async fn handle_if_active(
         &self,
         context: &RequestContext,
@@ -143,8 +139,8 @@ impl Handle {
         if own.was_inactive.load(Ordering::Relaxed) { Err(NoController) } else { Ok(response) }
     }
 
-    /// Has the controller's task decide on a request when it is its turn, and gives the response
-    /// once what was decided is committed and shown.
+    /// Queues `decide` for the controller's task, and returns its response once its records are
+    /// committed and published.
     pub(crate) async fn ask<T: Send + 'static>(
         &self,
         timeout_ms: Option<i32>,
@@ -155,7 +151,7 @@ impl Handle {
         let timeout = timeout_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or(0)));
         let deadline = timeout.map(|timeout| arrived + timeout);
         let request = QueuedRequest { arrived, deadline, operation: operation(decide, reply) };
-        // A request that nobody takes is dropped, and its reply with it.
+        // If the task has stopped, the request is dropped, which closes the reply channel.
         drop(self.shared.requests.send(request).await);
         let answer = answer.await.unwrap_or_else(|_| Err(not_controller(None)));
         if answer.as_ref().is_err_and(|error| error.reason == Reason::NotController) {

@@ -1,10 +1,10 @@
 //! The active controller: turns requests into metadata records and waits for their commit.
 //!
-//! Two tasks. The *publisher* ([`follow`]) runs on every node: it folds what the quorum commits
-//! into images and shows them, with what changed, to everybody. The *controller* ([`start`]) runs
-//! where `process.roles` has `controller`: while the node leads the quorum, requests pass through
-//! it one at a time, the machine of [`metadata::controller`] decides, the records are appended,
-//! and the answer leaves once they are committed and the node's own image shows them.
+//! Two tasks. The *publisher* ([`follow`]) runs on every node: it applies committed records to the
+//! metadata image and publishes each image with its delta. The *controller* ([`start`]) runs where
+//! `process.roles` has `controller`. While the node leads the quorum, it handles requests one at a
+//! time: the state machine of [`metadata::controller`] decides, the records are appended, and the
+//! response is sent once they are committed and in the node's own image.
 //!
 //! **Boundary.** Wire types of requests stop in `handlers`, one file per API. Nothing here decides.
 

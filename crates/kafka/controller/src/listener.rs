@@ -11,7 +11,7 @@ use requests::{Access, ClientConnection, Identity, Logins};
 use crate::handle::Handle;
 use crate::liveness::Liveness;
 
-/// Answers the requests of controller listeners.
+/// Handles the requests of controller listeners.
 pub struct ControllerHandler {
     controller: Handle,
     liveness: Liveness,
@@ -20,7 +20,6 @@ pub struct ControllerHandler {
 }
 
 impl ControllerHandler {
-    /// Answers with this controller.
     pub fn new(controller: Handle, liveness: Liveness, identity: &Identity) -> Self {
         let (config, image) = (&controller.settings().server, controller.metadata().cell());
         let access = Access::new(config, Arc::clone(&image), &identity.audit);

@@ -1,4 +1,4 @@
-//! Drives the failure detector: sends pings to the voters, and answers those of other nodes.
+//! Drives the failure detector: pings the voters, and responds to the pings of other nodes.
 //!
 //! A ping is a tagged field of ApiVersions on a controller listener, which Apache Kafka ignores.
 //! Pings are sent from a thread that does nothing else, so that neither clients nor a slow disk
@@ -25,11 +25,11 @@ use crate::active::Stopwatch;
 const INTERVAL: Duration = Duration::from_millis(PING_INTERVAL);
 /// The first version of ApiVersions with tagged fields.
 const VERSION: i16 = 3;
-/// A ping without a response for this long gives up its connection.
+/// The connection is dropped if a ping gets no response for this long.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a ping that the voter has ignored.
 const IGNORED_PAUSE: Duration = Duration::from_secs(5);
-/// The pause after a failed attempt to connect, doubling up to [`BACKOFF_MAX`].
+/// The reconnect backoff, doubling up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
@@ -58,8 +58,8 @@ enum PingEnd {
     Ignored,
 }
 
-/// Returns the timeout of a punctual node: 1.2 s by default, and longer in proportion for a user who
-/// has raised one of Kafka's own timeouts.
+/// The failure timeout for a node whose pings are on time: 1.2 s by default, and proportionally
+/// longer if the broker session timeout or the quorum fetch timeout is raised.
 fn timeout_ms(config: &ServerConfig) -> u64 {
     let ms = |value: i32| u64::try_from(value).unwrap_or(0);
     let of_session = ms(config.node.broker_session_timeout_ms) * 2 / 15;
@@ -172,7 +172,7 @@ impl Liveness {
         let mut connection = dial(&peers, &address).await;
         loop {
             match self.ping_while(env, &connection, Connection::is_open).await {
-                // Pings go on until the next connection stands, since a login can take long.
+                // Keep pinging until the new connection is ready: authentication can be slow.
                 PingEnd::Expiring => {
                     let next = tokio::select! {
                         biased;
@@ -231,7 +231,7 @@ impl Liveness {
         PingEnd::Expiring
     }
 
-    /// Answers a request if it is the ping of an authorized node.
+    /// Responds to a request if it is a ping from an authorized node.
     pub(crate) fn answer(&self, context: &RequestContext, request: &Request) -> Option<Response> {
         let Request::ApiVersions(request) = request else { return None };
         let ping = ping_in(&request.unknown_tagged_fields)?;
@@ -245,7 +245,7 @@ impl Liveness {
 
     fn heard(&self, ping: Ping) {
         let mut detector = self.detector();
-        // The clock is read under the lock, so that two threads pass it in order.
+        // Read the clock under the lock, so that the detector sees monotonic times.
         if detector.heard(ping, self.0.stopwatch.at(self.0.env.now())) {
             self.0.check_now.notify_one();
         }

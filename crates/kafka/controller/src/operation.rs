@@ -1,4 +1,4 @@
-//! Requests on their way to the controller's task, and what it does with them.
+//! Operations in the queue of the controller's task.
 
 use env::Instant;
 use metadata::controller::{Controller, Decision, Error, Millis, QuorumState};
@@ -10,35 +10,32 @@ use crate::active::Dice;
 /// A request in the controller's queue.
 pub(crate) struct QueuedRequest {
     pub(crate) arrived: Instant,
-    /// After this nobody waits for the answer.
+    /// The request times out if it is still queued after this.
     pub(crate) deadline: Option<Instant>,
     pub(crate) operation: Operation,
 }
 
-/// Decides what a request changes. If it is given an error instead of its turn, or comes to one, the
-/// request is answered with it, and there is nothing to write.
+/// Decides what a request changes. If it is passed an error or fails, it responds with that error
+/// and returns `None`.
 pub(crate) type Operation =
     Box<dyn FnOnce(Result<&mut Context<'_>, Error>) -> Option<Written> + Send>;
 
-/// Answers a request once its records are committed and shown, or could not be.
+/// Completes a request once its records are committed and published, or have failed.
 pub(crate) type Answer = Box<dyn FnOnce(Result<(), Error>) + Send>;
 
-/// What a decision has to work with.
+/// The state that an operation can use.
 pub(crate) struct Context<'a> {
     pub(crate) machine: &'a mut Controller,
     pub(crate) random: Dice<'a>,
-    /// When the request arrived.
     pub(crate) arrived: Millis,
     pub(crate) quorum: QuorumState,
-    /// To be set where the quorum has to raise `kraft.version` before the records are written; with
-    /// `true` it only says whether it could.
+    /// The `kraft.version` to upgrade to before the records are written, and `validate_only`.
     pub(crate) raise_kraft_version: Option<(i16, bool)>,
-    /// To be set to a broker in controlled shutdown: the machine has to learn the offset of the
-    /// last record written for it.
+    /// A broker in controlled shutdown: the state machine needs the offset of its last record.
     pub(crate) broker_in_shutdown: Option<i32>,
 }
 
-/// Records to append, and who is answered then.
+/// Records to append, and the callback that completes their request.
 pub(crate) struct Written {
     pub(crate) records: Vec<MetadataRecord>,
     /// Whether the records must be in one batch.
@@ -46,12 +43,12 @@ pub(crate) struct Written {
     pub(crate) answer: Answer,
 }
 
-/// Makes an operation of a decision; the response goes to `reply`.
+/// Wraps `decide` as an operation that sends its response to `reply`.
 pub(crate) fn operation<T: Send + 'static>(
     decide: impl FnOnce(&mut Context<'_>) -> Result<Decision<T>, Error> + Send + 'static,
     reply: oneshot::Sender<Result<T, Error>>,
 ) -> Operation {
-    // Nobody may be waiting for the reply any more; that is fine.
+    // Send errors are ignored: the caller may have stopped waiting.
     Box::new(move |ctx| match ctx.and_then(decide) {
         Ok(Decision { records, is_atomic, response }) => {
             let answer = move |committed: Result<(), Error>| {

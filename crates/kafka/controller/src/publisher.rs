@@ -1,4 +1,4 @@
-//! Folds what the quorum commits into images and shows them to everybody on the node.
+//! Applies committed records to the metadata image, and publishes it to the node.
 
 use std::sync::Arc;
 
@@ -10,22 +10,22 @@ use tokio::sync::mpsc;
 
 use crate::replay::{MetadataError, check_features, load_batches, load_snapshot};
 
-/// Updates that may wait for a slow subscriber; beyond that everybody waits for it.
+/// Events queued per subscriber. A full queue blocks the publisher.
 const QUEUED_EVENTS_MAX: usize = 64;
 
-/// Batches folded into one update while more are there already.
+/// The maximum number of already available batches that are merged into one update.
 const BATCHES_PER_UPDATE_MAX: usize = 1_024;
 
-/// What a subscriber learns, in order.
+/// An event for subscribers, delivered in order.
 #[derive(Clone, Debug)]
 pub enum MetadataEvent {
-    /// There is a new image. The first one leads from nothing to what is known by then.
+    /// A new image. The first update is the delta from the empty image.
     Update(Update),
-    /// Somebody else is the active controller, or nobody, or this node.
+    /// The active controller has changed, possibly to none or to this node.
     LeaderChange(LeaderChange),
 }
 
-/// Who is the active controller. If it is this node, every record before its epoch was delivered.
+/// The active controller. If it is this node, every record before its epoch was delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderChange {
     /// The epoch of the quorum.
@@ -45,27 +45,27 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    /// The place where the newest image always is.
+    /// The shared cell that always holds the latest image.
     pub fn cell(&self) -> Arc<ArcSwap<Image>> {
         Arc::clone(&self.image)
     }
 
-    /// The image now, for as long as a request takes.
+    /// Borrows the current image, for no longer than a request.
     pub fn load(&self) -> Guard<Arc<Image>> {
         self.image.load()
     }
 
-    /// The image now, to keep.
+    /// The current image, for callers that keep it.
     pub fn image(&self) -> Arc<Image> {
         self.image.load_full()
     }
 
-    /// The offset of the last record in the image, and how it moves on.
+    /// Watches the offset of the last record in the image.
     pub fn reached(&self) -> watch::Receiver<i64> {
         self.reached.clone()
     }
 
-    /// Every image from now on with what changed, and every change of the active controller.
+    /// Subscribes to every new image with its delta, and to changes of the active controller.
     ///
     /// The channel closes when the node stops. A subscriber must keep up: the metadata of the
     /// whole node waits for the slowest.
@@ -79,7 +79,7 @@ impl Metadata {
 
 /// Starts to follow the quorum.
 ///
-/// The task ends with the error for which the metadata cannot be followed any further.
+/// The task ends only on a fatal error, which it returns.
 pub fn follow(env: &Env, subscription: Subscription) -> (Metadata, Task<MetadataError>) {
     let image = Arc::new(ArcSwap::from_pointee(Image::default()));
     let (reached, watching) = watch::channel(-1);
@@ -127,13 +127,13 @@ impl Publisher {
         }
     }
 
-    /// Brings a newcomer to where everybody is.
+    /// Sends a new subscriber the current image and leader.
     async fn welcome(&mut self, newcomer: mpsc::Sender<MetadataEvent>) {
         let image = Image::clone(self.loader.image());
         let update = Update::from_snapshot(Arc::new(Image::default()), image);
         let leader = self.leader.map(MetadataEvent::LeaderChange);
         for event in std::iter::once(MetadataEvent::Update(update)).chain(leader) {
-            // One that has gone is forgotten with the next event.
+            // A closed subscriber is removed at the next event.
             let _ = newcomer.send(event).await;
         }
         self.subscribers.push(newcomer);
@@ -150,7 +150,7 @@ impl Publisher {
         }
     }
 
-    /// Folds a batch and those that are there already into one update.
+    /// Merges a batch and those already available into one update.
     async fn take_batches(&mut self, first: CommittedBatch) -> Result<(), MetadataError> {
         let mut batches = vec![first];
         let mut other = None;

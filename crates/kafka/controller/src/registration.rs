@@ -1,4 +1,4 @@
-//! Makes this node's controller known to the active one (KIP-919).
+//! Registers this node's controller with the active one (KIP-919).
 
 use std::time::Duration;
 
@@ -12,20 +12,18 @@ use wire::{Response, Str, Uuid};
 
 use crate::publisher::Metadata;
 
-/// The version of ControllerRegistration that is sent.
 const VERSION: i16 = 0;
-/// After a request the next one waits this long, doubling up to [`BACKOFF_MAX`].
+/// The retry backoff, doubling up to [`BACKOFF_MAX`].
 const BACKOFF: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
-/// How a controller introduces itself.
+/// The data that a controller registers with.
 #[derive(Clone, Debug)]
 pub struct Introduction {
-    /// The id of the node.
     pub node_id: i32,
-    /// This run of its process.
+    /// Identifies this run of the process.
     pub incarnation_id: Uuid,
-    /// Where its controller listeners are reached.
+    /// The advertised controller listeners.
     pub listeners: Vec<Listener>,
 }
 
@@ -50,14 +48,13 @@ impl Introduction {
 /// Another process has registered as this controller, after this one had.
 #[derive(Clone, Debug)]
 pub struct Displaced {
-    /// The other's first listener, as host:port.
+    /// The first listener of the other process, as host:port.
     pub address: String,
 }
 
-/// Registers this controller whenever the metadata does not show it. Returns `None` when the node
-/// stops.
+/// Registers this controller whenever the metadata lacks it. Returns `None` when the node stops.
 ///
-/// `controller` is the way to the active one.
+/// `controller` sends requests to the active controller.
 pub async fn keep_registered(
     env: &Env,
     metadata: &Metadata,
@@ -79,7 +76,7 @@ pub async fn keep_registered(
         let is_missing = !is_own && is_supported(&metadata.load());
         if is_missing && env.now() >= send_at {
             register(introduction, controller).await;
-            // After a success, too: the record may still be on its way here.
+            // Back off after a success too: the record may not be replicated here yet.
             send_at = env.now() + backoff.next(env.random());
             continue;
         }
@@ -101,7 +98,7 @@ async fn register(introduction: &Introduction, controller: &dyn ToController) {
     }
 }
 
-/// Tells whether the cluster keeps registrations of controllers.
+/// Whether the cluster's `metadata.version` supports controller registration.
 fn is_supported(image: &Image) -> bool {
     image.features.metadata_version.is_some_and(|v| v.is_controller_registration_supported())
 }

@@ -10,13 +10,13 @@ use quorum_node::{CommittedBatch, LoadedSnapshot, StoredLog};
 use wire::DecodeError;
 use wire::stored::metadata::MetadataRecord;
 
-/// Why the metadata cannot be followed any further. The node has to stop then.
+/// A fatal error in replaying the metadata log. The node has to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum MetadataError {
     /// The quorum node stopped, or could not read its log.
     #[error(transparent)]
     Quorum(#[from] quorum_node::Error),
-    /// A record that does not fit the ones before.
+    /// A record is inconsistent with earlier ones.
     #[error(transparent)]
     Load(#[from] LoadError),
     #[error(transparent)]
@@ -30,9 +30,9 @@ pub enum MetadataError {
     Decode { offset: i64, version: MetadataVersion, source: DecodeError },
 }
 
-/// Replays the metadata log in a log directory without changing it, to find what would stop the node
-/// after it has begun to write. Waits for the disk. `static_voters` is the length of
-/// `controller.quorum.voters` on a controller, and `None` on a node that is only a broker.
+/// Replays the metadata log read-only, to find errors that would stop the node after it has begun
+/// to write. Blocks on disk I/O. `static_voters` is the length of `controller.quorum.voters` on a
+/// controller, and `None` on a node that is only a broker.
 ///
 /// # Errors
 /// The log has a record or a feature level that this release cannot apply, or has lost committed

@@ -16,11 +16,9 @@ use crate::operation::QueuedRequest;
 use crate::publisher::{LeaderChange, MetadataEvent};
 use crate::timers::Timers;
 
-/// Brokers are not fenced for heartbeats that waited while one step of the task took longer than
-/// this.
+/// A longer step of the task extends broker sessions, because it delayed their heartbeats.
 const HELD_UP_MAX: Duration = Duration::from_secs(1);
 
-/// What the controller works with.
 pub(crate) struct ControllerTask {
     env: Env,
     settings: Settings,
@@ -28,10 +26,10 @@ pub(crate) struct ControllerTask {
     quorum: quorum_node::Handle,
     events: mpsc::Receiver<MetadataEvent>,
     requests: mpsc::Receiver<QueuedRequest>,
-    /// Requests that came after this node was elected, and before it is the active controller.
+    /// Requests that arrived between this node's election and its activation.
     early: VecDeque<QueuedRequest>,
     stopwatch: Stopwatch,
-    /// The newest image shown.
+    /// The latest published image.
     image: Arc<Image>,
     leader: Option<i32>,
     active: Option<Active>,
@@ -103,8 +101,7 @@ impl ControllerTask {
         }
     }
 
-    /// Gives brokers more time after a step in which the metadata log had to wait for its disk: their
-    /// heartbeats are still in the queue.
+    /// Extends broker sessions after a stall, such as a slow disk: heartbeats are still queued.
     fn excuse_brokers(&mut self, began: Instant) {
         let took = self.env.now().saturating_duration_since(began);
         if took > HELD_UP_MAX
@@ -147,7 +144,7 @@ impl ControllerTask {
         let image = Image::clone(&self.image);
         let machine = Controller::new(self.settings.clone(), image, self.stopwatch.at(now));
         self.timers.restart(now);
-        // From here on a failure gives the epoch back: see `step_down`.
+        // From here on a failure makes this node resign: see `step_down`.
         let active = self.active.insert(Active::new(change.epoch, machine, self.quorum.clone()));
         let decision = active.machine.activate(&self.bootstrap, change.is_in_transaction);
         let decision = decision.map_err(AppendFailure::Impossible)?;
@@ -157,7 +154,7 @@ impl ControllerTask {
         Ok(())
     }
 
-    /// Leaves the epoch to another leader: this node cannot write in it any more.
+    /// Resigns as the leader, because this node can no longer write in its epoch.
     async fn step_down(&mut self) {
         if let Some(active) = self.active.take() {
             warn!(epoch = active.epoch, "resigning as the active controller");
@@ -190,8 +187,8 @@ impl ControllerTask {
         done
     }
 
-    /// Tells whether this node leads the quorum and has yet to read what came before its epoch. The
-    /// end of that, or of its leadership, comes as an event.
+    /// Whether this node leads the quorum but has yet to replay the records before its epoch. An
+    /// event signals the end of the replay, or the loss of leadership.
     fn is_activating(&self) -> bool {
         self.active.is_none() && self.quorum.status().borrow().is_leader
     }
@@ -204,7 +201,7 @@ impl ControllerTask {
         [self.timers.next(), stale, return_at].into_iter().flatten().min()
     }
 
-    /// Does what is due.
+    /// Runs the periodic tasks that are due.
     async fn take_time(&mut self) -> Result<(), AppendFailure> {
         let Some(active) = &mut self.active else { return Ok(()) };
         let now = self.env.now();
@@ -240,7 +237,7 @@ impl ControllerTask {
             self.timers.removed_tokens(now);
         }
         if self.timers.is_no_op_due(now) {
-            // It tells followers how far they are behind. Without any an idle disk stays idle.
+            // No-op records let followers measure their lag. Without followers, keep the disk idle.
             if !self.quorum.status().borrow().is_alone {
                 let no_op = MetadataRecord::NoOp(NoOpRecord::default());
                 active.append(vec![no_op], true).await?;
@@ -251,7 +248,6 @@ impl ControllerTask {
     }
 }
 
-/// What the task does next.
 enum Next {
     Event(MetadataEvent),
     Request(QueuedRequest),

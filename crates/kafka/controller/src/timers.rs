@@ -1,4 +1,4 @@
-//! What the active controller does from time to time.
+//! The schedule of the active controller's periodic tasks.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use env::Instant;
 use metadata::controller::Settings;
 use requests::delegation_tokens;
 
-/// How often restarted brokers are looked at until their leaderships are back.
+/// How often restarted brokers are checked until they lead their partitions again.
 const RETURN_PERIOD: Duration = Duration::from_secs(1);
 
 /// When each of the periodic tasks is due. A period of zero means never.
 #[derive(Debug)]
 pub(crate) struct Timers {
-    /// After so long without a record one is written, so that the high watermark moves.
+    /// The idle time after which a no-op record is written, so that the high watermark advances.
     idle: Duration,
     /// How often leadership goes back to preferred replicas (kafka-semantics 61).
     balance: Duration,
@@ -56,7 +56,7 @@ impl Timers {
         }
     }
 
-    /// A new term begins.
+    /// Restarts all timers for a new epoch.
     pub(crate) fn restart(&mut self, now: Instant) {
         self.no_op_at = now + self.idle;
         self.balance_at = now + self.balance;
@@ -65,7 +65,7 @@ impl Timers {
         self.tokens_at = now + self.tokens;
     }
 
-    /// The earliest of what is to be done.
+    /// When the next periodic task is due.
     pub(crate) fn next(&self) -> Option<Instant> {
         let all = [
             (self.idle, self.no_op_at),
@@ -84,13 +84,12 @@ impl Timers {
         !self.balance.is_zero() && now >= self.balance_at
     }
 
-    /// When to look whether restarted brokers can lead again; `None` if leaders never go back by
-    /// themselves.
+    /// When to check whether restarted brokers can lead; `None` without auto leader rebalancing.
     pub(crate) fn next_return(&self) -> Option<Instant> {
         (!self.balance.is_zero()).then_some(self.return_at)
     }
 
-    /// Restarted brokers were looked at; if there is more to do, it is done at once.
+    /// Schedules the next check of restarted brokers, at once if work remains.
     pub(crate) fn returned(&mut self, now: Instant, is_more: bool) {
         self.return_at = if is_more { now } else { now + RETURN_PERIOD };
     }
@@ -103,7 +102,6 @@ impl Timers {
         !self.tokens.is_zero() && now >= self.tokens_at
     }
 
-    /// Expired tokens were removed.
     pub(crate) fn removed_tokens(&mut self, now: Instant) {
         self.tokens_at = now + self.tokens;
     }
@@ -113,12 +111,12 @@ impl Timers {
         self.no_op_at = now + self.idle;
     }
 
-    /// Leaders were balanced; if there is more to do, it is done at once.
+    /// Schedules the next leader rebalance, at once if work remains.
     pub(crate) fn balanced(&mut self, now: Instant, is_more: bool) {
         self.balance_at = if is_more { now } else { now + self.balance };
     }
 
-    /// Unclean elections were held; if there is more to do, it is done at once.
+    /// Schedules the next unclean elections, at once if work remains.
     pub(crate) fn elected_unclean(&mut self, now: Instant, is_more: bool) {
         self.unclean_at = if is_more { now } else { now + self.unclean };
     }

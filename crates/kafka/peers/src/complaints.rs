@@ -1,5 +1,4 @@
-//! Tells the user about refusals that waiting does not cure: a node that nobody lets in would wait
-//! for ever, and its log would not say why.
+//! Logs errors that retries cannot fix, so that a rejected node does not wait forever in silence.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,14 +10,14 @@ use wire::{ErrorCode, Response};
 
 use crate::pool::Address;
 
-/// The pause between two complaints about one node.
+/// The minimum interval between warnings about one node.
 const PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct Complaints(Mutex<BTreeMap<Address, Instant>>);
 
 impl Complaints {
-    /// Logs why a connection was not made, if the settings of one side have to change.
+    /// Logs a connection failure that requires a configuration change on either side.
     pub(crate) fn of_connection(&self, env: &Env, to: &Address, error: &Error) {
         if error.needs_change() && self.is_due(env, to) {
             tracing::warn!(
@@ -28,7 +27,7 @@ impl Complaints {
         }
     }
 
-    /// Logs that a controller does not serve this node for want of a right.
+    /// Logs a CLUSTER_AUTHORIZATION_FAILED response from a controller.
     pub(crate) fn of_answer(&self, env: &Env, to: &Address, answer: &Response) {
         let code = match answer {
             Response::Fetch(answer) => answer.error_code,

@@ -11,13 +11,13 @@ use wire::{ErrorCode, Request, Response};
 use crate::envelope::{Sender, unwrap, wrap};
 use crate::pool::{Address, Peers, Purpose};
 
-/// Pause before a request goes out again to the same controller.
+/// The backoff before a forwarded request is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// An earlier controller may still answer for this long after another one was elected. One that
-/// removes itself from the quorum does: asked again, the next one would not find the voter.
+/// How long to wait for the previous controller's response after a failover. A controller that
+/// removes itself from the quorum still responds, and a retry would not find the voter.
 const LAST_ANSWER: Duration = Duration::from_millis(100);
 
-/// There is no active controller, or it did not answer in time.
+/// There is no active controller, or it did not respond in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unanswered;
 
@@ -26,12 +26,12 @@ pub struct Unanswered;
 pub struct ToActiveController {
     peers: Peers,
     leader: watch::Receiver<Option<Destination>>,
-    /// How long a request may take with all its tries.
+    /// The timeout of a request, including retries.
     timeout: Duration,
 }
 
 impl ToActiveController {
-    /// The way to whoever `leader` names. A request may take `timeout`, with all its tries.
+    /// Sends to the node that `leader` names. `timeout` covers a request and all its retries.
     pub fn new(
         peers: Peers,
         leader: watch::Receiver<Option<Destination>>,
@@ -40,8 +40,7 @@ impl ToActiveController {
         Self { peers, leader, timeout }
     }
 
-    /// Sends a request of this node, once. The answer may be that the other is not the active
-    /// controller any more.
+    /// Sends this node's own request, without retries. The response may be NOT_CONTROLLER.
     ///
     /// # Errors
     /// [`Unanswered`].
@@ -56,8 +55,8 @@ impl ToActiveController {
         })
     }
 
-    /// Passes a client's request on, again while the controller changes. As in Apache Kafka, a
-    /// request whose answer was lost goes out again, too.
+    /// Forwards a client's request, and retries across controller failovers. As in Apache Kafka, a
+    /// request whose response was lost is retried too.
     ///
     /// # Errors
     /// [`Unanswered`].
@@ -102,7 +101,7 @@ impl ToActiveController {
         }
     }
 
-    /// One request to one controller; given up when another one leads.
+    /// Sends one request to one controller; abandons it if the leader changes.
     async fn exchange(
         &self,
         to: &Destination,
@@ -132,7 +131,7 @@ impl ToActiveController {
     }
 }
 
-/// The answer in an envelope; none if the other side is not the active controller.
+/// The response in an envelope; `None` on NOT_CONTROLLER.
 fn answer_of(
     api: wire::ApiKey,
     version: i16,

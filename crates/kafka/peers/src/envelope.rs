@@ -1,5 +1,4 @@
-//! Envelopes: requests of clients that a broker passes on to the active controller, with the name
-//! of who asked (KIP-590).
+//! Envelopes: client requests forwarded to the active controller with their principal (KIP-590).
 
 use std::net::IpAddr;
 
@@ -16,42 +15,36 @@ use crate::envelope_groups;
 /// tenants cannot read such a principal, and so rejects the request.
 const OF_TENANT: i16 = 0x4000;
 
-/// The client whose request a broker passes on.
+/// The client whose request a broker forwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sender {
-    /// The type of its principal, such as `User`.
+    /// For example `User`.
     pub principal_type: Str,
-    /// The name that it has proven, or `ANONYMOUS`.
+    /// The authenticated name, or `ANONYMOUS`.
     pub principal_name: Str,
-    /// Whether it has proven it with a delegation token.
+    /// Whether the client authenticated with a delegation token.
     pub is_by_token: bool,
-    /// The groups that it is in.
     pub groups: Groups,
-    /// Whether it is a user of a tenant.
+    /// Whether the client is a tenant's user.
     pub is_of_tenant: bool,
-    /// What it calls itself.
     pub client_id: Str,
-    /// Where it connects from.
     pub address: IpAddr,
 }
 
-/// What an envelope holds.
+/// The contents of an envelope.
 #[derive(Clone, Debug)]
 pub struct ForwardedRequest {
-    /// The request.
     pub request: Request,
-    /// Its version.
     pub version: i16,
-    /// The id of the request towards the client.
+    /// The correlation ID in the embedded request's header.
     pub correlation_id: i32,
-    /// Who asked.
     pub sender: Sender,
 }
 
 /// Puts a request into an envelope.
 ///
 /// # Errors
-/// The version cannot say what the request says.
+/// The request cannot be encoded in this version.
 pub fn wrap(
     request: &Request,
     version: i16,
@@ -85,7 +78,7 @@ pub fn wrap(
     })
 }
 
-/// The version in front, as Apache Kafka's `DefaultKafkaPrincipalBuilder` has it.
+/// Encodes a principal with a version prefix, like Apache Kafka's `DefaultKafkaPrincipalBuilder`.
 fn principal_bytes(
     principal: &DefaultPrincipalData,
     is_of_tenant: bool,
@@ -101,14 +94,14 @@ fn principal_bytes(
 
 fn bytes_of(writer: Writer) -> Result<Bytes, EncodeError> {
     let frame = writer.finish()?;
-    // Requests to a controller carry no ranges of files, which alone could fail to be read.
+    // Only file ranges can fail to flatten, and forwarded messages have none.
     Ok(frame.flatten().unwrap_or_default())
 }
 
-/// Opens an envelope.
+/// Decodes an envelope.
 ///
 /// # Errors
-/// The error to answer the envelope with: the principal or the request cannot be read.
+/// The error code for the response, if the principal or the request cannot be decoded.
 pub fn open(envelope: &EnvelopeRequest) -> Result<ForwardedRequest, ErrorCode> {
     let principal = envelope.request_principal.clone().unwrap_or_default();
     let (principal, is_of_tenant) =
@@ -147,10 +140,10 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
 }
 
 impl ForwardedRequest {
-    /// The answer to the envelope, with the answer to what was in it.
+    /// Wraps the response to the forwarded request in an Envelope response.
     ///
     /// # Errors
-    /// The version cannot say what the answer says.
+    /// The response cannot be encoded in the request's version.
     pub fn answer(&self, response: &Response) -> Result<EnvelopeResponse, EncodeError> {
         let api = response.api_key();
         let header =
@@ -162,10 +155,10 @@ impl ForwardedRequest {
     }
 }
 
-/// Takes the answer to a request out of the envelope's.
+/// Decodes the response embedded in an Envelope response.
 ///
 /// # Errors
-/// The bytes are not the answer to such a request.
+/// The bytes are not a valid response for this API and version.
 pub fn unwrap(
     api: ApiKey,
     version: i16,

@@ -1,5 +1,5 @@
-//! The groups of an envelope's sender, in a tagged field of its principal that Apache Kafka skips:
-//! whether there may be more, then compact strings to the end.
+//! The groups of an envelope's sender, in a tagged field of its principal that Apache Kafka skips.
+//! Format: the `is_partial` flag, then compact strings to the end.
 
 use security::Groups;
 use wire::{DecodeError, EncodeError, Reader, TaggedFields, Writer};

@@ -1,8 +1,8 @@
 //! Connections between the nodes of a cluster.
 //!
-//! [`Peers`] is the one place that connects to other nodes: [`Peers::dial`] for a connection of
-//! one's own, [`Peers::connection`] for one out of the pool. The quorum ([`QuorumPeers`]), requests
-//! to the active controller ([`ToActiveController`]) and the fetchers of replicas all use it.
+//! [`Peers`] is the one place that connects to other nodes: [`Peers::dial`] for a dedicated
+//! connection, [`Peers::connection`] for a pooled one. The quorum ([`QuorumPeers`]), requests to
+//! the active controller ([`ToActiveController`]) and replica fetchers all use it.
 
 mod complaints;
 mod controller;

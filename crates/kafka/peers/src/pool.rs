@@ -1,4 +1,4 @@
-//! The pool of connections.
+//! The connection pool.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,8 +12,7 @@ use wire::{Request, Response, Str};
 
 use crate::complaints::Complaints;
 
-/// A connection is given up once the other machine cannot be reached for so long. What its process
-/// does there plays no part.
+/// A connection fails once the remote host is unreachable this long. A slow process does not count.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// Where another node listens.
@@ -21,7 +20,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 pub struct Address {
     /// Host name or address.
     pub host: String,
-    /// Port.
     pub port: u16,
 }
 
@@ -31,31 +29,31 @@ impl fmt::Display for Address {
     }
 }
 
-/// What a connection is for. Answers come in the order of the requests, so a request that the other
-/// side holds back (a fetch that waits for records) must not share one with those that are urgent.
+/// What a connection is for. Responses arrive in request order, so a long-polling request such as a
+/// fetch must not share a connection with urgent ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Purpose {
-    /// Votes, and who leads the quorum.
+    /// Votes and leader announcements.
     Quorum,
     /// Fetches of the metadata log, which the leader holds until there are records.
     MetadataFetch,
-    /// Requests to the active controller that it answers at once, such as heartbeats.
+    /// Requests that the active controller handles quickly, such as heartbeats.
     Controller,
-    /// Requests of clients, passed on to the active controller, which may take long.
+    /// Client requests forwarded to the active controller, which may be slow.
     Forwarding,
-    /// Markers of transactions, which wait for the replicas of their partitions.
+    /// Transaction markers, which wait for replication.
     TransactionMarkers,
-    /// Whether partitions are part of transactions.
+    /// Verification that partitions are part of transactions.
     TransactionPartitions,
     /// The state of share groups.
     ShareStates,
-    /// Dead letters of share groups, which wait for the replicas of their partitions.
+    /// Dead letters of share groups, which wait for replication.
     DeadLetters,
     /// The end offsets of partitions.
     EndOffsets,
-    /// Whether a leader is alive, asked on behalf of a client.
+    /// Liveness probes of a leader on behalf of a client.
     Liveness,
-    /// Fetches of replicas, by the number of the fetcher.
+    /// Replica fetches, by fetcher ID.
     Replicas(u32),
 }
 
@@ -70,8 +68,8 @@ struct Pool {
 }
 
 impl Peers {
-    /// A pool for this node, whose connections are made and served on the thread given, or on the
-    /// control runtime. Fetchers of replicas have one pool for each data thread.
+    /// Creates a pool whose connections run on `thread`, or else on the control runtime. Replica
+    /// fetchers have one pool per data thread.
     pub fn new(
         env: &Env,
         node_id: i32,
@@ -94,7 +92,6 @@ impl Peers {
         }))
     }
 
-    /// The environment it runs in.
     pub fn env(&self) -> &Env {
         &self.0.dialing.env
     }
@@ -102,13 +99,13 @@ impl Peers {
     /// Connects to a node. All connections between nodes are made here.
     ///
     /// # Errors
-    /// The node is not to be reached, or nothing there speaks Kafka's protocol.
+    /// The node is unreachable, or does not speak the Kafka protocol.
     pub async fn dial(&self, to: &Address) -> Result<Connection, Error> {
         let opened = self.open(to).await;
         opened.inspect_err(|error| self.0.complaints.of_connection(self.env(), to, error))
     }
 
-    /// Says so if a node refuses to serve this one.
+    /// Logs a warning if the response shows that this node is not authorized.
     pub(crate) fn check_rights(&self, from: &Address, answer: &Response) {
         self.0.complaints.of_answer(self.env(), from, answer);
     }
@@ -121,12 +118,12 @@ impl Peers {
         let opening = thread.spawn("dial", async move { dialing.open(&to.host, to.port).await });
         match opening.await {
             Ok(opened) => opened,
-            // The thread ends, and with it the node.
+            // The thread has stopped, so the node is shutting down.
             Err(_) => std::future::pending().await,
         }
     }
 
-    /// A connection out of the pool; a new one if there is none, or if it was closed.
+    /// Returns a pooled connection; reconnects if there is none or it was closed.
     ///
     /// # Errors
     /// As [`dial`](Self::dial).
@@ -138,21 +135,19 @@ impl Peers {
         let opened = self.dial(to).await?;
         let mut connections = self.connections();
         connections.retain(|_, connection| connection.is_open());
-        // Somebody else may have been faster.
+        // Another task may have connected first.
         Ok(connections.entry(key).or_insert(opened).clone())
     }
 
-    /// Gives a connection up whose other side does not answer any more: what was asked last may
-    /// still come, and would be in the way of the next answer.
+    /// Evicts an unresponsive connection, whose outstanding response would block later ones.
     pub fn forget(&self, to: &Address, purpose: Purpose) {
         self.connections().remove(&(to.clone(), purpose));
     }
 
-    /// Sends a request over the pool in the highest version in common that is not above `at_most`,
-    /// and waits for the answer.
+    /// Sends a request over the pool in the highest common version up to `at_most`.
     ///
     /// # Errors
-    /// The node is not to be reached, does not answer in time, or does not know the API.
+    /// The node is unreachable, does not respond in time, or does not support the API.
     pub async fn call(
         &self,
         to: &Address,

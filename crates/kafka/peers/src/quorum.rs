@@ -16,17 +16,17 @@ pub struct QuorumPeers {
     peers: Peers,
     /// `controller.quorum.request.timeout.ms`.
     timeout: Duration,
-    /// Whether it was said that the others are of another cluster.
+    /// Whether a cluster ID mismatch was logged already.
     has_complained: Arc<AtomicBool>,
 }
 
 impl QuorumPeers {
-    /// The quorum's way out; an answer may take `timeout`.
+    /// `timeout` applies to each request.
     pub fn new(peers: Peers, timeout: Duration) -> Self {
         Self { peers, timeout, has_complained: Arc::default() }
     }
 
-    /// Names the reason why a node would wait for ever.
+    /// Logs authorization failures and cluster ID mismatches, which would be retried forever.
     fn check_cluster(&self, from: &Address, answer: &Response) {
         self.peers.check_rights(from, answer);
         let Response::Fetch(response) = answer else { return };
@@ -41,8 +41,7 @@ impl QuorumPeers {
         }
     }
 
-    /// Tells whether the process of a node has ended: its connections are closed, and a new one is
-    /// refused.
+    /// Whether a node's process has exited: its connection closed, and nothing listens on its port.
     async fn has_ended(&self, address: &Address, purpose: Purpose, error: &Error) -> bool {
         if error.nothing_listens() {
             return true;
@@ -64,7 +63,7 @@ impl QuorumPeers {
         let connection = self.peers.connection(to, purpose).await?;
         let api = request.api_key();
         if api == ApiKey::ApiVersions {
-            // It was asked when the connection was opened.
+            // The response was cached when the connection was opened.
             return Ok(Response::ApiVersions(connection.api_versions().clone()));
         }
         let version = connection.version(api, i16::MAX)?;

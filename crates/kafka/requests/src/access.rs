@@ -1,4 +1,4 @@
-//! The permissions of clients on this node.
+//! Authorization of clients on this node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use crate::audit_events::AuditLog;
 use crate::context::RequestContext;
 use crate::tenant::{Tenancy, TenantRules};
 
-/// Apache Kafka's authorizer, whose rules these are.
+/// The Apache Kafka authorizer whose semantics are built in.
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
-/// Decides what clients may do. Without an authorizer everything is allowed (kafka-semantics 189).
+/// Authorizes requests. Without an authorizer everything is allowed (kafka-semantics 189).
 ///
-/// Clones share the rules. The outer counter belongs to one connection: data threads would slow
-/// each other down by counting the users of one that they share.
+/// Clones share the rules. The outer `Arc` is per connection, so that data threads do not contend
+/// on one reference count.
 #[derive(Clone, Debug, Default)]
 pub struct Access(Option<Arc<Shared>>, Option<Arc<Tenancy>>);
 
@@ -39,20 +39,20 @@ struct Rules {
     audit: AuditLog,
     image: Arc<ArcSwap<Image>>,
     ordered: ArcSwap<Ordered>,
-    /// The number of the next state of the ACLs.
+    /// The next generation of the ACLs.
     next: AtomicU64,
 }
 
-/// The ACLs of an image, ordered for decisions.
+/// The ACLs of an image, indexed for lookup.
 struct Ordered {
-    /// No other state of the ACLs has it.
+    /// The generation, unique to this set of ACLs.
     number: u64,
     acls: Arc<AclsImage>,
     rules: AclRules,
     of_tenants: TenantRules,
 }
 
-/// The settings ask for rules that this node does not have.
+/// The authorizer configuration is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
     /// The authorizer is another Java class.
@@ -66,10 +66,10 @@ pub enum AccessError {
     SuperUsers(#[from] InvalidPrincipal),
 }
 
-/// The authorizer that the settings ask for, if they ask for one.
+/// The configured authorizer, if any.
 ///
 /// # Errors
-/// They ask for one that is not built in, or its settings are invalid.
+/// The authorizer is not built in, or its settings are invalid.
 pub fn authorizer(config: &ServerConfig) -> Result<Option<Authorizer>, AccessError> {
     let get = |name: &str| config.static_config().get(name).map_or("", str::trim);
     match get("authorizer.class.name") {
@@ -83,9 +83,9 @@ pub fn authorizer(config: &ServerConfig) -> Result<Option<Authorizer>, AccessErr
 }
 
 impl Access {
-    /// The permissions as the settings and the ACLs say. `image` always holds the newest image.
+    /// Authorizes by `config` and by the ACLs in `image`, which always holds the latest image.
     pub fn new(config: &ServerConfig, image: Arc<ArcSwap<Image>>, audit: &AuditLog) -> Self {
-        // A node does not start with invalid settings. If it did, nobody would be allowed anything.
+        // A node does not start with invalid settings. If it did, this would fail closed.
         let Some(authorizer) = authorizer(config).unwrap_or_else(|_| Some(Authorizer::default()))
         else {
             return Self::default();
@@ -129,8 +129,8 @@ impl Access {
         self.0.is_some()
     }
 
-    /// Decides about a request. Denials go to the audit log if the client asked for the resource.
-    /// For a user of a tenant, the cluster stands for that tenant.
+    /// Authorizes an operation, and audits the decision if `is_logged`. For a tenant's user, the
+    /// cluster resource stands for that tenant.
     pub(crate) fn allows(
         &self,
         context: &RequestContext,
@@ -163,14 +163,14 @@ impl Access {
             rules.audit.decision(context, &asked, &decision);
         }
         let is_allowed = decision.is_allowed();
-        // A right that was only looked up must not hide its first use from the audit topic.
+        // Caching an unlogged check must not hide a permission's first use from the audit topic.
         if is_allowed && is_new && (is_logged || !rules.audit.records_all()) {
             allowed.note(ordered.number, &asked);
         }
         is_allowed
     }
 
-    /// Records that a tenant's user has asked for something that no ACL of its tenant can allow.
+    /// Audits a request by a tenant's user that no ACL of the tenant can allow.
     pub(crate) fn audit_outside_tenant(
         &self,
         context: &RequestContext,
@@ -196,7 +196,7 @@ impl Access {
         }
     }
 
-    /// Records an operation on a resource that the same right on the cluster has allowed.
+    /// Audits an operation on a resource that was allowed by the same permission on the cluster.
     pub fn audit_by_cluster(
         &self,
         context: &RequestContext,
@@ -213,12 +213,12 @@ impl Access {
 }
 
 impl Rules {
-    /// A controller is reached before it knows the cluster's ACLs.
+    /// A controller receives requests before it has loaded the cluster's ACLs.
     fn is_loaded(&self) -> bool {
         self.image.load().provenance.last_contained_offset >= 0
     }
 
-    /// The ACLs of the newest image. The first request after a change orders them.
+    /// The ACLs of the latest image. The first request after a change indexes them.
     fn ordered(&self) -> Guard<Arc<Ordered>> {
         let (image, ordered) = (self.image.load(), self.ordered.load());
         if Arc::ptr_eq(&image.acls, &ordered.acls) {
@@ -244,7 +244,7 @@ impl fmt::Debug for Rules {
     }
 }
 
-/// The permissions for an API that is open to every sender.
+/// Authorization for an API that is open to every sender.
 ///
 /// # Errors
 /// None.
@@ -252,8 +252,7 @@ pub fn anyone<M, R>(_: &M, _: &RequestContext) -> Result<(), R> {
     Ok(())
 }
 
-/// The permissions for an API that refuses single topics, groups or resources of a request and
-/// serves the others: its handler asks for each ([`RequestContext::may`]).
+/// Authorization for an API whose handler checks each resource ([`RequestContext::may`]).
 ///
 /// # Errors
 /// None.
@@ -261,14 +260,14 @@ pub fn each_item<M, R>(_: &M, _: &RequestContext) -> Result<(), R> {
     Ok(())
 }
 
-/// The permissions for an API that needs one operation on the cluster.
+/// Authorization for an API that requires one operation on the cluster.
 pub fn on_cluster<M, R: ErrorResponse>(
     operation: Operation,
 ) -> impl Fn(&M, &RequestContext) -> Result<(), R> {
     move |_, context| context.needs(operation, Resource::Cluster)
 }
 
-/// The same for an API that shows the user of a tenant only what is that tenant's.
+/// Like [`on_cluster`], for an API that limits a tenant's user to that tenant's resources.
 pub fn on_own_cluster<M, R: ErrorResponse>(
     operation: Operation,
 ) -> impl Fn(&M, &RequestContext) -> Result<(), R> {

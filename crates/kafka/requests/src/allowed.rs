@@ -1,4 +1,4 @@
-//! What a connection was allowed of late: clients ask for the same few things with every request.
+//! A per-connection authorization cache: clients need the same few permissions for every request.
 
 use std::net::IpAddr;
 
@@ -6,21 +6,20 @@ use parking_lot::{Mutex, MutexGuard};
 use security::{Asked, Groups, Operation, Principal, Resource};
 use wire::Str;
 
-/// As many permissions are remembered: more than most clients need, and fewer than it takes longer
-/// to look through than to ask the ACLs.
+/// The cache size: more than most clients need, yet faster to scan than the ACLs are to evaluate.
 const KEPT: usize = 16;
 
-/// The newest permissions of one client, by one state of the ACLs.
+/// The recently granted permissions of one client, for one generation of the ACLs.
 #[derive(Debug, Default)]
 pub(crate) struct Allowed(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The number of that state.
+    /// The generation of the ACLs.
     acls: u64,
     client: Option<(Principal, Groups, IpAddr)>,
     rights: Vec<Right>,
-    /// The place of the next one, once there are enough.
+    /// The index to overwrite next once the cache is full.
     next: usize,
 }
 
@@ -32,15 +31,15 @@ struct Right {
 }
 
 impl Allowed {
-    /// Whether the same was allowed before, by the ACLs of that number.
+    /// Whether the permission is cached for the ACL generation `acls`.
     pub(crate) fn has(&self, acls: u64, asked: &Asked<'_>) -> bool {
         let state = self.lock();
         state.is_of(acls, asked) && state.rights.iter().any(|right| right.is(asked))
     }
 
-    /// Remembers what was allowed.
+    /// Caches a granted permission.
     pub(crate) fn note(&self, acls: u64, asked: &Asked<'_>) {
-        // Its name in ACLs is that of a topic, too.
+        // `AnyTopic` would share its cache key with the topic `*`.
         if asked.resource == Resource::AnyTopic {
             return;
         }

@@ -1,4 +1,4 @@
-//! ApiVersions: which APIs and features a listener knows (kafka-apis 17–25).
+//! ApiVersions: the APIs and features that a listener supports (kafka-apis 17–25).
 
 use metadata::{Image, features};
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
@@ -15,8 +15,8 @@ const ZERO_FEATURES: i16 = 4;
 /// The node ID of a request that does not say which node it is for.
 const NO_NODE: i32 = -1;
 
-/// Tells whether the client meant to connect to another broker (KIP-1242). The users of a tenant
-/// know the cluster by the tenant's cluster ID.
+/// Whether the client meant to connect to another broker (KIP-1242). A tenant's users know the
+/// cluster by the tenant's cluster ID.
 pub fn is_misrouted(
     context: &RequestContext,
     request: &ApiVersionsRequest,
@@ -31,8 +31,8 @@ pub fn is_misrouted(
     *expected != visible || request.node_id != node_id
 }
 
-/// Answers with the APIs given, and with the features of the cluster. `kraft_version` is not in the
-/// image; 0 leaves it out.
+/// Builds the response from `api_keys` and the cluster's features. `kraft_version` is not in the
+/// image; 0 omits it.
 pub fn api_versions(
     context: &RequestContext,
     request: &ApiVersionsRequest,
@@ -71,17 +71,16 @@ pub(crate) fn versions(api: ApiKey, unstable_versions: bool) -> (i16, i16) {
     (spec.min_version, max)
 }
 
-/// The versions of an API, as clients are told.
+/// The version range of an API that is advertised to clients.
 pub fn advertised(api: ApiKey, unstable_versions: bool) -> ApiVersion {
     let (min, max) = versions(api, unstable_versions);
-    // Released librdkafka asks whether Produce 0 is there when it means "may I compress?"; so
-    // Apache Kafka says yes, and rejects it all the same (kafka-apis 21).
+    // Released versions of librdkafka compress only if Produce v0 is advertised. So Apache Kafka
+    // advertises v0 although it rejects it (kafka-apis 21).
     let min = if api == ApiKey::Produce { 0 } else { min };
     ApiVersion { api_key: api.code(), min_version: min, max_version: max, ..ApiVersion::default() }
 }
 
-/// The answer to a version that is too high: an error, and the one range the client needs to try
-/// again (kafka-apis 17).
+/// The response to an unsupported version, with the range to retry in (kafka-apis 17).
 pub(crate) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         api_keys: vec![advertised(ApiKey::ApiVersions, false)],

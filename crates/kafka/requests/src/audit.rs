@@ -1,12 +1,11 @@
-//! The audit log: who was denied what, and by which rule, in the words of Apache Kafka's
-//! `kafka.authorizer.logger`. The logger is `requests::audit`; with the level `debug` it also has
-//! what was allowed.
+//! The audit log, in the format of Apache Kafka's `kafka.authorizer.logger`. The logger
+//! `requests::audit` records denials with their rule, and at level `debug` also allowed operations.
 
 use security::{Asked, Decision};
 
 use crate::context::RequestContext;
 
-/// Whether the log has what is allowed, too.
+/// Whether allowed operations are logged too.
 pub(crate) fn has_rights() -> bool {
     tracing::enabled!(tracing::Level::DEBUG)
 }

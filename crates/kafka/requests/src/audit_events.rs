@@ -1,4 +1,4 @@
-//! Audit events as JSON, on their way to the topic of `audit.log.topic`. No request waits for it.
+//! Queues audit events as JSON for `audit.log.topic`. Requests never wait for the write.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use tokio::sync::mpsc;
 
 use crate::context::RequestContext;
 
-/// Events that can wait for the topic. Further ones are dropped and counted.
+/// The capacity of the event queue. Further events are dropped and counted.
 const QUEUE_MAX: usize = 8_192;
-/// A longer text in an event is cut off.
+/// Longer strings in an event are truncated.
 const TEXT_BYTES_MAX: usize = 512;
 
 /// `audit.log.events`; each level includes the lower ones.
@@ -27,7 +27,7 @@ enum Level {
     All,
 }
 
-/// Takes events. By default, and without a topic, it ignores them.
+/// Queues audit events. Without an audit topic, which is the default, it discards them.
 #[derive(Clone, Debug, Default)]
 pub struct AuditLog(Option<Arc<Sink>>);
 
@@ -42,12 +42,12 @@ struct Sink {
     dropped: Tally,
 }
 
-/// The other end of an [`AuditLog`].
+/// The receiving end of an [`AuditLog`].
 #[derive(Debug)]
 pub struct AuditQueue {
     pub topic: String,
     pub records: mpsc::Receiver<AuditRecord>,
-    /// For the records that the topic has acknowledged.
+    /// Counts the records whose write was acknowledged.
     pub written: Arc<Tally>,
 }
 
@@ -83,7 +83,7 @@ fn level_of(operation: Operation) -> Level {
 }
 
 impl AuditLog {
-    /// As the settings say. The queue is there if they name a topic.
+    /// Also returns the queue if `audit.log.topic` is set.
     pub fn new(env: &Env, config: &ServerConfig) -> (Self, Option<AuditQueue>) {
         let topic = config.text_of("audit.log.topic").to_owned();
         if topic.is_empty() {
@@ -115,12 +115,12 @@ impl AuditLog {
         self.0.as_deref().filter(|sink| level <= sink.level)
     }
 
-    /// Whether each use of a right is recorded, and not only a connection's first.
+    /// Whether each use of a permission is recorded, and not only a connection's first.
     pub(crate) fn records_each(&self, operation: Operation) -> bool {
         self.sink(Level::Changes).is_some() && level_of(operation) == Level::Changes
     }
 
-    /// Whether the first use of every right is recorded.
+    /// Whether the first use of every permission is recorded.
     pub(crate) fn records_all(&self) -> bool {
         self.sink(Level::All).is_some()
     }
@@ -157,7 +157,7 @@ impl AuditLog {
         });
     }
 
-    /// Records a SASL login, or why it failed.
+    /// Records the outcome of a SASL authentication.
     pub(crate) fn login(&self, host: IpAddr, listener: &str, outcome: Result<&Principal, &str>) {
         let level = if outcome.is_ok() { Level::All } else { Level::Denied };
         let Some(sink) = self.sink(level) else { return };
@@ -199,7 +199,7 @@ impl AuditLog {
     }
 }
 
-/// The role and the group that a decision came from. A predefined role goes before a custom one.
+/// The role and the group behind a decision. A predefined role takes precedence over a custom one.
 fn deciders<'a>(decision: &Decision<'a>) -> (Option<&'a str>, Option<&'a str>) {
     match *decision {
         Decision::SuperGroup(group) => (None, Some(group)),

@@ -12,9 +12,9 @@ use tls::Connector;
 
 use crate::token_keys::{KeySettings, KeySource, Location};
 
-/// What decides whether a token counts.
+/// Validates bearer tokens.
 pub(crate) enum TokenCheck {
-    /// Whoever connects can be anybody.
+    /// Tokens are unsigned, so a client can claim any principal.
     Unsecured(UnsecuredRules),
     Signed {
         rules: TokenRules,
@@ -22,7 +22,7 @@ pub(crate) enum TokenCheck {
     },
 }
 
-/// The settings of OAUTHBEARER cannot be used.
+/// The OAUTHBEARER settings are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenSettingsError {
     #[error("sasl.jaas.config: {0}")]
@@ -53,7 +53,7 @@ pub(crate) struct ClaimNames {
     tenant: Option<String>,
 }
 
-/// A setting for OAUTHBEARER on the listener whose name `prefix` has as `listener.name.x.`.
+/// Looks up an OAUTHBEARER setting for a listener. `prefix` is `listener.name.<name>.`.
 pub fn token_setting<'a>(config: &'a ServerConfig, prefix: &str, name: &str) -> Option<&'a str> {
     let statics = config.static_config();
     let own = statics.get(&format!("{prefix}oauthbearer.{name}"));
@@ -74,7 +74,7 @@ impl ClaimNames {
         self.groups.is_some()
     }
 
-    /// Adds what the claims of a token say, which is verified already.
+    /// Adds the group and tenant claims of a token, which must already be verified.
     pub(crate) fn add(&self, token: &str, mut proven: Proven) -> Result<Proven, BadToken> {
         if let Some(path) = &self.groups {
             proven.groups = Claims::unverified(token)?.groups(path)?;
@@ -86,14 +86,14 @@ impl ClaimNames {
     }
 }
 
-/// The settings, read and valid.
+/// Validated OAUTHBEARER settings.
 pub(crate) enum TokenSettings {
     Unsecured(UnsecuredRules),
     Signed(TokenRules, KeySettings),
 }
 
 impl TokenSettings {
-    /// Reads the settings of a listener, whose name `prefix` has as `listener.name.x.`.
+    /// Reads the settings of a listener. `prefix` is `listener.name.<name>.`.
     pub(crate) fn read(
         config: &ServerConfig,
         prefix: &str,
@@ -154,7 +154,7 @@ impl TokenSettings {
         Ok(Self::Signed(rules, keys))
     }
 
-    /// Begins to fetch the keys, if there are any.
+    /// Starts fetching the JWKS if tokens are signed.
     pub(crate) fn start(self, env: &Env, listener: &str) -> TokenCheck {
         match self {
             Self::Unsecured(rules) => {
@@ -184,7 +184,7 @@ fn unverified_claims(rules: &TokenRules, any_issuer: bool) -> Vec<(&'static str,
 }
 
 impl TokenCheck {
-    /// Whom a token proves.
+    /// Validates a token and returns its identity.
     pub(crate) fn check(&self, token: &str, now_ms: i64) -> Result<Proven, BadToken> {
         match self {
             Self::Unsecured(rules) => rules.check(token, now_ms),

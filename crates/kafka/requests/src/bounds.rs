@@ -1,30 +1,29 @@
-//! What a request may take before it is known what it says.
+//! Size and memory limits that apply before a request is decoded.
 
 use wire::{ApiKey, Bytes, Reader};
 
-/// The longest request of an API whose answer says something about each name in the request.
+/// The maximum request size of an API whose response has an entry for each requested name.
 ///
-/// Five bytes may ask for hundreds: as many as `socket.request.max.bytes` allows would take more
-/// memory than there is.
+/// Five request bytes can cause hundreds of response bytes, so a request as large as
+/// `socket.request.max.bytes` would exhaust memory.
 const DETAILED_BYTES_MAX: usize = 8 << 20;
-/// Bytes of memory for a byte of such a request: what it is decoded into, and its answer.
+/// Bytes of memory per byte of a `Detailed` request, for its decoded form and its response.
 const DETAILED_FACTOR: usize = 32;
-/// The same for Fetch, whose partitions are described in it.
+/// Bytes of memory per byte of a Fetch request, which already lists its partitions.
 const FETCH_FACTOR: usize = 4;
 
-/// Memory for the arrays of a request that is mostly bytes to be passed on, by its length. Batches
-/// of one record, each in a topic of its own, take twice their length.
+/// Bytes of memory for decoded arrays per byte of a `Bulk` request. Single-record batches, each in
+/// its own topic, take twice their length.
 const BULK_FACTOR: usize = 4;
-/// The same whatever its length: fifty thousand topics, or a hundred thousand partitions.
+/// The cap on the decoded arrays of a `Bulk` request: 50,000 topics or 100,000 partitions.
 const BULK_ARRAYS_MAX: usize = 8 << 20;
 
 /// How a request's memory grows with its length.
 enum Shape {
-    /// Most of it are bytes that are passed on as they are. What else it holds is bounded so that
-    /// it need not be charged.
+    /// Mostly opaque payload. The rest is bounded, so it need not be charged.
     Bulk,
     Fetch,
-    /// It names things, and the answer tells about each.
+    /// The response has an entry for each resource that the request names.
     Detailed,
 }
 
@@ -38,7 +37,7 @@ fn shape(api_key: i16) -> Shape {
     }
 }
 
-/// The longest request of an API, besides `socket.request.max.bytes`.
+/// The maximum request size of an API. `socket.request.max.bytes` also applies.
 pub fn request_bytes_max(api_key: i16) -> usize {
     match shape(api_key) {
         Shape::Bulk => usize::MAX,
@@ -46,7 +45,7 @@ pub fn request_bytes_max(api_key: i16) -> usize {
     }
 }
 
-/// Bytes of memory that a request of this length may take besides.
+/// Bytes of memory that a request may need beyond its own length.
 pub fn request_estimate(api_key: i16, length: usize) -> usize {
     match shape(api_key) {
         Shape::Bulk => 0,
@@ -55,7 +54,7 @@ pub fn request_estimate(api_key: i16, length: usize) -> usize {
     }
 }
 
-/// Reads a request, header and body, whose arrays may take the memory that is due to its API.
+/// A reader for a request's header and body, with its API's memory budget for arrays.
 pub(crate) fn reader(frame: Bytes) -> Reader {
     let api_key = frame.first_chunk().map_or(-1, |key| i16::from_be_bytes(*key));
     match shape(api_key) {

@@ -1,4 +1,4 @@
-//! The groups of one connection's client: those of its token, and those that LDAP has for its name.
+//! The groups of one connection's client, from its token and from LDAP.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use wire::Str;
 pub(crate) struct GroupSources {
     pub(crate) directory: Option<Arc<Directory>>,
     pub(crate) image: Arc<ArcSwap<Image>>,
-    /// Whether a login can have groups that the name of its user does not lead to.
+    /// Whether authentication can yield groups that cannot be looked up by user name.
     pub(crate) has_groups_of_logins: bool,
 }
 
@@ -26,9 +26,9 @@ pub(crate) struct ClientGroups {
 #[derive(Default)]
 struct State {
     login: Proven,
-    /// Whether the directory has checked its password.
+    /// Whether LDAP verified the client's password.
     is_of_directory: bool,
-    /// The result, and the directory's generation that it is for.
+    /// The cached groups, with the directory generation that they are valid for.
     known: Option<(u64, Groups)>,
 }
 
@@ -37,12 +37,12 @@ impl ClientGroups {
         Self { sources: Arc::clone(sources), state: Mutex::default() }
     }
 
-    /// Takes the groups of a login, in the place of those of the last one.
+    /// Replaces the groups after an authentication or re-authentication.
     pub(crate) fn set(&self, login: &Proven, is_of_directory: bool) {
         *self.lock() = State { login: login.clone(), is_of_directory, known: None };
     }
 
-    /// The present groups. The principal is the same in all calls, unless it is anonymous.
+    /// The current groups. The principal is the same in all calls, unless it is anonymous.
     pub(crate) fn of(&self, principal: &Principal) -> Groups {
         if *principal == Principal::ANONYMOUS {
             return Groups::NONE;
@@ -62,7 +62,7 @@ impl ClientGroups {
     fn find(&self, State { login, is_of_directory, .. }: &State, user: &str) -> Groups {
         let (sources, image) = (&self.sources, self.sources.image.load());
         let is_of_tenant = |name: &str| image.tenants.of_user(name).is_some();
-        // The directory knows nothing of the users that tenants create.
+        // Users that tenants create are not in LDAP.
         let name_in_directory = if *is_of_directory {
             Some(login.name.as_str())
         } else {
@@ -70,7 +70,7 @@ impl ClientGroups {
         };
         let listed = sources.directory.as_ref().zip(name_in_directory);
         let listed = listed.map(|(directory, name)| directory.groups_of(name)).unwrap_or_default();
-        // A delegation token must not lift a DENY that its owner's login is subject to.
+        // A delegation token must not bypass a DENY on one of its owner's groups.
         let is_partial = listed.is_unknown
             || login.groups.is_partial
             || login.is_by_token && sources.has_groups_of_logins;

@@ -1,4 +1,4 @@
-//! What is known of a request besides its fields.
+//! The context of a request, and the connection state that it comes from.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -19,7 +19,7 @@ use crate::quotas::{ClientLimits, Quotas};
 use crate::received::Received;
 use crate::tenant::{Impersonated, Member, is_service_user};
 
-/// How a client has proven its name.
+/// How a client authenticated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Proof {
     #[default]
@@ -29,28 +29,27 @@ pub enum Proof {
     DelegationToken,
 }
 
-/// The other side of a connection.
+/// The state of one client connection.
 #[derive(Debug)]
 pub struct ClientConnection {
     access: Access,
-    /// `None` where clients do not log in.
+    /// `None` on a listener without SASL.
     login: Option<Arc<Login>>,
     /// `None` on a node without LDAP and without a claim for groups.
     groups: Option<Arc<ClientGroups>>,
-    /// The name in the client's certificate. It counts where clients do not log in.
+    /// The principal of the client's certificate. Used only on listeners without SASL.
     certified: OnceLock<Principal>,
     address: SocketAddr,
-    /// A copy for each connection: data threads would slow each other down by counting the users
-    /// of one they share.
+    /// Copied per connection, so that data threads do not contend on one reference count.
     listener: Str,
     known_limits: Mutex<Option<KnownLimits>>,
-    /// Set with the first request of a tenant's user. From then on there is no way out of the tenant.
+    /// Set by the first request of a tenant's user. The connection then stays in that tenant.
     member: OnceLock<Box<Mutex<Option<Member>>>>,
-    /// Once set, it replaces the client's own principal for good.
+    /// Once set, permanently replaces the client's own principal.
     impersonated: OnceLock<Box<Impersonated>>,
 }
 
-/// The quotas that held for the last request, and what they depend on.
+/// The cached quotas of the last request, with their cache key.
 #[derive(Debug)]
 struct KnownLimits {
     image: Arc<ClientQuotasImage>,
@@ -78,12 +77,12 @@ impl ClientConnection {
         }
     }
 
-    /// Whether the client has logged in, or does not have to.
+    /// Whether the client is authenticated or need not be.
     pub fn is_known(&self) -> bool {
         self.login.as_ref().is_none_or(|login| login.principal().is_some())
     }
 
-    /// The longest request of an API at present.
+    /// The maximum request size of an API; the SASL limit until the client has authenticated.
     pub fn request_bytes_max(&self, api_key: i16) -> usize {
         match &self.login {
             Some(login) if login.principal().is_none() => login.message_bytes_max(),
@@ -91,10 +90,10 @@ impl ClientConnection {
         }
     }
 
-    /// Reads the header of a frame, unless it belongs to the login of the client.
+    /// Reads the header of a frame, unless the frame is part of the SASL exchange.
     ///
     /// # Errors
-    /// What the client gets, as for [`Received::read`].
+    /// The reply to send instead, as for [`Received::read`].
     pub fn receive(
         &self,
         connection: &Connection,
@@ -133,10 +132,10 @@ impl ClientConnection {
         }
     }
 
-    /// Makes all further requests those of a tenant's user, by its stored name.
+    /// Runs all further requests as a tenant's user. `user` is the stored name.
     ///
     /// # Errors
-    /// The sender may not do that, or there is no such user.
+    /// The sender is not authorized, or the user does not exist.
     pub fn impersonate(
         &self,
         context: &RequestContext,
@@ -147,11 +146,10 @@ impl ClientConnection {
         self.impersonated.set(user).map_err(|_| "the connection already acts as a user".to_owned())
     }
 
-    /// Confines a request to the tenant of its sender, if that has one.
+    /// Confines a request to its sender's tenant, if any.
     ///
     /// # Errors
-    /// What the client gets if its tenant is not active or has too many connections, or if the API
-    /// is closed to tenants.
+    /// The tenant is inactive or has too many connections, or the API is closed to tenants.
     pub fn confine(
         &self,
         received: &Received,
@@ -177,7 +175,7 @@ impl ClientConnection {
         let tenants = (image, quotas.tenant_connections());
         context.access = Member::access(&mut member, tenants, &self.access, &context.principal)
             .map_err(net::Reply::close)?;
-        // Clients ask for telemetry subscriptions by themselves.
+        // Clients request telemetry subscriptions automatically.
         let is_deliberate = received.api() != ApiKey::GetTelemetrySubscriptions;
         received.check_open_to_tenants().inspect_err(|_| {
             if is_deliberate {
@@ -233,38 +231,33 @@ impl ClientConnection {
     }
 }
 
-/// What is known of a request besides its fields. It stays the client's where a broker passes the
-/// request on.
+/// The sender and origin of a request. A forwarded request keeps the client's context.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
     /// The API; `None` for a request that this node makes itself.
     pub api: Option<ApiKey>,
-    /// The version of the API.
     pub version: i16,
-    /// Decides what the sender may do.
+    /// Authorizes the sender's operations.
     pub access: Access,
-    /// Who sends the request.
     pub principal: Principal,
-    /// The groups that the sender is in.
     pub groups: Groups,
-    /// How it has proven its name.
+    /// How the sender authenticated.
     pub proof: Proof,
-    /// What the client calls itself; empty when it says nothing (kafka-apis 4).
+    /// Empty if the client sent null (kafka-apis 4).
     pub client_id: Str,
-    /// Where the client connects from.
     pub client_address: SocketAddr,
-    /// The listener it came in by: other nodes are shown with their addresses there.
+    /// The listener that received the request. Responses list other nodes' endpoints on it.
     pub listener: Str,
     /// The quotas of the sender; `None` if nothing limits it.
     pub limits: Option<Arc<ClientLimits>>,
-    /// Whether a broker took the request from a client, checked it, and passes it on.
+    /// Whether a broker validated the request and forwarded it for a client.
     pub is_forwarded: bool,
-    /// Whether the sender is the broker in this very process.
+    /// Whether the sender is the broker in this process.
     pub is_of_this_process: bool,
 }
 
 impl RequestContext {
-    /// The context of a request that this node makes itself. It may do everything.
+    /// The context of this node's own requests, which have all permissions.
     pub fn of_this_node(version: i16) -> Self {
         Self {
             api: None,
@@ -282,7 +275,7 @@ impl RequestContext {
         }
     }
 
-    /// The same for a client's request that a broker passes on to the controller.
+    /// A copy of this context for forwarding the request to the controller.
     pub fn passed_on(&self) -> Self {
         Self { is_forwarded: true, ..self.clone() }
     }
@@ -292,8 +285,8 @@ impl RequestContext {
         Asked { principal, groups, host, operation, resource }
     }
 
-    /// Whether the sender may do what it asks for. If not, the audit log says so. The user of a
-    /// tenant may do nothing on the cluster.
+    /// Whether the sender is authorized. Denials go to the audit log. A tenant's user has no
+    /// permissions on the cluster.
     pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
         if !self.reaches(resource) {
             self.access.audit_outside_tenant(self, operation, resource);
@@ -302,8 +295,7 @@ impl RequestContext {
         self.access.allows(self, operation, resource, true)
     }
 
-    /// Whether the sender may do something that it has not asked for by name: for a list of what it
-    /// may see, or where another right would do as well.
+    /// Like [`Self::may`], unaudited: to filter a list, or if another permission would suffice.
     pub fn may_unlogged(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.reaches(resource) && self.access.allows(self, operation, resource, false)
     }
@@ -312,13 +304,13 @@ impl RequestContext {
         !matches!(resource, Resource::Cluster) || self.access.tenant().is_none()
     }
 
-    /// Whether the sender may do something on the cluster that it sees: for the user of a tenant,
-    /// that tenant. Whoever asks this has to keep the effect inside the tenant.
+    /// Whether the sender is authorized on the cluster, which for a tenant's user means that
+    /// tenant. The caller must keep the effect inside the tenant.
     pub fn may_on_own_cluster(&self, operation: Operation) -> bool {
         self.access.allows(self, operation, Resource::Cluster, true)
     }
 
-    /// The same where another right would do as well.
+    /// Like [`Self::may_on_own_cluster`], unaudited: if another permission would suffice.
     pub fn may_on_own_cluster_unlogged(&self, operation: Operation) -> bool {
         self.access.allows(self, operation, Resource::Cluster, false)
     }
@@ -328,10 +320,10 @@ impl RequestContext {
         self.access.tenant().map_or(Some(stored), |tenant| tenant.local(stored))
     }
 
-    /// Asks for a right without which the whole request is refused.
+    /// Checks a permission that the whole request requires.
     ///
     /// # Errors
-    /// The response that refuses it.
+    /// The response with the authorization error.
     pub fn needs<R: ErrorResponse>(
         &self,
         operation: Operation,

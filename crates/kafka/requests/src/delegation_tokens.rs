@@ -1,4 +1,4 @@
-//! What brokers and controllers share about delegation tokens (kafka-semantics 195).
+//! Delegation token handling that brokers and controllers share (kafka-semantics 195).
 
 use std::sync::Arc;
 
@@ -19,10 +19,10 @@ pub fn secrets(config: &ServerConfig) -> Option<Arc<TokenSecrets>> {
     key.filter(|key| !key.is_empty()).map(|key| Arc::new(TokenSecrets::new(key)))
 }
 
-/// Whether a sender may ask about tokens: it has proven its name, and not by another token.
+/// Checks that the sender may make delegation token requests.
 ///
 /// # Errors
-/// It may not.
+/// The sender is unauthenticated, or authenticated with a delegation token.
 pub fn check_sender(context: &RequestContext) -> Result<(), ErrorCode> {
     match context.proof {
         Proof::Certificate | Proof::Login => Ok(()),
@@ -30,7 +30,7 @@ pub fn check_sender(context: &RequestContext) -> Result<(), ErrorCode> {
     }
 }
 
-/// Shows the tokens that a request selects and its sender may see.
+/// Describes the tokens that a request selects and its sender may see.
 pub fn describe(
     context: &RequestContext,
     tokens: &DelegationTokensImage,
@@ -95,7 +95,7 @@ fn described(
     }
 }
 
-/// Reads a principal as the metadata log has it.
+/// Parses a principal as stored in the metadata log.
 pub(crate) fn principal(text: &str) -> Principal {
     text.parse().unwrap_or_else(|_| Principal::user(Str::copy_from(text)))
 }

@@ -24,8 +24,8 @@ fn strings(configs: Option<&ConfigMap>) -> DynamicSettings {
 
 /// Describes configurations as a node with this configuration sees them.
 ///
-/// Log levels (BROKER_LOGGER) belong to a process, so its listeners answer for them: `special`
-/// answers what it knows more of. What it tells a tenant about a broker is not filtered here.
+/// `special` can supply the result for a resource, such as BROKER_LOGGER, whose log levels belong
+/// to the process. Its broker results are not filtered for tenants here.
 pub fn describe_configs(
     context: &RequestContext,
     server: &ServerConfig,
@@ -33,7 +33,7 @@ pub fn describe_configs(
     request: &DescribeConfigsRequest,
     special: impl Fn(&DescribeConfigsResource) -> Option<DescribeConfigsResult>,
 ) -> DescribeConfigsResponse {
-    // A request can name a broker millions of times, and all about it is long.
+    // Deduplicate: a request can name a broker millions of times, and each full result is large.
     let mut whole = HashSet::new();
     let resources = request.resources.iter().filter(|resource| {
         let key = (resource.resource_type, &resource.resource_name);
@@ -59,7 +59,7 @@ pub fn describe_configs(
     DescribeConfigsResponse { results: results.collect(), ..DescribeConfigsResponse::default() }
 }
 
-/// The resource that ACLs know for one that has configurations.
+/// The ACL resource for a config resource.
 pub fn config_resource(resource_type: ResourceType, name: &str) -> Resource<'_> {
     match resource_type {
         ResourceType::Topic => Resource::Topic(name),
@@ -70,7 +70,7 @@ pub fn config_resource(resource_type: ResourceType, name: &str) -> Resource<'_> 
     }
 }
 
-/// The answer for a resource whose configurations the client may not see.
+/// The error result, if the client may not describe the resource's configs.
 fn denied(
     context: &RequestContext,
     resource: &DescribeConfigsResource,
@@ -91,7 +91,7 @@ fn denied(
     })
 }
 
-/// Leaves the broker settings that a tenant may see. It cannot change them.
+/// Keeps only the broker configs that a tenant may see, and marks them read-only.
 fn of_broker_for(tenant: &Tenant, mut result: DescribeConfigsResult) -> DescribeConfigsResult {
     let rename = |name: &mut Str| {
         visible_broker_setting(tenant, name).map(|visible| *name = Str::from(visible)).is_some()
@@ -104,10 +104,10 @@ fn of_broker_for(tenant: &Tenant, mut result: DescribeConfigsResult) -> Describe
     result
 }
 
-/// Bytes of memory that an answer may take.
+/// Bytes of memory that a response may take.
 const ANSWER_BYTES_MAX: usize = 128 << 20;
 
-/// Groups have settings whether they exist or not, so a request can ask for any number of them.
+/// The result once the response is too large. Even nonexistent groups have configs to describe.
 fn too_much(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
     DescribeConfigsResult {
         error_code: ErrorCode::InvalidRequest.code(),
@@ -142,7 +142,7 @@ fn result(
     resource: &DescribeConfigsResource,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResult {
-    // As in Kafka, a result without a text has an empty one rather than none.
+    // As in Kafka, an absent error message is empty rather than null.
     let result = DescribeConfigsResult {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
@@ -221,7 +221,7 @@ fn invalid_config(error: config::Error) -> Error {
     Error::new(Reason::InvalidConfig, error.to_string())
 }
 
-/// One setting as the protocol says it.
+/// Converts a config entry to its wire type.
 pub fn config_entry(entry: Entry) -> DescribeConfigsResourceResult {
     let synonyms = entry.synonyms.into_iter().map(|synonym| DescribeConfigsSynonym {
         name: Str::from(synonym.name),
@@ -256,7 +256,7 @@ mod tests {
             resource_name: Str::from(number.to_string()),
             ..DescribeConfigsResource::default()
         };
-        // Each is answered with a megabyte, in the test.
+        // Each result takes a megabyte.
         let long = Str::from("x".repeat(1 << 20));
         let request = DescribeConfigsRequest {
             resources: (0..300).map(group).collect(),

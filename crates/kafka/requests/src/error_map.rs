@@ -1,9 +1,8 @@
-//! The controller's refusals as Kafka's error codes and texts.
+//! Maps controller errors to Kafka's error codes and messages.
 
 use metadata::controller::{Error, Message, Reason};
 use wire::{ErrorCode, Str};
 
-/// The error code of a reason.
 pub fn code(reason: Reason) -> ErrorCode {
     match reason {
         Reason::BrokerIdNotRegistered => ErrorCode::BrokerIdNotRegistered,
@@ -49,9 +48,9 @@ pub fn code(reason: Reason) -> ErrorCode {
     }
 }
 
-/// Code and text of a refusal, as a response carries them.
+/// The error code and message for a response.
 ///
-/// As in Kafka an unknown error has no text, so that nothing of the inside leaks.
+/// As in Kafka, UNKNOWN_SERVER_ERROR has no message, so that no internals leak.
 pub fn to_wire(error: &Error) -> (i16, Option<Str>) {
     let code = code(error.reason);
     let text = match &error.message {
@@ -63,7 +62,7 @@ pub fn to_wire(error: &Error) -> (i16, Option<Str>) {
     (code.code(), text)
 }
 
-/// Code and text of something that went well or did not.
+/// Like [`to_wire`]; success maps to NONE without a message.
 pub fn result_to_wire<T>(result: &Result<T, Error>) -> (i16, Option<Str>) {
     match result {
         Ok(_) => (ErrorCode::None.code(), None),

@@ -1,4 +1,4 @@
-//! What a node knows of users beyond the cluster's metadata, and where it records what they do.
+//! A node's LDAP directory and audit log, and the mapping of users to principals.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use wire::Str;
 
 use crate::audit_events::AuditLog;
 
-/// One for all listeners of a node. By default there is neither LDAP nor an audit topic.
+/// Shared by all listeners of a node. By default there is neither LDAP nor an audit topic.
 #[derive(Clone, Debug, Default)]
 pub struct Identity {
     pub directory: Option<Arc<Directory>>,
@@ -26,11 +26,11 @@ impl Identity {
     }
 }
 
-/// The principal's name for a login: `acme/ann` in a tenant. If an identity provider, a directory or
-/// a KDC has chosen the name, only a configured claim or group puts the user into a tenant.
+/// The principal name of an authenticated user: `acme/ann` in a tenant. If the name comes from an
+/// identity provider, LDAP or a KDC, only a configured claim or group puts the user into a tenant.
 ///
 /// # Errors
-/// Why the login is refused.
+/// The name is reserved for a tenant, or the tenant is missing or inactive.
 pub(crate) fn principal_name(
     tenants: &TenantsImage,
     proven: &Proven,

@@ -1,9 +1,8 @@
-//! Requests from their frame to a handler, and the answers that all listeners share.
+//! The request path from frame to handler, and the handlers that all listeners share.
 //!
-//! A listener's [`net::Handler`] reads a frame as [`Received`], finds the row of its API in a table
-//! of its own, and has it answered: the message is decoded within the bounds of its API, the sender
-//! is asked for the permissions that the row names, then the handler runs. [`RequestContext`] tells
-//! the handler who sends the request; it stays with a request that a broker passes on to the
+//! A listener's [`net::Handler`] reads a frame as [`Received`] and looks up its API in a dispatch
+//! table. The message is decoded within the API's limits, the sender is authorized, and the handler
+//! runs. [`RequestContext`] identifies the sender, also when a broker forwards the request to the
 //! controller through [`ToController`].
 
 mod access;

@@ -1,4 +1,4 @@
-//! The login of one connection: SaslHandshake and SaslAuthenticate (kafka-semantics 191 to 193).
+//! SASL authentication: SaslHandshake and SaslAuthenticate (kafka-semantics 191 to 193).
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -27,20 +27,20 @@ use crate::received::{Answering, Received};
 
 /// The random bytes in a server's nonce.
 const NONCE_BYTES: usize = 18;
-/// A session that does not end.
+/// The expiry time of a session that never expires.
 const NEVER: i64 = i64::MAX;
-/// A client cannot log in again sooner than this after it last began to.
+/// The minimum interval between the starts of two re-authentications.
 const REPEAT_PAUSE_MS: i64 = 1_000;
 
-/// Until its client has logged in, a connection serves nothing else.
+/// The SASL state of a connection. Before authentication, the only other API served is ApiVersions.
 pub(crate) struct Login {
     offer: Arc<Offer>,
     client: SocketAddr,
     user: OnceLock<User>,
     groups: Option<Arc<ClientGroups>>,
-    /// When the session ends, on the clock of the offer.
+    /// When the session expires, on the clock of `Offer::now_ms`.
     ends_ms: AtomicI64,
-    /// When the client may begin to log in again, on the same clock.
+    /// When the client may next re-authenticate, on the clock of `Offer::now_ms`.
     repeats_ms: AtomicI64,
     step: Mutex<Step>,
 }
@@ -51,25 +51,25 @@ struct User {
     proof: Proof,
 }
 
-/// What may come next.
+/// What the client may send next.
 enum Step {
     /// ApiVersions or SaslHandshake.
     First,
-    /// SaslHandshake: the client knows the versions.
+    /// SaslHandshake: the client has already sent ApiVersions.
     Handshake,
-    /// Messages of the mechanism, in SaslAuthenticate requests or bare.
+    /// SASL messages, in SaslAuthenticate requests or raw.
     Messages { exchange: SaslServer, are_bare: bool },
-    /// Requests. A client can log in again while its session lasts.
+    /// Any request. A client can re-authenticate while its session lasts.
     Requests,
 }
 
-/// An exchange that went on, or failed; then the client is told the text.
+/// The result of one SASL step. The error is the message for the client.
 type Outcome = Result<SaslAnswer, String>;
 
-/// How a client expects the answer to a message of its mechanism.
+/// The framing of the response to a SASL message.
 #[derive(Clone, Copy)]
 enum Form {
-    /// With nothing around it but a length.
+    /// Only a length prefix.
     Bare,
     Response(Answering),
 }
@@ -91,22 +91,22 @@ impl Login {
         }
     }
 
-    /// The name that the client has proven.
+    /// `None` until the client has authenticated.
     pub(crate) fn principal(&self) -> Option<&Principal> {
         self.user.get().map(|user| &user.principal)
     }
 
-    /// The same, with how it was proven.
+    /// The principal, and how it authenticated.
     pub(crate) fn proven(&self) -> Option<(&Principal, Proof)> {
         self.user.get().map(|user| (&user.principal, user.proof))
     }
 
-    /// The longest message of a client that has not logged in yet.
+    /// The maximum message size before authentication.
     pub(crate) fn message_bytes_max(&self) -> usize {
         self.offer.message_bytes_max
     }
 
-    /// Takes what belongs to the login; other requests are returned.
+    /// Handles the frames of the SASL exchange, and returns other requests.
     pub(crate) fn receive(
         self: &Arc<Self>,
         frame: Bytes,
@@ -131,7 +131,7 @@ impl Login {
                 let is_between = matches!(*step, Step::Messages { .. });
                 drop(step);
                 let text = format!("Unexpected Kafka request of type {api} during SASL handshake.");
-                // Some clients take the refusal of a token for a login, and go on with this.
+                // Some clients mistake a token's rejection for success, and send Metadata next.
                 if api == ApiKey::Metadata && is_between {
                     return Err(self.end(received.answer_now(refuse_metadata), &text));
                 }
@@ -148,7 +148,7 @@ impl Login {
         self.offer.now_ms()
     }
 
-    /// Only sessions that end can be renewed (kafka-semantics 193).
+    /// Only sessions that expire allow re-authentication (kafka-semantics 193).
     fn may_repeat(&self) -> bool {
         let now = self.now_ms();
         let may = self.ends_ms.load(Ordering::Relaxed) != NEVER
@@ -201,7 +201,7 @@ impl Login {
         }
     }
 
-    /// Answers a message of the mechanism: at once, or from a thread where it holds nobody up.
+    /// Handles a SASL message: inline, or on a blocking thread if it is slow to process.
     fn take_message(self: &Arc<Self>, message: Bytes, form: Form) -> Call {
         if let Some((directory, plain)) = self.for_directory(&message) {
             return Call::exclusive(Arc::clone(self).ask_directory(directory, plain, form));
@@ -226,7 +226,7 @@ impl Login {
         })
     }
 
-    /// The message, if it is one of PLAIN whose password LDAP has to check.
+    /// Parses the message if it is a PLAIN message whose password LDAP has to verify.
     fn for_directory(&self, message: &[u8]) -> Option<(Arc<Directory>, PlainMessage)> {
         let directory = self.offer.directory.as_ref()?;
         let step = self.step.lock();
@@ -237,7 +237,7 @@ impl Login {
         Some((Arc::clone(directory), plain))
     }
 
-    /// Whether the listener's settings have the user, such as a node's own.
+    /// Whether the listener's JAAS config defines the user, such as an inter-broker user.
     fn is_local_user(&self, name: &str) -> bool {
         let known = Known(&self.offer, Mechanism::Plain);
         known.plain().is_some_and(|users| PlainMessage::password_of(users, name).is_some())
@@ -275,7 +275,7 @@ impl Login {
         }
     }
 
-    /// The reply to a message, and why the client is refused, if it is.
+    /// The reply to a SASL message, with the reason if authentication failed.
     fn reply(&self, outcome: Outcome, form: Form) -> (Reply, Option<String>) {
         match (outcome, form) {
             (Ok(answer), Form::Bare) => {
@@ -302,7 +302,7 @@ impl Login {
         }
     }
 
-    /// Whether the next frame is a message of the mechanism and no request.
+    /// Whether the next frame is a raw SASL message rather than a request.
     fn expects_bare_messages(&self) -> bool {
         let step = self.step.lock();
         matches!(*step, Step::Messages { are_bare: true, .. })
@@ -339,13 +339,13 @@ impl Login {
         Ok(answer)
     }
 
-    /// The text for the client. Whether a user exists is only for the log.
+    /// The error message for the client. Only the log reveals whether a user exists.
     fn told(&self, error: SaslError, mechanism: Mechanism) -> String {
         match error {
             SaslError::Told(text) => text,
             SaslError::Untold(reason) => {
                 match mechanism {
-                    // It is about keys and clocks of this machine as often as about the client.
+                    // The cause is this host's keys or clock as often as the client.
                     Mechanism::Gssapi => tracing::info!("{}: Kerberos: {reason}", self.client),
                     _ => tracing::debug!(client = %self.client, "{mechanism}: {reason}"),
                 }
@@ -411,8 +411,7 @@ impl Login {
         Ok(())
     }
 
-    /// Closes the connection after a last answer, which comes late: whoever guesses passwords has
-    /// to wait.
+    /// Sends a last response and closes the connection, after a delay that slows password guessing.
     fn end(&self, reply: Reply, why: &str) -> Call {
         Call::exclusive(self.refuse(reply, why.to_owned()))
     }

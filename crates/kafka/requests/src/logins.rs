@@ -1,4 +1,4 @@
-//! The settings of SASL: what a listener's clients can log in with.
+//! The SASL configuration of listeners.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,19 +28,19 @@ use crate::identity::Identity as NodeIdentity;
 const LDAP_HANDLER: &str =
     "io.confluent.security.auth.provider.ldap.LdapAuthenticateCallbackHandler";
 
-/// How the clients of each listener log in.
+/// How the clients of each listener authenticate.
 pub struct Logins {
     listeners: BTreeMap<String, Arc<Offer>>,
     token_secrets: Option<Arc<TokenSecrets>>,
     group_sources: Option<Arc<GroupSources>>,
 }
 
-/// What a listener offers.
+/// The SASL mechanisms and settings of one listener.
 pub(crate) struct Offer {
     pub(crate) env: Env,
     pub(crate) listener: String,
     pub(crate) audit: AuditLog,
-    /// Checks the passwords of PLAIN for the users that the listener's settings do not have.
+    /// Verifies PLAIN passwords of users that are not in the listener's JAAS config.
     pub(crate) directory: Option<Arc<Directory>>,
     pub(crate) mechanisms: Vec<Offered>,
     /// `sasl.server.max.receive.size`
@@ -48,14 +48,13 @@ pub(crate) struct Offer {
     /// `connection.failed.authentication.delay.ms`
     pub(crate) failure_delay: Duration,
     pub(crate) image: Arc<ArcSwap<Image>>,
-    /// The secrets of delegation tokens.
     token_secrets: Option<Arc<TokenSecrets>>,
-    /// What decides about the tokens of OAUTHBEARER.
+    /// Validates OAUTHBEARER tokens.
     tokens: Option<TokenCheck>,
     claims: ClaimNames,
-    /// What clients log in to by GSSAPI.
+    /// The GSSAPI acceptor.
     kerberos: Option<Acceptor>,
-    /// The ends of sessions are counted from here.
+    /// The origin of session expiry times.
     began: Instant,
 }
 
@@ -69,27 +68,27 @@ pub(crate) struct Offered {
     uses_ldap: bool,
 }
 
-/// The settings of SASL cannot be used.
+/// The SASL settings are invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginsError {
     /// A mechanism is not built in.
     #[error("sasl.enabled.mechanisms for listener {listener}: {source}")]
     Mechanism { listener: String, source: UnknownMechanism },
-    /// A line cannot be read.
+    /// A JAAS config cannot be parsed.
     #[error("{setting}: {source}")]
     Jaas { setting: String, source: JaasError },
-    /// OAUTHBEARER cannot check tokens.
+    /// The OAUTHBEARER settings are invalid.
     #[error("listener {listener}: {source}")]
     Tokens { listener: String, source: TokenSettingsError },
-    /// Nobody can log in by Kerberos.
+    /// Kerberos authentication cannot be set up.
     #[error("cannot enable GSSAPI on listener {listener}: {source}")]
     Kerberos { listener: String, source: KerberosError },
-    /// LDAP is to check passwords, but there is no server.
+    /// LDAP authentication is enabled without a server URL.
     #[error(
         "listener {0} checks passwords with LDAP, but ldap.java.naming.provider.url is not set"
     )]
     NoDirectory(String),
-    /// A setting asks for LDAP, but has a wrong class, listener or mechanism.
+    /// An LDAP callback handler is set with the wrong class, listener or mechanism.
     #[error(
         "{0} has no effect: to check passwords with LDAP, it must be {LDAP_HANDLER}, for a SASL \
          listener of this node that enables PLAIN"
@@ -104,7 +103,7 @@ pub enum LoginsError {
     NoUsers { listener: String, setting: String },
 }
 
-/// The listeners whose clients log in.
+/// The names of the SASL listeners.
 fn of_sasl(config: &ServerConfig) -> impl Iterator<Item = &String> {
     let is_sasl =
         |protocol| matches!(protocol, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl);
@@ -112,7 +111,7 @@ fn of_sasl(config: &ServerConfig) -> impl Iterator<Item = &String> {
     bound.filter(move |endpoint| is_sasl(endpoint.protocol)).map(|endpoint| &endpoint.listener)
 }
 
-/// Whether clients can log in as the settings say.
+/// Validates the SASL settings of all listeners.
 ///
 /// # Errors
 /// [`LoginsError`].
@@ -148,7 +147,7 @@ impl Logins {
         let delay = config.number_of("connection.failed.authentication.delay.ms");
         let token_secrets = delegation_tokens::secrets(config);
         let offer = |listener: &String| {
-            // A node does not start with invalid settings. If it did, nobody could log in.
+            // A node does not start with invalid settings. If it did, authentication would fail.
             let mechanisms = mechanisms(config, listener).unwrap_or_default();
             let tokens = token_settings(config, listener, &mechanisms).ok().flatten();
             let kerberos = acceptor(config, listener, &mechanisms).ok().flatten();
@@ -182,12 +181,12 @@ impl Logins {
         Self { listeners, token_secrets, group_sources }
     }
 
-    /// Keeps the groups of a new connection; `None` if nobody has any.
+    /// Creates the group state of a new connection; `None` if the node has no source of groups.
     pub(crate) fn client_groups(&self) -> Option<Arc<ClientGroups>> {
         self.group_sources.as_ref().map(|sources| Arc::new(ClientGroups::new(sources)))
     }
 
-    /// The secrets of delegation tokens, if the settings allow any.
+    /// The secrets of delegation tokens, if tokens are enabled.
     pub fn token_secrets(&self) -> Option<&TokenSecrets> {
         self.token_secrets.as_deref()
     }
@@ -200,7 +199,7 @@ impl Logins {
         })
     }
 
-    /// What the clients of a listener have to log in with; `None` if they do not have to.
+    /// The SASL settings of a listener; `None` if it does not use SASL.
     pub(crate) fn of(&self, listener: &str) -> Option<&Arc<Offer>> {
         self.listeners.get(listener)
     }
@@ -227,7 +226,7 @@ fn token_settings(
     Ok(Some(settings))
 }
 
-/// What clients log in to by Kerberos, if a listener offers GSSAPI.
+/// The Kerberos acceptor, if a listener offers GSSAPI.
 fn acceptor(
     config: &ServerConfig,
     listener: &str,
@@ -292,7 +291,7 @@ fn offered(
 }
 
 impl Offer {
-    /// The time on a clock that nobody sets, in milliseconds.
+    /// Monotonic time in milliseconds.
     pub(crate) fn now_ms(&self) -> i64 {
         let passed = self.env.now().saturating_duration_since(self.began);
         i64::try_from(passed.as_millis()).unwrap_or(i64::MAX)
@@ -303,7 +302,7 @@ impl Offer {
     }
 }
 
-/// Who can log in with a mechanism at present.
+/// The users that can currently authenticate with a mechanism.
 pub(crate) struct Known<'a>(pub(crate) &'a Offer, pub(crate) Mechanism);
 
 impl Users for Known<'_> {

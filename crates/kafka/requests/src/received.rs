@@ -1,4 +1,4 @@
-//! A request between its frame and its handler.
+//! Decodes and authorizes a request, calls its handler, and encodes the response.
 
 use std::future::poll_fn;
 use std::marker::PhantomData;
@@ -25,7 +25,7 @@ use crate::reply::{Handled, Reply};
 use crate::tenant::{self, Mapped, Names, Tenancy};
 use crate::to_controller::NoController;
 
-/// A request whose header was read. Its message is decoded when it is answered.
+/// A request whose header was read. Its body is decoded when it is handled.
 #[derive(Debug)]
 pub struct Received {
     api: ApiKey,
@@ -35,8 +35,8 @@ pub struct Received {
     bytes: usize,
 }
 
-/// Why a request is not answered. Its connection is closed (kafka-apis 11, 12), and the reason goes
-/// to the log.
+/// Why a request gets no response. The reason is logged and the connection is closed
+/// (kafka-apis 11, 12).
 #[derive(Debug, thiserror::Error)]
 enum Unanswered {
     #[error("malformed request: {0}")]
@@ -49,7 +49,7 @@ enum Unanswered {
     NoController(#[from] NoController),
     #[error("{api} version {version} is not supported; this node supports versions {min} to {max}")]
     Version { api: ApiKey, version: i16, min: i16, max: i16 },
-    /// The version cannot carry the response: a fault of the handler.
+    /// The response cannot be encoded in this version: a bug in the handler.
     #[error("cannot encode the response to {api} version {version}: {source}")]
     Response { api: ApiKey, version: i16, source: EncodeError },
 }
@@ -61,12 +61,11 @@ impl From<Unanswered> for net::Reply {
 }
 
 impl Received {
-    /// Reads the header of a frame (without its length).
+    /// Reads the header of a frame that has no length prefix.
     ///
     /// # Errors
-    /// What the client gets instead of an answer, if the request cannot be served. Its connection
-    /// is closed then, except after a version of ApiVersions that is not known here: clients learn
-    /// from the answer which version to ask in (kafka-apis 17).
+    /// The reply to a request that cannot be served. It closes the connection, except for an
+    /// unsupported ApiVersions version, whose response lists the supported ones (kafka-apis 17).
     pub fn read(frame: Bytes, unstable_versions: bool) -> Result<Self, net::Reply> {
         let bytes = frame.len();
         let mut body = bounds::reader(frame);
@@ -83,17 +82,15 @@ impl Received {
         }
     }
 
-    /// The API.
     pub fn api(&self) -> ApiKey {
         self.api
     }
 
-    /// The version asked for.
     pub fn version(&self) -> i16 {
         self.header.request_api_version
     }
 
-    /// The client's name for itself; null counts as empty (kafka-apis 4).
+    /// The client ID; null counts as empty (kafka-apis 4).
     pub fn client_id(&self) -> Str {
         self.header.client_id.clone().unwrap_or_default()
     }
@@ -114,7 +111,7 @@ impl Received {
             return Ok(());
         }
         Err(match tenant::rejection(self.api, ErrorCode::ClusterAuthorizationFailed) {
-            // Its version 0 has no error code.
+            // ElectLeaders v0 has no top-level error code.
             Some(response) if (self.api, self.version()) != (ApiKey::ElectLeaders, 0) => {
                 self.answering().answer(&response)
             }
@@ -122,7 +119,7 @@ impl Received {
         })
     }
 
-    /// Decodes the message and has it handled, if the sender has the `rights` for it.
+    /// Decodes the message, authorizes it with `rights`, and calls the handler.
     pub fn answer<C, M, T, F>(
         self,
         context: C,
@@ -141,8 +138,7 @@ impl Received {
         })
     }
 
-    /// The same for a handler that often need not wait. Nothing is allocated for what is done when
-    /// it returns.
+    /// Like [`Self::answer`], but allocates no future if the handler completes without waiting.
     pub fn answer_soon<C, M, T, F>(
         mut self,
         context: C,
@@ -156,8 +152,7 @@ impl Received {
         F: Future<Output = T> + Send + 'static,
         Reply<M::Response>: From<T>,
     {
-        // What a client writes beyond its message is passed over, as Apache Kafka does: librdkafka
-        // has sent such bytes in Metadata requests.
+        // Ignore trailing bytes, as Kafka does: librdkafka has sent them in Metadata requests.
         let version = self.version();
         let mut message = match M::decode(&mut self.body, version) {
             Ok(message) => message,
@@ -185,7 +180,7 @@ impl Received {
         Answering { api: self.api, version, correlation_id }
     }
 
-    /// Decodes the message and answers it at once.
+    /// Decodes the message and handles it synchronously.
     pub(crate) fn answer_now<M: ApiRequest>(
         self,
         handle: impl FnOnce(M) -> M::Response,
@@ -196,18 +191,18 @@ impl Received {
         }
     }
 
-    /// Decodes the message, for an answer at any time.
+    /// Decodes the message, for a caller that responds later.
     ///
     /// # Errors
-    /// What the client gets if it cannot be decoded.
+    /// The reply to a malformed request.
     pub(crate) fn open<M: ApiRequest>(mut self) -> Result<(M, Answering), net::Reply> {
         let version = self.version();
         let message = M::decode(&mut self.body, version).map_err(Unanswered::from)?;
         Ok((message, self.answering()))
     }
 
-    /// Decodes the message and passes it on as it is, and its answer back. `None` stands for an API
-    /// that is not served. The client is held up by the controller's quotas as by those here.
+    /// Decodes the message and forwards it to `handle`, which returns `None` if the API is not
+    /// served. The client is throttled by both the controller's quotas and this node's.
     pub async fn pass_on<F>(
         mut self,
         context: RequestContext,
@@ -246,7 +241,7 @@ impl Received {
     }
 }
 
-/// What an answer needs to know of its request.
+/// The request header fields needed to encode a response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Answering {
     api: ApiKey,
@@ -255,13 +250,13 @@ pub(crate) struct Answering {
 }
 
 impl Answering {
-    /// The reply with a response of the request's API.
+    /// Encodes a response, which must be of the request's API.
     pub(crate) fn answer(self, response: &impl wire::Encode) -> net::Reply {
         encode(self.api, self.version, self.correlation_id, response)
     }
 }
 
-/// A request that its sender may make.
+/// The state needed to reply to a decoded request.
 struct Accepted {
     answering: Answering,
     metered: Metered,
@@ -269,7 +264,7 @@ struct Accepted {
 }
 
 impl Accepted {
-    /// The reply that a handler wants.
+    /// Applies quotas and tenant name mapping to a handler's reply, and encodes it.
     fn reply<R: ApiResponse + Mapped>(&self, reply: Reply<R>) -> net::Reply {
         let send = |mut response: R, mute: Duration| {
             if let Some(tenancy) = &self.tenancy {
@@ -291,8 +286,7 @@ impl Accepted {
 }
 
 pin_project! {
-    /// What a handler has left to do. It is no `async` block, which would take the memory of `rest`
-    /// twice.
+    /// The future of a pending handler. An `async` block would store `rest` twice.
     struct Rest<F, R> {
         #[pin]
         rest: F,

@@ -1,15 +1,15 @@
-//! What a handler wants sent back.
+//! The return types of handlers.
 
 use std::time::Duration;
 
-/// What becomes of a request. Most handlers return their response as it is.
+/// The outcome of a request. Most handlers return a plain response.
 #[derive(Debug)]
 pub enum Reply<T> {
     /// Send this response.
     Send(T),
-    /// Send this response, which holds the client up for as long.
+    /// Send this response, and throttle the client for at least this long.
     Throttled(T, Duration),
-    /// Send this response to another broker: quotas are not for those.
+    /// Send this response to another broker, exempt from quotas.
     Unmetered(T),
     /// Send nothing and keep the connection (Produce with acks=0).
     Silence,
@@ -17,12 +17,11 @@ pub enum Reply<T> {
     Close(&'static str),
 }
 
-/// How far a request is when its handler returns.
+/// The state of a request when its handler returns.
 #[derive(Debug)]
 pub enum Handled<R, F> {
-    /// It is done.
     Done(Reply<R>),
-    /// The rest has to wait.
+    /// The future that completes the request.
     Waits(F),
 }
 

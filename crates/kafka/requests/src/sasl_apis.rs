@@ -1,9 +1,8 @@
-//! SaslHandshake and SaslAuthenticate from a client that does not have to log in, or has done so.
+//! Rejects SASL requests from a client that is already authenticated or need not be.
 
 use wire::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use wire::{ErrorCode, ErrorResponse, Str};
 
-/// Refuses a handshake.
 pub fn refuse_handshake() -> SaslHandshakeResponse {
     SaslHandshakeResponse {
         error_code: ErrorCode::IllegalSaslState.code(),
@@ -11,7 +10,6 @@ pub fn refuse_handshake() -> SaslHandshakeResponse {
     }
 }
 
-/// Refuses a message of a mechanism.
 pub fn refuse_authenticate() -> SaslAuthenticateResponse {
     let text = "SaslAuthenticate request received after successful authentication";
     SaslAuthenticateResponse {

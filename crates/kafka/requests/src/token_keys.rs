@@ -1,5 +1,4 @@
-//! The keys of an identity provider, fetched again from time to time
-//! (`sasl.oauthbearer.jwks.endpoint.*`).
+//! The JWKS of an identity provider, refreshed periodically (`sasl.oauthbearer.jwks.endpoint.*`).
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -13,14 +12,14 @@ use tokio::sync::Notify;
 use web::client::{Client, ClientRequest, Target};
 use web::{HeaderMap, Method};
 
-/// Keys are fetched early, because a token names one that is not known, no more often than this.
+/// The minimum interval between refreshes that an unknown key ID triggers.
 const EARLY_PAUSE: Duration = Duration::from_secs(10);
-/// How long a server may take to send its keys.
+/// The timeout of a JWKS request.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
-/// A larger set of keys is not read.
+/// A larger JWKS is rejected.
 const BYTES_MAX: usize = 1 << 20;
 
-/// Where keys come from, and how often.
+/// The location and refresh schedule of a JWKS.
 #[derive(Debug)]
 pub(crate) struct KeySettings {
     pub(crate) location: Location,
@@ -40,7 +39,7 @@ pub(crate) enum Location {
 }
 
 impl Location {
-    /// Reads a URL of `file`, `http` or `https`.
+    /// Parses a `file`, `http` or `https` URL.
     pub(crate) fn parse(url: &str) -> Option<Self> {
         match url.trim().strip_prefix("file:") {
             Some(path) => {
@@ -55,14 +54,14 @@ impl Location {
     }
 }
 
-/// The newest keys. Dropping it ends the fetching.
+/// The latest keys. Dropping the source stops the refresh task.
 pub(crate) struct KeySource {
     keys: ArcSwap<TokenKeys>,
     early: Arc<Notify>,
 }
 
 impl KeySource {
-    /// Fetches keys from now on. Until the first ones are there, no token is accepted.
+    /// Starts the refresh task. No token is accepted until the first keys are loaded.
     pub(crate) fn start(env: &Env, settings: KeySettings) -> Arc<Self> {
         let source = Arc::new(Self { keys: ArcSwap::default(), early: Arc::default() });
         if let Location::File(path) = &settings.location {
@@ -81,7 +80,7 @@ impl KeySource {
         self.keys.load_full()
     }
 
-    /// Says that a token names a key which is not there.
+    /// Requests an early refresh, because a token has an unknown key ID.
     pub(crate) fn fetch_early(&self) {
         self.early.notify_one();
     }

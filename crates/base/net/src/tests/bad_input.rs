@@ -1,4 +1,4 @@
-//! Frames in parts, wrong lengths, other protocols, panics.
+//! Fragmented frames, invalid lengths, other protocols, panics.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ fn requests_of_all_sizes_arrive_whole() {
         ];
         for size in sizes {
             let body: Vec<u8> = (0..size).map(|i: u32| (i.wrapping_mul(size) >> 7) as u8).collect();
-            // Each with a small one in the same write.
+            // A small request follows in the same write.
             let both = [request(ECHO, &body), request(ECHO, "next")].concat();
             client.send(both).await;
             assert!(client.reply().await.unwrap() == body, "{size}");
@@ -56,7 +56,7 @@ fn a_length_out_of_bounds_closes_the_connection() {
             assert_eq!(answer_to(&rig, &server, &length.to_be_bytes()).await, b"");
         }
         rig.until_counts(&server, |counts| counts.bad_lengths == 4).await;
-        // The bound itself is fine; and what came before a bad length is answered.
+        // The limit is inclusive, and requests before an invalid length get their responses.
         let mut client = rig.connect(&server).await;
         let good = request(ECHO, [1; 996]);
         client.send([&good[..], &(-5_i32).to_be_bytes()[..]].concat()).await;
@@ -85,7 +85,7 @@ fn http_is_answered_in_plain_words_and_tls_is_turned_away() {
         let hello = [0x16, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3];
         assert_eq!(answer_to(&rig, &server, &hello).await, b"");
         rig.until_counts(&server, |counts| counts.foreign_protocols == 2).await;
-        // An unfinished prefix or request is no protocol; it ends with its connection.
+        // An incomplete prefix or request does not count as another protocol.
         for bytes in [&b"GE"[..], &[0, 0, 0, 9, 1], &[]] {
             drop(rig.connect(&server).await.writer.write_all(bytes).await);
         }

@@ -41,7 +41,7 @@ fn who_stops_within_a_request_does_not_keep_memory_from_others() {
         let mut silent = rig.connect(&server).await;
         silent.send(request(ECHO, vec![1; 9_000]).split_to(5_000)).await;
         rig.until(|| server.memory_in_use().0 > 9_000).await;
-        // Nobody else needs the memory.
+        // No other connection needs the memory.
         rig.env.sleep(2 * stall_max).await;
         assert_eq!(server.connections(), 1);
         let mut other = rig.connect(&server).await;
@@ -63,7 +63,7 @@ fn a_byte_now_and_then_does_not_keep_memory_from_others() {
         let mut other = rig.connect(&server).await;
         other.send(request(ECHO, vec![2; 400_000])).await;
         while server.counts()[0].connections_stalled_closed == 0 {
-            // It may have been closed since.
+            // The connection may have been closed by now.
             _ = trickling.writer.write_all(&[1]).await;
             rig.env.sleep(stall_max / 10).await;
         }
@@ -77,7 +77,7 @@ fn who_takes_no_replies_is_left_alone_while_requests_wait_for_memory() {
         let limits = Limits {
             requests_memory_bytes: 10_000,
             stall_max: Duration::from_millis(50),
-            // Connections are looked at sixteen times in it.
+            // Connections are checked sixteen times per idle timeout.
             idle_max: Duration::from_millis(1_600),
             ..Limits::default()
         };
@@ -92,7 +92,7 @@ fn who_takes_no_replies_is_left_alone_while_requests_wait_for_memory() {
         other.send(request(ECHO, vec![2; 4_000])).await;
         rig.until_counts(&server, |counts| counts.memory_waits == 1).await;
         rig.env.sleep(Duration::from_millis(500)).await;
-        // To close it would free nothing that the third one could have.
+        // Closing `slow` would free no request memory for `other`.
         assert_eq!(server.counts()[0].connections_stalled_closed, 0);
         rig.open_gate(1);
         assert_eq!(other.reply().await.unwrap(), vec![2; 4_000]);
@@ -114,7 +114,7 @@ fn a_request_larger_than_the_budget_is_read_alone() {
         small.send(request(ECHO, "small")).await;
         rig.until_counts(&server, |counts| counts.memory_waits == 1).await;
         assert_eq!(rig.seen(), 2);
-        // A connection that goes while it has memory, or waits for it, gives it back.
+        // A closed connection releases the memory that it holds or waits for.
         drop(large);
         assert_eq!(replies(&mut small, 1).await, ["small"]);
     });
@@ -128,7 +128,7 @@ fn a_request_longer_than_its_api_allows_ends_the_connection() {
         // Key and version are four bytes.
         assert_eq!(client.call(SHORT, vec![1; 96]).await.unwrap(), vec![1; 96]);
         assert_eq!(client.call(ECHO, vec![2; 97]).await.unwrap(), vec![2; 97]);
-        // Its end is not waited for.
+        // The server does not wait for the rest of the request.
         let mut announced = request(SHORT, vec![3; 97]);
         client.send(announced.split_to(20)).await;
         assert_eq!(client.reply().await, None);
@@ -166,7 +166,7 @@ fn what_the_handler_finds_later_is_charged() {
         let mut client = rig.connect(&server).await;
         client.send(request(ECHO, vec![1; 2_000])).await;
         rig.until_counts(&server, |counts| counts.memory_waits == 1).await;
-        // Less than it asks for is free.
+        // Less memory is free than this request charges.
         parked.send(request(PARK_LARGE, "b")).await;
         rig.open_gate(2);
         assert_eq!(replies(&mut parked, 2).await, ["a", "b"]);
@@ -179,7 +179,7 @@ async fn served(client: &mut Client) {
     assert_eq!(client.call(ECHO, "?").await.unwrap(), "?");
 }
 
-/// The request stays sent and is answered when its time comes.
+/// Asserts that a request gets no response yet. The request stays pending.
 async fn not_served(rig: &Rig, client: &mut Client) {
     client.send(request(ECHO, "?")).await;
     tokio::select! {
@@ -245,7 +245,7 @@ fn one_listener_has_its_own_bound_and_another_is_protected() {
             plain.push(client);
         }
         let mut third = rig.connect(&server).await;
-        // The bound of the listener.
+        // The listener's own limit applies.
         not_served(&rig, &mut third).await;
         let mut brokers = Vec::new();
         for _ in 0..3 {
@@ -254,7 +254,7 @@ fn one_listener_has_its_own_bound_and_another_is_protected() {
             assert_eq!(client.reply().await.unwrap(), "broker");
             brokers.push(client);
         }
-        // Two had to go for them: the total is three.
+        // Two connections were closed to stay within the total of three.
         rig.until(|| server.connections() == 3).await;
         assert_eq!(server.counts()[0].connections_closed, 2);
         server.set_listener_limits(0, ListenerLimits::default());

@@ -1,4 +1,4 @@
-//! The server from outside, on the machine's environment and on simulated ones.
+//! Black-box tests of the server, in the OS environment and in simulated ones.
 
 mod bad_input;
 mod limits;

@@ -21,7 +21,7 @@ fn pipelined_requests_are_answered_in_order() {
         client.send(&bytes).await;
         let expected: Vec<String> = (0..500).map(|i| i.to_string()).collect();
         assert_eq!(replies(&mut client, 500).await, expected);
-        // Sent is counted after sending.
+        // `bytes_out` is updated after the write.
         rig.until_counts(&server, |counts| counts.bytes_out as usize == bytes.len() - 2000).await;
         let counts = server.counts()[0];
         assert_eq!((counts.requests, counts.replies), (500, 500));

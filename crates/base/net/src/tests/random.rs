@@ -37,7 +37,7 @@ fn every_reply_comes_in_its_order_and_memory_is_all_given_back() {
     }
 }
 
-/// Sends requests and checks the replies side by side.
+/// Sends requests and checks the replies concurrently.
 async fn talk(rig: Rig, client: Client, random: Random) {
     let (mut writer, mut reader) = client.halves();
     let mut requests = Vec::new();

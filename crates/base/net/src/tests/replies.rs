@@ -1,4 +1,4 @@
-//! Replies of memory and files, and clients that do not take them.
+//! Replies from memory and files, and clients that do not read them.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn a_range_beyond_the_file_closes_the_connection() {
         {
             let mut client = rig.connect(&server).await;
             client.send(request(*file, "199500")).await;
-            // What there was has gone out under a length that is too long.
+            // The reply ends before the length in its prefix.
             let got = client.rest().await;
             assert!(got.len() < 4 + 4 + len);
             let closed = number as u64 + 1;
@@ -121,7 +121,7 @@ fn stalled_connections_are_closed_when_memory_for_replies_is_short() {
         stalled.send(request(BIG, "30000000")).await;
         rig.until(|| rig.seen() == 1).await;
         rig.until_counts(&server, |counts| counts.bytes_out > 0).await;
-        // Others wait until the memory is there again, and are served then.
+        // Other connections are served once the memory is released.
         let mut other = rig.connect(&server).await;
         assert_eq!(other.call(ECHO, "1").await.unwrap(), "1");
         rig.until_counts(&server, |counts| counts.connections_stalled_closed == 1).await;

@@ -1,4 +1,4 @@
-//! A handler that does as its requests say, and a client that sends them.
+//! A test handler that its requests control, and a client that sends them.
 
 use std::any::Any;
 use std::collections::HashSet;
@@ -17,7 +17,7 @@ use crate::{
     Call, Connection, Counts, Handler, Limits, ListenerSpec, Reply, SecurityProtocol, Server,
 };
 
-/// What a request asks for, in the place of its API key.
+/// Test operations, sent in place of the API key.
 pub(crate) const ECHO: i16 = 0;
 /// The reply waits until the gate lets it through.
 pub(crate) const PARK: i16 = 1;
@@ -25,29 +25,29 @@ pub(crate) const NOTHING: i16 = 2;
 pub(crate) const CLOSE: i16 = 3;
 pub(crate) const PANIC: i16 = 4;
 pub(crate) const PANIC_LATER: i16 = 5;
-/// The reply is "head", the range of the file the body says, "tail".
+/// The reply is "head", the file range at the offset in the body, "tail".
 pub(crate) const FILE: i16 = 6;
 pub(crate) const FILE_LEN: usize = 100_000;
 /// The reply has as many bytes as the body says.
 pub(crate) const BIG: i16 = 7;
-/// The reply is followed by silence for as many milliseconds as the body says.
+/// The reply mutes the connection for the number of milliseconds in the body.
 pub(crate) const MUTE: i16 = 8;
 /// Like PARK, then the connection is closed.
 pub(crate) const PARK_CLOSE: i16 = 9;
-/// Charged as many more bytes as the version says; otherwise an echo.
+/// Like ECHO, and charged an extra 1,000 bytes times the request's version.
 pub(crate) const ESTIMATED: i16 = 10;
 /// Like PARK, and charged five thousand more bytes.
 pub(crate) const PARK_LARGE: i16 = 13;
 /// A range that is so small that it is copied.
 pub(crate) const SMALL_FILE: i16 = 14;
 pub(crate) const SMALL_FILE_LEN: usize = 1_000;
-/// May have a hundred bytes.
+/// Like ECHO, with a request size limit of 100 bytes.
 pub(crate) const SHORT: i16 = 12;
 
 /// Like PARK, and the next request waits as well.
 pub(crate) const EXCLUSIVE: i16 = 11;
 
-/// Handler, environment and places of one run.
+/// The environment, data threads and handler of one run.
 #[derive(Clone)]
 pub(crate) struct Rig {
     pub(crate) env: Env,
@@ -61,7 +61,7 @@ pub(crate) struct TestHandler {
     pub(crate) seen: Mutex<Vec<Bytes>>,
     pub(crate) file: File,
     pub(crate) file_content: Vec<u8>,
-    /// Whether clients have to send a request before the server knows them.
+    /// Whether clients must authenticate, which any request does.
     pub(crate) needs_login: AtomicBool,
     pub(crate) known: Mutex<HashSet<u64>>,
     pub(crate) connected: AtomicUsize,
@@ -154,7 +154,7 @@ fn framed(pieces: &[Piece]) -> Frame {
     Frame { pieces: pieces.collect() }
 }
 
-/// A request with its length before it.
+/// A request with its length prefix.
 pub(crate) fn request(op: i16, body: impl AsRef<[u8]>) -> BytesMut {
     versioned_request(op, 0, body)
 }
@@ -169,7 +169,7 @@ pub(crate) fn versioned_request(op: i16, version: i16, body: impl AsRef<[u8]>) -
     bytes
 }
 
-/// Runs a check on the machine's environment with two data threads, then on simulated ones.
+/// Runs a check in the OS environment with two data threads, then in simulated ones.
 pub(crate) fn on_both<C: Future<Output = ()>>(check: impl Fn(Rig) -> C) {
     run(Env::os(&OsOptions::default()).unwrap(), &check);
     for seed in 0..4 {
@@ -177,7 +177,6 @@ pub(crate) fn on_both<C: Future<Output = ()>>(check: impl Fn(Rig) -> C) {
     }
 }
 
-/// Runs a check on a simulated environment.
 pub(crate) fn on_sim<C: Future<Output = ()>>(env: Env, check: impl Fn(Rig) -> C) {
     run(env, &check);
 }
@@ -227,7 +226,7 @@ impl Rig {
         Client { writer, receiver: Receiver { reader, buffer: BytesMut::new() } }
     }
 
-    /// Waits for what other threads bring about.
+    /// Polls until `condition` holds.
     pub(crate) async fn until(&self, condition: impl Fn() -> bool) {
         while !condition() {
             self.env.sleep(Duration::from_millis(2)).await;
@@ -261,7 +260,7 @@ impl Client {
         self.writer.write_all(bytes.as_ref()).await.unwrap();
     }
 
-    /// The next reply without its length; none if the connection ends before.
+    /// The next reply without its length prefix; `None` if the connection closes first.
     pub(crate) async fn reply(&mut self) -> Option<Bytes> {
         self.receiver.reply().await
     }
@@ -271,7 +270,7 @@ impl Client {
         self.reply().await
     }
 
-    /// All that comes until the end.
+    /// Reads to the end of the stream.
     pub(crate) async fn rest(&mut self) -> Vec<u8> {
         self.receiver.rest().await
     }
@@ -299,7 +298,7 @@ impl Receiver {
     async fn fill(&mut self, length: usize) -> bool {
         while self.buffer.len() < length {
             self.buffer.reserve(length.max(1024));
-            // A reset is an end as well.
+            // A reset counts as the end of the stream.
             if self.reader.read(&mut self.buffer).await.unwrap_or(0) == 0 {
                 assert!(self.buffer.is_empty(), "the connection ended within a reply");
                 return false;
@@ -319,7 +318,7 @@ impl Receiver {
     }
 }
 
-/// Numbers of requests in the order of their replies.
+/// The bodies of the next `count` replies.
 pub(crate) async fn replies(client: &mut Client, count: usize) -> Vec<String> {
     let mut bodies = Vec::new();
     for _ in 0..count {

@@ -1,4 +1,4 @@
-//! Crowds that never say who they are (kafka-apis 14).
+//! Limits on unauthenticated connections (kafka-apis 14).
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -30,7 +30,7 @@ fn a_crowd_of_strangers_has_a_bound_and_takes_nobodys_place() {
         let closed = (CROWD - BOUND) as u64;
         rig.until_counts(&server, |counts| counts.strangers_closed == closed).await;
         rig.until(|| server.connections() == BOUND + 1).await;
-        // Who is known stays, the newest of the others can still log in, the oldest are gone.
+        // The authenticated client stays, the newest can still authenticate, the oldest is closed.
         assert_eq!(known.call(ECHO, "late").await.unwrap(), "late");
         assert_eq!(crowd[CROWD - 1].call(ECHO, "new").await.unwrap(), "new");
         assert_eq!(crowd[0].reply().await, None);

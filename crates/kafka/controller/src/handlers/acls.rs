@@ -17,7 +17,7 @@ use wire::{ErrorCode, Str};
 
 use crate::handle::Handle;
 
-/// An error code and its text, as both responses have them for each item.
+/// The error code and message of one item, in both responses.
 type Told = (i16, Option<Str>);
 
 impl Handle {
@@ -90,7 +90,7 @@ impl Handle {
     }
 }
 
-/// Why the client may not change any ACL, if it may not.
+/// The error for a client that may not alter ACLs, or for a node without an authorizer.
 fn refusal(context: &RequestContext) -> Option<Told> {
     let (error, text) = if !context.may_on_own_cluster(Alter) {
         let error = ErrorCode::ClusterAuthorizationFailed;

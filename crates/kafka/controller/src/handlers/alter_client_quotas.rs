@@ -14,7 +14,7 @@ use wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Changes what users, clients and addresses may use.
+    /// Alters the quotas of users, client IDs and IP addresses.
     pub async fn alter_client_quotas(
         &self,
         context: &RequestContext,
@@ -54,7 +54,7 @@ impl Handle {
         }
     }
 
-    /// The names of `ip` entities that are no addresses, and that no address is found for.
+    /// The names of `ip` entities that are neither IP addresses nor resolvable host names.
     async fn unresolved(&self, entities: &[QuotaEntity]) -> BTreeSet<Str> {
         let names = entities.iter().filter_map(|entity| entity.get("ip")?.as_ref());
         let names: BTreeSet<&Str> =
@@ -69,8 +69,7 @@ impl Handle {
     }
 }
 
-/// Gives a tenant's entities their stored names. Takes out those that it cannot have, and returns
-/// their results.
+/// Maps a tenant's entities to stored names. Removes disallowed ones and returns their errors.
 fn to_stored(
     tenant: &Tenant,
     alterations: &mut Vec<AlterQuota>,
@@ -82,7 +81,7 @@ fn to_stored(
     rejected.map(|it| (it.entity, Err(Error::new(Reason::InvalidRequest, text)))).collect()
 }
 
-/// Of several values for one type of entity the last counts.
+/// If an entity type is repeated, the last value wins.
 fn from_wire(entry: &AskedEntry) -> AlterQuota {
     let entity = entry.entity.iter();
     let entity =

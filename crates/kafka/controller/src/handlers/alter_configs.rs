@@ -28,7 +28,7 @@ impl Handle {
         let mut resources = Resources::sort(context, given);
         resources.check_settings(context, |configs| configs.iter().map(|(name, _)| name).collect());
         if context.access.tenant().is_some() {
-            // What the operator has set stays.
+            // Keep the configs that only the operator may set.
             let image = self.metadata().image();
             for (resource, configs) in &mut resources.accepted {
                 let current = image.configs.get(resource).into_iter().flat_map(|it| it.iter());
@@ -74,7 +74,7 @@ impl Handle {
     }
 }
 
-/// Of several configurations with one name the last counts.
+/// If a config name is repeated, the last value wins.
 fn configs(resource: &AlterConfigsResource) -> NewConfigs {
     let mut seen = HashSet::new();
     let last = resource.configs.iter().rev().filter(|config| seen.insert(&config.name));

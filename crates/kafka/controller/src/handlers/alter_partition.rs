@@ -13,7 +13,7 @@ use crate::handle::Handle;
 const BROKER_EPOCHS: i16 = 3;
 
 impl Handle {
-    /// Takes a leader's proposals (kafka-semantics 50).
+    /// Handles a leader's ISR changes (kafka-semantics 50).
     pub async fn alter_partition(
         &self,
         context: &RequestContext,

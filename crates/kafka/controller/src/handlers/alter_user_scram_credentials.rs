@@ -1,4 +1,4 @@
-//! AlterUserScramCredentials: with what passwords users can log in (kafka-semantics 196).
+//! AlterUserScramCredentials (kafka-semantics 196).
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use wire::{Bytes, ErrorCode, Str};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Changes credentials. The passwords come hashed; what is kept can only check them.
+    /// Alters credentials. Passwords arrive salted and hashed; only derived keys are stored.
     pub async fn alter_user_scram_credentials(
         &self,
         context: &RequestContext,
@@ -82,7 +82,7 @@ fn upsertion(asked: &ScramCredentialUpsertion) -> AlterScram {
                 hash.credential(salted_password, salt, *iterations);
             ScramCredential { salt, stored_key, server_key, iterations }
         }
-        // It is refused for its mechanism.
+        // The state machine rejects the unknown mechanism.
         (None, _) => ScramCredential {
             salt: Bytes::new(),
             stored_key: Bytes::new(),

@@ -7,7 +7,7 @@ use crate::dispatch::SERVED;
 use crate::handle::Handle;
 
 impl Handle {
-    /// What controller listeners serve, and the features of the cluster (kafka-apis 17 to 25).
+    /// The APIs of controller listeners, and the features of the cluster (kafka-apis 17 to 25).
     pub fn api_versions(
         &self,
         context: &RequestContext,

@@ -1,4 +1,4 @@
-//! AssignReplicasToDirs: a broker says in which directories its replicas are.
+//! AssignReplicasToDirs: a broker reports the log directories of its replicas.
 
 use metadata::controller::AssignReplicas;
 use requests::error_map;
@@ -9,7 +9,7 @@ use wire::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Takes assignments of replicas to directories (KIP-858).
+    /// Records the assignment of replicas to log directories (KIP-858).
     pub async fn assign_replicas_to_dirs(
         &self,
         request: AssignReplicasToDirsRequest,

@@ -1,4 +1,4 @@
-//! BrokerHeartbeat: a broker that lives.
+//! BrokerHeartbeat.
 
 use metadata::LogReport;
 use metadata::controller::BrokerHeartbeat;
@@ -9,7 +9,7 @@ use crate::broker_watch::OFFSET_OF_ENDED_BROKER;
 use crate::handle::Handle;
 
 impl Handle {
-    /// Takes a heartbeat (kafka-semantics 208 to 212).
+    /// Handles a heartbeat (kafka-semantics 208 to 212).
     pub async fn broker_heartbeat(
         &self,
         request: BrokerHeartbeatRequest,

@@ -1,4 +1,4 @@
-//! BrokerRegistration: a broker that starts.
+//! BrokerRegistration.
 
 use metadata::controller::{Error, RegisterBroker};
 use requests::{RequestContext, error_map};
@@ -9,7 +9,7 @@ use super::endpoints;
 use crate::handle::Handle;
 use crate::operation::Context;
 
-/// From this version on a broker says which epoch it stopped cleanly in (KIP-966).
+/// The first version in which a broker reports the epoch of its clean shutdown (KIP-966).
 const PREVIOUS_EPOCH: i16 = 3;
 
 impl Handle {

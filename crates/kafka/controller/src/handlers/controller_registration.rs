@@ -1,4 +1,4 @@
-//! ControllerRegistration: a controller that starts (KIP-919).
+//! ControllerRegistration (KIP-919).
 
 use metadata::controller::{Error, RegisterController};
 use requests::error_map;
@@ -9,7 +9,6 @@ use super::endpoints;
 use crate::handle::Handle;
 
 impl Handle {
-    /// Registers a controller.
     pub async fn controller_registration(
         &self,
         request: ControllerRegistrationRequest,
@@ -23,7 +22,7 @@ impl Handle {
         let (error_code, error_message) = error_map::result_to_wire(&registered);
         ControllerRegistrationResponse {
             error_code,
-            // As in Kafka, a success has the field's default.
+            // As in Kafka, the message is empty rather than null on success.
             error_message: error_message.or_else(|| Some(Str::new())),
             ..ControllerRegistrationResponse::default()
         }

@@ -11,7 +11,7 @@ use wire::{ErrorCode, Str};
 use super::create_topics::no_manual_assignment;
 use crate::handle::Handle;
 
-/// From this version on clients know the error for a quota that is used up (kafka-apis 29).
+/// The first version that supports THROTTLING_QUOTA_EXCEEDED (kafka-apis 29).
 const QUOTA_ERRORS: i16 = 3;
 
 impl Handle {

@@ -15,7 +15,7 @@ use wire::{ErrorCode, Str};
 
 use crate::handle::Handle;
 
-/// From this version on clients know the error for a quota that is used up (kafka-apis 29).
+/// The first version that supports THROTTLING_QUOTA_EXCEEDED (kafka-apis 29).
 const QUOTA_ERRORS: i16 = 6;
 
 impl Handle {
@@ -57,8 +57,8 @@ impl Handle {
     }
 }
 
-/// Takes the topics out that the client may not create, and answers for them. Names that come twice
-/// have another error.
+/// Removes the topics that the client may not create, and returns their results. Duplicate names
+/// stay, because they get a different error.
 fn take_denied(
     context: &RequestContext,
     topics: &mut Vec<CreatableTopic>,
@@ -87,7 +87,7 @@ fn check_for_tenant(context: &RequestContext, topic: &CreatableTopic) -> Result<
         return Ok(());
     }
     if context.local_name(&topic.name) == Some(config::MIRROR_STATE_TOPIC) {
-        // Nothing would carry out the links in it.
+        // No service would run the mirror links in a tenant's topic.
         return Err(Error::new(
             Reason::PolicyViolation,
             "Mirror links are not available to tenants.",
@@ -96,7 +96,7 @@ fn check_for_tenant(context: &RequestContext, topic: &CreatableTopic) -> Result<
     if !topic.assignments.is_empty() {
         return Err(no_manual_assignment());
     }
-    // A tenant may repeat the key that its topic gets anyway, which the machine checks.
+    // A tenant may name the encryption key that its topic gets anyway; the state machine checks it.
     let mut configs = topic.configs.iter().filter(|it| *it.name != *config::ENCRYPTION_KEY);
     configs.try_for_each(|config| check_setting(context, ResourceType::Topic, &config.name))
 }

@@ -12,11 +12,11 @@ use wire::{Bytes, ErrorCode, Str};
 use crate::handle::Handle;
 use crate::operation::Context;
 
-/// Stands for a time in responses that refuse a request.
+/// The timestamp in error responses.
 const NO_TIME: i64 = -1;
 
 impl Handle {
-    /// Makes a token for the sender, or for somebody in whose name it may.
+    /// Creates a token for the sender, or for a user on whom it has the CreateTokens permission.
     pub async fn create_delegation_token(
         &self,
         context: &RequestContext,
@@ -79,7 +79,7 @@ impl Handle {
         }
     }
 
-    /// Lets a token live longer.
+    /// Extends a token's expiry time.
     pub async fn renew_delegation_token(
         &self,
         context: &RequestContext,
@@ -98,7 +98,7 @@ impl Handle {
         }
     }
 
-    /// Lets a token expire sooner, or removes it.
+    /// Changes a token's expiry time, or removes the token.
     pub async fn expire_delegation_token(
         &self,
         context: &RequestContext,
@@ -117,7 +117,7 @@ impl Handle {
         }
     }
 
-    /// Has the machine decide about the token with a secret.
+    /// Runs `decide` on the token whose HMAC is `secret`.
     async fn change_token(
         &self,
         context: &RequestContext,

@@ -9,9 +9,9 @@ use wire::{Str, Uuid};
 
 use crate::handle::Handle;
 
-/// From this version on clients know the error for deletion that is switched off.
+/// The first version that supports TOPIC_DELETION_DISABLED.
 const DELETION_DISABLED: i16 = 3;
-/// From this version on they know the error for a quota that is used up (kafka-apis 29).
+/// The first version that supports THROTTLING_QUOTA_EXCEEDED (kafka-apis 29).
 const QUOTA_ERRORS: i16 = 5;
 
 impl Handle {
@@ -48,7 +48,7 @@ impl Handle {
             Ok(deleted) => {
                 deleted.into_iter().map(|deleted| to_wire(deleted.topic, &deleted.result)).collect()
             }
-            // A request that fails as a whole has codes, but no texts.
+            // A request that fails as a whole gets error codes without messages.
             Err(error) => topics
                 .into_iter()
                 .map(|topic| DeletableTopicResult {
@@ -73,7 +73,7 @@ impl Handle {
     }
 }
 
-/// Tells what the client may do with topics by their names.
+/// Returns a lookup of the client's permissions by topic name.
 fn rights(context: RequestContext) -> impl Fn(&str) -> TopicRights {
     let may_delete_all = context.may_on_own_cluster_unlogged(Delete);
     move |name| {

@@ -8,7 +8,6 @@ use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Describes configurations as this node sees them.
     pub fn describe_configs(
         &self,
         context: &RequestContext,
@@ -18,8 +17,8 @@ impl Handle {
         let server = &self.settings().server;
         let node_id = self.settings().node_id().to_string();
         let dynamic = server.with_dynamic(settings(&image, ""), settings(&image, &node_id));
-        // Stored settings were valid for the node that took them; without those this node does not
-        // understand it still has its own.
+        // Dynamic configs were validated by the node that accepted them. If this node cannot apply
+        // them, it falls back to its static configuration.
         let server = dynamic.as_ref().map_or(&**server, |(dynamic, _)| dynamic);
         requests::describe_configs(context, server, &image, request, |_| None)
     }

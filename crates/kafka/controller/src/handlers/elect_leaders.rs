@@ -9,7 +9,7 @@ use wire::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Holds elections (kafka-semantics 60).
+    /// Elects partition leaders (kafka-semantics 60).
     pub async fn elect_leaders(
         &self,
         context: &RequestContext,
@@ -47,7 +47,7 @@ fn from_wire(request: &ElectLeadersRequest) -> Result<ElectLeaders, Error> {
     Ok(ElectLeaders { election_type, partitions })
 }
 
-/// Tells the error for each partition, and for the whole request where the version can.
+/// Sets the error on each partition and, from version 1 on, at the top level.
 fn refused(version: i16, request: &ElectLeadersRequest, error: &Error) -> ElectLeadersResponse {
     let topics = request.topic_partitions.iter().flatten();
     let failed = topics.map(|topic| {

@@ -1,10 +1,10 @@
-//! Listeners of registering nodes, in the machine's terms.
+//! Converts the listeners of registering nodes to metadata endpoints.
 
 use metadata::Endpoint;
 use metadata::controller::{Error, Reason};
 use wire::messages::{broker_registration_request, controller_registration_request};
 
-/// The security protocols there are: PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL.
+/// PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.
 const SECURITY_PROTOCOLS: std::ops::RangeInclusive<i16> = 0..=3;
 
 pub(crate) fn of_broker(
@@ -31,8 +31,7 @@ pub(crate) fn of_controller(
     checked(listeners.iter().map(endpoint).collect())
 }
 
-/// Nobody could use a listener without name, or of a protocol that does not exist. Of two with the
-/// same name the later one counts.
+/// Rejects unusable listeners: no name, or an unknown protocol. Of duplicate names the last wins.
 fn checked(endpoints: Vec<Endpoint>) -> Result<Vec<Endpoint>, Error> {
     let mut checked: Vec<Endpoint> = Vec::with_capacity(endpoints.len());
     for endpoint in endpoints {

@@ -1,4 +1,4 @@
-//! Envelope: a client's request that a broker passes on (kafka-semantics 242).
+//! Envelope: a client's request that a broker forwards (kafka-semantics 242).
 
 use std::pin::Pin;
 
@@ -9,8 +9,8 @@ use wire::{ErrorCode, Request, Response};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Answers what is in the envelope as if the client had asked here. NOT_CONTROLLER for the
-    /// envelope as a whole has the broker ask the next active controller.
+    /// Handles the embedded request as if the client had sent it here. NOT_CONTROLLER on the
+    /// envelope makes the broker retry at the next active controller.
     pub(crate) async fn envelope(
         &self,
         context: &RequestContext,
@@ -71,7 +71,7 @@ impl Handle {
         })
     }
 
-    /// Boxed, since an envelope is itself one of the requests that are answered.
+    /// Boxed, because dispatch is recursive: Envelope is itself a dispatched request.
     fn answer_enclosed<'a>(
         &'a self,
         context: &'a RequestContext,

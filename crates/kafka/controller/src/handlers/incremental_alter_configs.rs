@@ -1,4 +1,4 @@
-//! IncrementalAlterConfigs: single configurations.
+//! IncrementalAlterConfigs.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -15,7 +15,7 @@ use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
 impl Handle {
-    /// Changes single configurations of resources.
+    /// Alters individual configs of resources.
     pub async fn incremental_alter_configs(
         &self,
         context: &RequestContext,
@@ -62,7 +62,7 @@ impl Handle {
     }
 }
 
-/// The changes; of several with one name the last counts. `None` if one is of no known kind.
+/// The last operation for each config name; `None` if an operation type is unknown.
 fn ops(resource: &AlterConfigsResource) -> Option<Vec<ConfigOp>> {
     let op = |config: &AlterableConfig| {
         let kind = match config.config_operation {
@@ -96,7 +96,7 @@ fn with_push_owner(
     Ok(ops)
 }
 
-/// Resources of a request: those the machine is asked about, and those that cannot be.
+/// The resources of a request: those passed to the state machine, and those rejected before.
 pub(super) struct Resources<T> {
     pub(super) accepted: Vec<(ConfigResource, T)>,
     pub(super) refused: Vec<Refused>,
@@ -122,7 +122,7 @@ impl Refused {
 }
 
 impl<T> Resources<T> {
-    /// Refuses the resources for which `names` gives a setting that the client may not alter.
+    /// Rejects the resources for which `names` returns a config that the client may not alter.
     pub(super) fn check_settings(&mut self, context: &RequestContext, names: fn(&T) -> Vec<&Str>) {
         self.accepted.retain(|(ConfigResource { resource_type, name }, what)| {
             let check = |setting: &Str| check_setting(context, *resource_type, setting);
@@ -137,8 +137,7 @@ impl<T> Resources<T> {
         });
     }
 
-    /// Refuses unknown types, resources that are named more than once, and those whose
-    /// configurations the client may not alter.
+    /// Rejects unknown types, duplicates, and resources that the client may not alter.
     pub(super) fn sort(context: &RequestContext, given: Vec<(i8, &Str, T)>) -> Self {
         let mut counts = BTreeMap::<(i8, &Str), usize>::new();
         for (code, name, _) in &given {
@@ -168,7 +167,7 @@ impl<T> Resources<T> {
                     let resource = ConfigResource { resource_type, name: name.detach() };
                     sorted.accepted.push((resource, what));
                 }
-                // The first of several stands for all of them.
+                // Duplicates get a single error.
                 Some(count) if *count > 1 => {
                     *count = 0;
                     let message = "Duplicate resource.".to_owned();

@@ -9,7 +9,7 @@ use wire::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmen
 use crate::handle::Handle;
 
 impl Handle {
-    /// Lists the reassignments that run, as far as committed.
+    /// Lists the ongoing reassignments in the committed metadata.
     pub fn list_partition_reassignments(
         &self,
         request: ListPartitionReassignmentsRequest,

@@ -1,4 +1,4 @@
-//! One file per API: from the wire into the machine's terms, and back.
+//! One file per API: converts between wire types and the state machine's types.
 
 mod acls;
 mod allocate_producer_ids;

@@ -1,7 +1,7 @@
-//! Records who aims a push subscription, because it may read only what that principal may.
+//! Records the owner of a push subscription, which reads with that principal's permissions.
 //!
-//! **Invariant:** `push.url`, `push.topic` and the principal are only ever set together. So nobody
-//! can combine a target or a topic of their own with the permissions of somebody else.
+//! **Invariant:** `push.url`, `push.topic` and the principal are only ever set together. So a user
+//! cannot combine their own URL or topic with another principal's permissions.
 
 use metadata::{ConfigResource, ResourceType};
 use requests::{Operation, RequestContext, Resource};
@@ -36,7 +36,7 @@ pub(super) fn stamp(
     if resource.resource_type != ResourceType::Group
         || [URL, TOPIC, PRINCIPAL, HOST].into_iter().all(|name| value(name).is_none())
     {
-        // A subscription that loses any of them does not run.
+        // Deleting is safe: a subscription that lacks any of these settings does not run.
         return Ok(Vec::new());
     }
     let (Some(_), Some(topic)) = (value(URL), value(TOPIC)) else {
@@ -50,7 +50,7 @@ pub(super) fn stamp(
         let message = "A principal whose name ends in white space cannot own a push subscription.";
         return Err(refuse(ErrorCode::InvalidConfig, message.to_owned()));
     }
-    // Whoever may alter the cluster's ACLs can have any principal's permissions anyway.
+    // A user who may alter the cluster's ACLs can get any principal's permissions anyway.
     let needs = if principal == own && host == own_host {
         vec![
             (Operation::Read, Resource::Topic(topic), format!("Read on topic {topic}")),

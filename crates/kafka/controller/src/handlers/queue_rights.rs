@@ -1,7 +1,7 @@
-//! Rights on the topics that the settings of a queue name.
+//! Authorization for the topics that the settings of a queue name.
 //!
-//! Brokers read, copy and delete the records of a queue with their own permissions. So whoever
-//! changes its settings must be allowed to do the same.
+//! Brokers read, copy and delete the records of a queue with their own permissions. So a client
+//! that changes the queue's settings must be authorized to do the same.
 
 use config::edit_list;
 use metadata::controller::{AlterConfigsResult, ConfigOp, Error, NewConfigs, OpKind, Reason};
@@ -42,7 +42,7 @@ impl Edit for NewConfigs {
     }
 }
 
-/// Takes the groups out of a request for which the client lacks a right, and returns their results.
+/// Removes the groups for which the client lacks a permission, and returns their results.
 pub(super) fn take_denied(
     context: &RequestContext,
     image: &Image,

@@ -1,4 +1,4 @@
-//! UnregisterBroker: forget a broker that will not come back.
+//! UnregisterBroker: removes a decommissioned broker.
 
 use requests::error_map;
 use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -13,7 +13,7 @@ impl Handle {
     ) -> UnregisterBrokerResponse {
         let id = request.broker_id;
         match self.ask(None, move |ctx| ctx.machine.unregister_broker(id)).await {
-            // As in Kafka, success has an empty text rather than none.
+            // As in Kafka, the message is empty rather than null on success.
             Ok(()) => UnregisterBrokerResponse::default(),
             Err(error) => {
                 let (error_code, error_message) = error_map::to_wire(&error);

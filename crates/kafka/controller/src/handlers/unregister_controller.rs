@@ -1,4 +1,4 @@
-//! UnregisterController: forget a controller that will not come back.
+//! UnregisterController: removes a decommissioned controller.
 
 use requests::error_map;
 use wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
@@ -6,7 +6,6 @@ use wire::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
 use crate::handle::Handle;
 
 impl Handle {
-    /// Removes a controller's registration.
     pub async fn unregister_controller(
         &self,
         request: UnregisterControllerRequest,

@@ -15,7 +15,7 @@ use crate::handle::Handle;
 const PER_FEATURE_RESULTS: i16 = 1;
 
 impl Handle {
-    /// Sets features, all or none (kafka-semantics 223).
+    /// Updates feature levels atomically (kafka-semantics 223).
     pub async fn update_features(
         &self,
         context: &RequestContext,
@@ -24,7 +24,7 @@ impl Handle {
         let updates: Vec<FeatureUpdate> = request.feature_updates.iter().map(from_wire).collect();
         let names: Vec<Str> = updates.iter().map(|update| update.name.clone()).collect();
         let wanted = UpdateFeatures { updates, validate_only: request.validate_only };
-        // The quorum has a part in it: it knows the voters, and raises `kraft.version`.
+        // The quorum knows the voters, and upgrades `kraft.version`.
         let described = self.quorum().describe_quorum().await;
         let voters = described.map(|quorum| quorum.voters.iter().map(|v| v.key.id).collect());
         let voter_ids = voters.unwrap_or_default();
@@ -79,7 +79,7 @@ fn from_wire(update: &FeatureUpdateKey) -> FeatureUpdate {
     }
 }
 
-/// One feature that cannot be set keeps all others from it.
+/// Rewords one feature's error, because it fails the whole update.
 fn for_all(error: Error) -> Error {
     match (error.reason, error.message) {
         (Reason::InvalidUpdateVersion, Message::Text(text)) => {

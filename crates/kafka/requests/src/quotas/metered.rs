@@ -1,4 +1,4 @@
-//! One request on its way through the quotas of its client.
+//! Charges one request to its client's quotas.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use wire::ApiKey;
 
 use super::ClientLimits;
 
-/// What a request has taken so far. Without quotas it counts nothing.
+/// The bytes and time that a request has used so far. Without quotas nothing is recorded.
 #[derive(Debug)]
 pub(crate) struct Metered {
     limits: Option<Arc<ClientLimits>>,
@@ -22,8 +22,7 @@ impl Metered {
         Self { limits, api, bytes, spent: Duration::ZERO }
     }
 
-    /// Has the request handled as far as is possible now, and counts the time that it takes on the
-    /// thread; the time that it waits is free.
+    /// Runs `handle` and records its time on the thread. Time spent waiting is not charged.
     pub(crate) fn time<T>(&mut self, handle: impl FnOnce() -> T) -> T {
         let Some(limits) = self.limits.as_ref().filter(|limits| !limits.request.is_empty()) else {
             return handle();
@@ -35,15 +34,13 @@ impl Metered {
         handled
     }
 
-    /// Counts the request, which has an answer now; returns the time for which the client is held
-    /// up.
+    /// Charges the completed request, and returns the throttle time.
     pub(crate) fn settle(&self) -> Duration {
         let Some(limits) = &self.limits else { return Duration::ZERO };
         self.settle_unanswered().max(limits.spent(self.spent))
     }
 
-    /// The same for a Produce request that has no response: its time does not count (kafka-apis
-    /// 28).
+    /// Like `settle`, for a Produce request with acks=0: its time is not charged (kafka-apis 28).
     pub(crate) fn settle_unanswered(&self) -> Duration {
         match &self.limits {
             Some(limits) if self.api == ApiKey::Produce => limits.produced(self.bytes),
@@ -52,7 +49,7 @@ impl Metered {
     }
 }
 
-/// Whether brokers send such requests to each other: they have no quota (kafka-apis 30).
+/// Whether this is an inter-broker API, which is exempt from quotas (kafka-apis 30).
 fn is_between_brokers(api: ApiKey) -> bool {
     use ApiKey::{
         DeleteShareGroupState, InitializeShareGroupState, ReadShareGroupState,

@@ -1,7 +1,7 @@
-//! Holds clients to their quotas (kafka-semantics 176 to 183).
+//! Enforces client quotas (kafka-semantics 176 to 183).
 //!
-//! Who has no quota costs nothing: while the cluster has none, a request only sees that; else its
-//! connection remembers that none is about it.
+//! Clients without a quota pay almost nothing: one check if the cluster has no quotas, and
+//! otherwise a lookup that the connection caches.
 
 mod metered;
 mod mutations;
@@ -25,7 +25,7 @@ use states::{States, Usage};
 
 use crate::tenant::TenantConnections;
 
-/// The quotas of the cluster, and what clients have taken of them on this node. Cheap to clone.
+/// The quotas of the cluster, and their usage on this node. Cheap to clone.
 #[derive(Clone)]
 pub struct Quotas(Arc<Shared>);
 
@@ -39,16 +39,16 @@ struct Shared {
     tenant_connections: TenantConnections,
 }
 
-/// The quotas of an image, ordered for questions.
+/// The quotas of an image, indexed for lookup.
 struct Rules {
     image: Arc<ClientQuotasImage>,
     rules: QuotaRules,
 }
 
-/// The quotas that hold for a client.
+/// The quotas that apply to a client.
 pub struct ClientLimits {
     quotas: Quotas,
-    /// Each has the client's own quota, its tenant's, both or none.
+    /// Each list has the client's own quota, its tenant's, both or neither.
     produce: Vec<Limit>,
     fetch: Vec<Limit>,
     request: Vec<Limit>,
@@ -59,7 +59,7 @@ struct Limit {
     usage: Arc<Mutex<Usage>>,
 }
 
-/// How much a group of clients that share a quota takes at present, for metrics.
+/// The current usage of the clients that share a quota, for metrics.
 #[derive(Clone, Debug)]
 pub struct QuotaUse {
     pub kind: QuotaKind,
@@ -71,7 +71,7 @@ pub struct QuotaUse {
 }
 
 impl Quotas {
-    /// Measures rates over as many samples, each as many seconds long.
+    /// Measures rates over a window of `samples` samples of `sample_seconds` each.
     pub fn new(clock: &Clock, samples: i32, sample_seconds: i32) -> Self {
         let window = QuotaWindow::new(samples, sample_seconds);
         let image = Arc::<ClientQuotasImage>::default();
@@ -117,7 +117,7 @@ impl Quotas {
         is_limited.then(|| Arc::new(ClientLimits { quotas, produce, fetch, request }))
     }
 
-    /// What clients with quotas take at present; at most `max` groups of them.
+    /// The current usage of at most `max` quotas.
     pub fn usages(&self, max: usize) -> Vec<QuotaUse> {
         let (now_ms, window) = (self.now_ms(), self.0.window);
         let usages = self.0.usages.lock().first(max);
@@ -137,7 +137,7 @@ impl Quotas {
         &self.0.tenant_connections
     }
 
-    /// The quotas of an image. The first request after a change orders them.
+    /// The quotas of an image. The first request after a change indexes them.
     fn rules(&self, image: &Image) -> Guard<Arc<Rules>> {
         let ordered = self.0.rules.load();
         if Arc::ptr_eq(&image.client_quotas, &ordered.image) {
@@ -156,8 +156,7 @@ impl Quotas {
 }
 
 impl ClientLimits {
-    /// The most bytes that the client could fetch without being held up: a larger response would
-    /// never be sent.
+    /// The most bytes that the client can fetch unthrottled. A larger response would be withheld.
     pub fn fetch_bytes_max(&self) -> i32 {
         let QuotaWindow { samples, sample_ms } = self.quotas.0.window;
         self.fetch.iter().map(|limit| limit.bound).reduce(f64::min).map_or(i32::MAX, |bound| {
@@ -167,19 +166,18 @@ impl ClientLimits {
         })
     }
 
-    /// Counts the bytes of a response to a consumer. If they are too many, nothing is counted and
-    /// the response must not be sent: the client has to wait for the time returned.
+    /// Charges a fetch response and returns the throttle time. If that is not zero, nothing is
+    /// charged and the response must not be sent.
     pub fn fetch(&self, bytes: u64) -> Duration {
         self.take(&self.fetch, bytes as f64, true)
     }
 
-    /// Counts the bytes of a response that is sent in any case; returns the time to wait after it.
+    /// Charges a fetch response that is sent regardless, and returns the throttle time.
     pub fn fetched(&self, bytes: u64) -> Duration {
         self.take(&self.fetch, bytes as f64, false)
     }
 
-    /// Counts the time that the client's connection has taken for reading and writing since its
-    /// last request.
+    /// Charges the time that the connection has spent on socket I/O since its last request.
     pub fn count_transfers(&self, connection: &net::Connection) {
         if !self.request.is_empty() {
             self.spent(connection.take_transfer_time());
@@ -190,13 +188,13 @@ impl ClientLimits {
         self.take(&self.produce, bytes as f64, false)
     }
 
-    /// Counts time on a thread. The wait is at most a sample long.
+    /// Charges thread time. The throttle time is at most one sample long.
     fn spent(&self, time: Duration) -> Duration {
         let wait = self.take(&self.request, time.as_secs_f64() * 100.0, false);
         wait.min(Duration::from_millis(self.quotas.0.window.sample_ms))
     }
 
-    /// Counts against all of `limits`; the longest wait counts.
+    /// Charges `value` to all `limits`, and returns the longest throttle time.
     fn take(&self, limits: &[Limit], value: f64, is_refused_above: bool) -> Duration {
         if limits.is_empty() {
             return Duration::ZERO;
@@ -211,7 +209,7 @@ impl ClientLimits {
                 break;
             }
         }
-        // The protocol has 31 bits for it.
+        // `throttle_time_ms` is an `i32` in the protocol.
         Duration::from_millis(wait_ms.min(i32::MAX as u64))
     }
 }

@@ -12,7 +12,7 @@ use security::quota::{QuotaKind, QuotaWindow, TokenBucket};
 use super::Quotas;
 use crate::context::RequestContext;
 
-/// The tokens of those who share a quota, and the quota that they last had.
+/// The token bucket of the clients that share a quota, and the quota's latest value.
 #[derive(Debug, Default)]
 pub(super) struct Bucket {
     tokens: TokenBucket,
@@ -33,22 +33,21 @@ struct Counted {
     quotas: Quotas,
     bucket: Arc<Mutex<Bucket>>,
     bound: f64,
-    /// Whether the client knows the error for what is refused; else it is only held up afterwards.
+    /// Whether the client supports THROTTLING_QUOTA_EXCEEDED; otherwise it is only throttled.
     is_strict: bool,
-    /// The time in ms until which the client has to wait.
+    /// The time in ms until which the client is throttled.
     until_ms: AtomicU64,
 }
 
 impl Quotas {
-    /// The quota for the sender of a request, whose API can refuse single topics from version
-    /// `strict_from` on.
+    /// The sender's mutation quota. From API version `strict_from` on, topics over it are rejected.
     pub fn mutations(
         &self,
         image: &Image,
         context: &RequestContext,
         strict_from: i16,
     ) -> MutationQuota {
-        // What a node does by itself has no quota.
+        // A node's own requests have no quota.
         if image.client_quotas.entities.is_empty() || context.api.is_none() {
             return MutationQuota(None);
         }
@@ -77,7 +76,7 @@ impl MutationQuota {
     /// Counts partitions that are created or deleted.
     ///
     /// # Errors
-    /// `ThrottlingQuotaExceeded` if the client has no tokens left and knows that error.
+    /// `ThrottlingQuotaExceeded` if the client has no tokens left and supports that error.
     pub fn take(&self, partitions: usize) -> Result<(), Error> {
         let Some(counted) = &self.0 else { return Ok(()) };
         let Counted { quotas, bucket, bound, is_strict, until_ms } = &**counted;
@@ -98,7 +97,7 @@ impl MutationQuota {
         Ok(())
     }
 
-    /// The time for which the client has to wait, for its response.
+    /// The remaining throttle time, for the response.
     pub fn throttle_time_ms(&self) -> i32 {
         self.0.as_ref().map_or(0, |counted| {
             let until_ms = counted.until_ms.load(Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! What clients have taken of their quotas.
+//! The quota usage of clients.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -6,17 +6,17 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use security::quota::{QuotaKind, QuotaWindow, Rate, Sharers};
 
-/// So many states are kept before idle ones are looked for.
+/// Idle states are not purged below this count.
 const KEPT: usize = 1_024;
 
 type Key = (QuotaKind, Sharers);
 
-/// State for those who share a quota. It is kept as long as it matters, also while none of them is
-/// connected: else a client would get a new quota with each connection.
+/// The state of each group of clients that share a quota. It outlives their connections until it is
+/// idle, so that reconnecting does not reset a quota.
 #[derive(Debug)]
 pub(super) struct States<T> {
     states: HashMap<Key, Arc<Mutex<T>>>,
-    /// Idle states are dropped when there are as many.
+    /// The size of `states` at which idle ones are purged.
     purge_at: usize,
 }
 
@@ -27,7 +27,6 @@ impl<T> Default for States<T> {
 }
 
 impl<T: Default> States<T> {
-    /// The state for `sharers`.
     pub(super) fn of(
         &mut self,
         kind: QuotaKind,
@@ -38,7 +37,7 @@ impl<T: Default> States<T> {
             let is_used =
                 |state: &Arc<Mutex<T>>| Arc::strong_count(state) > 1 || !is_idle(&mut state.lock());
             self.states.retain(|_, state| is_used(state));
-            // Looking through all of them is paid for by as many new ones.
+            // Doubling amortizes the cost of the scan.
             self.purge_at = KEPT.max(self.states.len() * 2);
         }
         Arc::clone(self.states.entry((kind, sharers)).or_default())
@@ -50,7 +49,7 @@ impl<T: Default> States<T> {
     }
 }
 
-/// What was taken of a rate, and how long clients were held up for it.
+/// The measured rate and throttle times of one quota.
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     rate: Rate,
@@ -59,8 +58,8 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    /// Counts `value`; returns the time to wait, in ms, if that is more than `bound` allows. Then
-    /// it is taken back with `is_refused_above`.
+    /// Records `value` and returns the throttle time in ms, 0 within `bound`. With
+    /// `is_refused_above`, a throttled value is not recorded.
     pub(super) fn take(
         &mut self,
         value: f64,
@@ -73,7 +72,7 @@ impl Usage {
         self.rate.record(value, now_ms, window);
         let wait_ms = self.rate.excess_ms(bound, now_ms, window);
         if wait_ms == 0 || is_refused_above && is_first {
-            // A response that is more than a whole window allows would else be refused for ever.
+            // A response larger than a whole window's quota would otherwise be rejected forever.
             return 0;
         }
         if is_refused_above {
@@ -92,7 +91,7 @@ impl Usage {
         self.rate.is_idle(now_ms, window)
     }
 
-    /// The rate, and the average wait in ms.
+    /// The rate, and the average throttle time in ms.
     pub(super) fn figures(&mut self, now_ms: u64, window: QuotaWindow) -> (f64, f64) {
         let waits = self.waits.per_second(now_ms, window);
         let waits_ms = self.waits_ms.per_second(now_ms, window);

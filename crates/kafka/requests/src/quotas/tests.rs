@@ -1,3 +1,5 @@
+//! Tests of quota enforcement.
+
 use std::collections::BTreeMap;
 
 use env::Env;
@@ -60,7 +62,7 @@ fn time_counts_as_percent_of_a_thread_and_holds_up_for_a_second_at_most() {
     with_quotas(async |_, quotas| {
         let image = image(&[("ann", "request_percentage", 1.0)]);
         let limits = quotas.of_client(&image, &Str::from("ann"), &Str::new()).expect("a quota");
-        // In ten seconds it may take a hundred milliseconds.
+        // The quota allows 100 ms in ten seconds.
         assert_eq!(limits.spent(Duration::from_millis(100)), Duration::ZERO);
         assert_eq!(limits.spent(Duration::from_millis(5)), Duration::from_millis(500));
         assert_eq!(limits.spent(Duration::from_millis(95)), Duration::from_secs(1));

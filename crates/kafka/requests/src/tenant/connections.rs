@@ -29,7 +29,7 @@ impl TenantConnections {
     }
 }
 
-/// What a connection knows of its tenant.
+/// The cached tenant state of a connection.
 #[derive(Debug)]
 pub(crate) struct Member {
     /// The tenants that `access` was made from.

@@ -1,9 +1,8 @@
 //! Maps the topic names inside the member metadata and assignments of classic groups.
 //!
 //! The coordinator reads them, so they must be stored names. Older versions of SyncGroup and
-//! JoinGroup do not say which protocol a group uses. So all bytes that have the form of the consumer
-//! protocol are mapped, and nothing else in them changes: the members of any protocol get their own
-//! bytes back.
+//! JoinGroup do not name the group's protocol. So all bytes that parse as the consumer protocol are
+//! mapped, and nothing else in them changes: members of any protocol get their own bytes back.
 
 use bytes::{BufMut, Bytes};
 use wire::{Reader, Str};
@@ -11,7 +10,7 @@ use wire::{Reader, Str};
 /// Maps one topic name; false if it is not the tenant's.
 type MapTopic<'a> = &'a dyn Fn(&mut Str) -> bool;
 
-/// Returns the mapped subscription; nothing if it has a topic that is not the tenant's.
+/// Returns the mapped subscription; empty if it has a topic that is not the tenant's.
 pub(super) fn map_subscription(bytes: &Bytes, map: MapTopic<'_>) -> Bytes {
     let mut rewriter = Rewriter::new(bytes, map);
     // The coordinator reads the topics even if it cannot read the rest.
@@ -23,14 +22,14 @@ pub(super) fn map_subscription(bytes: &Bytes, map: MapTopic<'_>) -> Bytes {
     rewriter.finish()
 }
 
-/// The same for an assignment.
+/// Like [`map_subscription`], for an assignment.
 pub(super) fn map_assignment(bytes: &Bytes, map: MapTopic<'_>) -> Bytes {
     let mut rewriter = Rewriter::new(bytes, map);
     rewriter.attempt(|rewriter| rewriter.raw(2).and_then(|()| rewriter.topics(true)));
     rewriter.finish()
 }
 
-/// Copies bytes and maps the names in them. Its methods return `None` where the bytes have another form.
+/// Copies bytes and maps the names in them. Its methods return `None` on any other format.
 struct Rewriter<'a> {
     unread: Bytes,
     written: Vec<u8>,

@@ -41,7 +41,7 @@ impl Impersonated {
         found.check_exists(image).map(|()| found)
     }
 
-    /// The brokers cannot tell whether a user of another identity provider still exists.
+    /// Accepts only SCRAM and permanent users: brokers cannot check that external ones still exist.
     pub(crate) fn check_exists(&self, image: &Image) -> Result<(), String> {
         let name = &self.principal.name;
         if self.is_permanent || is_scram_user(image, name) {

@@ -12,8 +12,8 @@ const NAME_BYTES_MAX: usize = i16::MAX as usize;
 /// A message, or a part of one, whose names can be mapped. The implementations are generated from
 /// the marks in the definitions.
 pub trait Mapped {
-    /// Returns false if it has a name that is not the tenant's. That name is empty then, and a list
-    /// around it drops the whole item.
+    /// Returns false if a name is not the tenant's. That name is cleared, and an enclosing list
+    /// drops the whole item.
     fn map_names(&mut self, _: Names<'_>) -> bool {
         true
     }
@@ -56,7 +56,7 @@ impl<'a> Names<'a> {
         }
         let prefix_len = self.tenant.name.len() + 1;
         if self.is_request {
-            // No API accepts the empty name in its place.
+            // A name that is too long becomes empty, which no API accepts.
             let fits = prefix_len + name.len() <= NAME_BYTES_MAX;
             *name = if fits { stored(self.tenant, name) } else { Str::new() };
             return true;
@@ -106,7 +106,7 @@ impl<'a> Names<'a> {
         true
     }
 
-    /// Gives the tenant a cluster id of its own, so that mirrors and other tools tell tenants apart.
+    /// Derives a cluster ID per tenant, so that mirrors and other tools can distinguish tenants.
     pub(crate) fn cluster_id(self, id: &mut Str) -> bool {
         if !self.is_request && !id.is_empty() {
             // FNV-1a. The id must never change, so it cannot come from the standard library's hash.

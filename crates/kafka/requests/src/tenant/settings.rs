@@ -10,7 +10,7 @@ use crate::context::RequestContext;
 /// Checks that a sender who may alter the settings of a resource may also alter this one.
 ///
 /// # Errors
-/// It is closed to tenants, or it defines a tenant and the sender may not alter the cluster.
+/// The setting is closed to tenants, or defines a tenant and the sender may not alter the cluster.
 pub fn check_setting(
     context: &RequestContext,
     resource_type: ResourceType,

@@ -57,7 +57,7 @@ impl Tenancy {
     fn local<'a>(&self, resource: Resource<'a>) -> Option<Resource<'a>> {
         let local = |name| self.tenant.local(name);
         match resource {
-            // No topic has the empty name: its handler has a better error.
+            // No topic has an empty name, and the handler returns a better error for it.
             Resource::Cluster | Resource::AnyTopic | Resource::Topic("") => Some(resource),
             Resource::Topic(name) => local(name).map(Resource::Topic),
             Resource::Group(name) => local(name).map(Resource::Group),
@@ -66,7 +66,7 @@ impl Tenancy {
         }
     }
 
-    /// Whether the tenant's ACLs get to decide at all.
+    /// Whether the operation is within the scope of the tenant's ACLs.
     pub(crate) fn contains(&self, operation: Operation, resource: Resource<'_>) -> bool {
         operation != Operation::ClusterAction && self.local(resource).is_some()
     }
