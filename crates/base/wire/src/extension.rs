@@ -1,9 +1,8 @@
 //! How Ottla's own requests travel inside Kafka's protocol.
 //!
-//! An extension is a tagged field of a request that asks for nothing else: an import of Produce,
-//! and the others of AlterReplicaLogDirs. So no API key is advertised that Apache Kafka lacks, and
-//! a broker that does not know the tag does nothing and responds without it. The statistics of
-//! queues extend DescribeShareGroupOffsets in the same way, and pings ApiVersions.
+//! An extension is a tagged field or a reserved config key. So no API key is advertised that Apache
+//! Kafka lacks, and a broker that does not know an extension responds without it. A request that
+//! carries a command, such as an import, is otherwise empty.
 
 use crate::generated::extensions::{
     ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
@@ -16,14 +15,65 @@ use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 /// stored, and Apache Kafka rejects it.
 pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 
-/// A tagged field of DescribeCluster. Empty in a request, it asks for the sender's tenant. The
-/// response has that tenant's name under the same tag, and the authorized operations within it.
-pub const TENANT_TAG: u32 = 10_144;
+/// Ottla's tagged fields in requests and responses. A tag is unique within its message. Apache Kafka
+/// numbers its own from 0, and ignores these.
+pub mod tag {
+    /// BrokerHeartbeat: the broker's replicas that have no leader and no eligible successor.
+    pub const LOG_REPORT: u32 = 10_000;
+    /// The principal of an Envelope: the sender's groups.
+    pub const PRINCIPAL_GROUPS: u32 = 10_000;
+    /// The quorum's messages: the ID of the sender's metadata log, in eight bytes.
+    pub const LOG_ID: u32 = 10_000;
+    /// Vote: the status of a candidate, in one byte of flags.
+    pub const VOTER_STATUS: u32 = 10_001;
+    /// The quorum's Fetch: the ID of an unverified voter, in four bytes. Its replica ID is -1, so
+    /// that an Apache Kafka leader does not count the voter either.
+    pub const UNVERIFIED_VOTER: u32 = 10_002;
+    /// The quorum's Fetch response: the node ID and directory ID of each static voter, in 20 bytes.
+    pub const DIRECTORIES: u32 = 10_003;
+    /// AlterReplicaLogDirs: holds commits and compaction for a backup's cut.
+    pub const HOLD: u32 = 10_100;
+    /// Produce: appends batches at their original offsets.
+    pub const IMPORT: u32 = 10_101;
+    /// AlterReplicaLogDirs: prepares the segments of a topic branch.
+    pub const STAGE_BRANCH: u32 = 10_102;
+    /// AlterReplicaLogDirs: reads the SCRAM credentials.
+    pub const EXPORT_CREDENTIALS: u32 = 10_103;
+    /// AlterUserScramCredentials: stored keys instead of a salted password.
+    pub const SCRAM_KEYS: u32 = 10_104;
+    /// Fetch: why remote records cannot be read.
+    pub const READ_FAILURE: u32 = 10_105;
+    /// DescribeShareGroupOffsets: the statistics of a queue.
+    pub const QUEUE_STATS: u32 = 10_110;
+    /// ShareFetch: whether the group is a queue.
+    pub const QUEUE_PROBE: u32 = 10_111;
+    /// ApiVersions: failure detection.
+    pub const PING: u32 = 10_120;
+    /// DescribeCluster: empty in a request. The response has the name of the sender's tenant, and the
+    /// authorized operations within that tenant.
+    pub const TENANT: u32 = 10_144;
+    /// DescribeCluster: the response has the name of the sender's principal. If the request has the
+    /// stored name of a tenant's user, the connection becomes that user's; this requires ClusterAction.
+    pub const PRINCIPAL: u32 = 10_145;
+}
 
-/// A tagged field of DescribeCluster. Empty in a request, it asks for the name of the sender's
-/// principal, which the response has under the same tag. With the stored name of a tenant's user, it
-/// makes the connection that user's; this requires ClusterAction.
-pub const PRINCIPAL_TAG: u32 = 10_145;
+/// Reserved config keys. DescribeConfigs for one of them alone returns a report instead of settings.
+/// Apache Kafka returns no entries.
+pub mod report {
+    /// Of a broker: record counts by client and topic.
+    pub const WRITERS: &str = "ottla.writers";
+    /// Of a broker: byte counts by topic, and request latencies.
+    pub const TRAFFIC: &str = "ottla.traffic";
+    /// Of a broker: tiered storage and scheduled backups.
+    pub const STORAGE: &str = "ottla.storage";
+    /// Of a broker: the settings that rename system topics, and the status of each service that has no
+    /// report of its own.
+    pub const SERVICES: &str = "ottla.services";
+    /// Of a group: its push subscription. Only the broker that runs the subscription has entries.
+    pub const PUSH: &str = "ottla.push";
+    /// Of a group, followed by `PARTITION:TOPIC`: the states of a share partition's first records.
+    pub const QUEUE_RECORDS: &str = "ottla.queue.records:";
+}
 
 /// Set in the IDs of imported producers. No controller allocates such an ID.
 pub const IMPORTED_PRODUCER: i64 = 1 << 62;
@@ -60,13 +110,13 @@ pub trait ExtensionRequest: Extension {
 }
 
 macro_rules! requests {
-    ($($tag:literal $request:ident -> $response:ident;)*) => {$(
+    ($($tag:ident $request:ident -> $response:ident;)*) => {$(
         impl Extension for $request {
-            const TAG: u32 = $tag;
+            const TAG: u32 = tag::$tag;
         }
 
         impl Extension for $response {
-            const TAG: u32 = $tag;
+            const TAG: u32 = tag::$tag;
         }
 
         impl ExtensionRequest for $request {
@@ -76,21 +126,21 @@ macro_rules! requests {
 }
 
 requests! {
-    10_100 HoldRequest -> HoldResponse;
-    10_101 ImportRequest -> ImportResponse;
-    10_102 StageBranchRequest -> StageBranchResponse;
-    10_103 ExportCredentialsRequest -> ExportCredentialsResponse;
-    10_110 QueueStatsRequest -> QueueStats;
+    HOLD HoldRequest -> HoldResponse;
+    IMPORT ImportRequest -> ImportResponse;
+    STAGE_BRANCH StageBranchRequest -> StageBranchResponse;
+    EXPORT_CREDENTIALS ExportCredentialsRequest -> ExportCredentialsResponse;
+    QUEUE_STATS QueueStatsRequest -> QueueStats;
 }
 
 impl Extension for QueueProbe {
-    const TAG: u32 = 10_111;
+    const TAG: u32 = tag::QUEUE_PROBE;
 }
 
 impl Extension for Ping {
-    const TAG: u32 = 10_120;
+    const TAG: u32 = tag::PING;
 }
 
 impl Extension for ScramKeys {
-    const TAG: u32 = 10_104;
+    const TAG: u32 = tag::SCRAM_KEYS;
 }

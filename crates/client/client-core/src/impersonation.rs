@@ -4,7 +4,7 @@
 //! broker treats the connection as that user's.
 
 use web::{Authorization, Credentials};
-use wire::extension::PRINCIPAL_TAG;
+use wire::extension::tag::PRINCIPAL;
 use wire::messages::DescribeClusterRequest;
 use wire::{ErrorCode, Str};
 
@@ -31,7 +31,7 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
 /// Turns a new connection into one of `user`.
 pub(crate) async fn begin(connection: &Connection, user: &Str) -> Result<(), Error> {
     let mut request = DescribeClusterRequest::default();
-    let tag = (PRINCIPAL_TAG, user.clone().into_bytes());
+    let tag = (PRINCIPAL, user.clone().into_bytes());
     request.unknown_tagged_fields.push(tag.0, tag.1.clone());
     let response = connection.call(&request).await?;
     check(response.error_code, response.error_message.as_deref())?;

@@ -11,13 +11,6 @@ use crate::broker_settings::Refused;
 use crate::request::Request;
 use crate::state::Broker;
 
-/// DescribeConfigs on a group returns its push subscription's status if this is the only requested
-/// key. Only the broker that runs the subscription returns entries.
-pub(crate) const PUSH_STATUS: &str = "ottla.push";
-
-/// Returns the status entries of a group's push subscription.
-pub type PushReport = Box<dyn Fn(&str) -> Vec<(&'static str, String)> + Send + Sync>;
-
 impl Broker {
     /// Whether the current ACLs let a principal read a resource from a host.
     pub fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool {

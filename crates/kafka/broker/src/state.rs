@@ -29,6 +29,7 @@ use crate::loggers::Loggers;
 use crate::other_brokers::RemoteRequests;
 use crate::producer_ids::ProducerIds;
 use crate::schemas::SchemaChecks;
+use crate::service_registry::ServiceRegistry;
 use crate::share::{self, Shares};
 use crate::streams_topics::StreamsTopics;
 use crate::telemetry::{Receiver, Telemetry};
@@ -114,18 +115,11 @@ pub struct Broker {
     pub(crate) writers: Writers,
     pub(crate) holds: Holds,
     pub(crate) tenant_storage: TenantStorage,
-    pub(crate) backups: OnceLock<crate::BackupReport>,
-    /// Notifies the services that run alongside the broker of metadata changes.
-    pub changes: tokio::sync::watch::Sender<()>,
-    /// Callbacks that add the metrics of services running alongside the broker to the node's.
-    pub service_metrics: Mutex<Vec<ServiceMetrics>>,
-    pub push_report: OnceLock<crate::PushReport>,
+    pub services: ServiceRegistry,
     /// The request times of the client listeners, once they exist.
     pub(crate) meter: OnceLock<net::Meter>,
     schema_checks: OnceLock<Arc<dyn SchemaChecks>>,
 }
-
-pub type ServiceMetrics = Box<dyn Fn(&mut metrics::Text) + Send + Sync>;
 
 /// Numbers of requested partitions that this broker does not have.
 #[derive(Debug, Default)]
@@ -181,10 +175,7 @@ impl Broker {
             writers: Writers::default(),
             holds: Holds::default(),
             tenant_storage: TenantStorage::default(),
-            backups: OnceLock::new(),
-            changes: tokio::sync::watch::Sender::new(()),
-            service_metrics: Mutex::default(),
-            push_report: OnceLock::new(),
+            services: ServiceRegistry::default(),
             meter: OnceLock::new(),
             schema_checks: OnceLock::new(),
         })

@@ -1,20 +1,17 @@
-//! Reports a broker's byte counters and request latencies to consoles.
+//! The report of a broker's byte counters and request latencies.
 //!
-//! The Kafka protocol has no API for them, so DescribeConfigs on a broker returns them for the key
-//! [`TRAFFIC`]. Apache Kafka returns no entries for that key.
+//! The response has these entries, counted since the broker started:
+//!
+//! - [`TRAFFIC`]: Ottla's version.
+//! - `produce` and `fetch`: a latency histogram, as `MICROSECONDS:COUNT` separated by spaces.
+//! - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
 
 use net::Stage;
 use wire::ApiKey;
+use wire::extension::report::TRAFFIC;
 
 use crate::authorization::VisibleName;
 use crate::state::Broker;
-
-/// The config key to request. The response has these entries, counted since the broker started:
-///
-/// - [`TRAFFIC`]: Ottla's version.
-/// - `produce` and `fetch`: a latency histogram, as `MICROSECONDS:COUNT` separated by spaces.
-/// - `topic.NAME`, for each topic with traffic: `BYTES_IN BYTES_OUT`.
-pub(crate) const TRAFFIC: &str = "ottla.traffic";
 
 /// Fetch reports only processing time, since its total time is mostly the wait for new records.
 const LATENCIES: [(&str, ApiKey, Stage); 2] =

@@ -1,7 +1,10 @@
 //! Counts the records that each client produces to each topic, while the counts are being polled.
 //!
 //! The Kafka protocol has no API for this, so DescribeConfigs on a broker returns the counts for
-//! the key [`WRITERS`]. Apache Kafka has no such config.
+//! the key `ottla.writers`. Apache Kafka has no such config.
+//!
+//! The value has a line `since MS`, then a line `RECORDS TOPIC CLIENT`
+//! per client and topic. The time and counts reset after [`INTEREST_MS`] without a request.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -11,10 +14,6 @@ use parking_lot::{Mutex, MutexGuard};
 use wire::Str;
 
 use crate::authorization::VisibleName;
-
-/// The config key to request. Its value has a line `since MS`, then a line `RECORDS TOPIC CLIENT`
-/// per client and topic. The time and counts reset after [`INTEREST_MS`] without a request.
-pub(crate) const WRITERS: &str = "ottla.writers";
 
 /// How long counting continues after the last request.
 const INTEREST_MS: i64 = 30_000;

@@ -3,10 +3,9 @@
 //! The reports travel in a tagged field of BrokerHeartbeat, which Apache Kafka ignores. An empty
 //! field says that the broker has nothing to report; no field, that it never reports.
 
+use wire::extension::tag::LOG_REPORT;
 use wire::{Bytes, TaggedFields, Uuid};
 
-/// Kafka numbers its tags from 0.
-const TAG: u32 = 10_000;
 const REPORT_BYTES: usize = 36;
 
 /// The maximum number of reports in one heartbeat. The rest follows when those have leaders.
@@ -41,13 +40,13 @@ impl LogReport {
             bytes.extend(report.end.offset.to_be_bytes());
         }
         let mut fields = TaggedFields::new();
-        fields.push(TAG, Bytes::from(bytes));
+        fields.push(LOG_REPORT, Bytes::from(bytes));
         fields
     }
 
     /// Returns the reports in a heartbeat; `None` if it has no such field, or one of another form.
     pub fn from_tagged(fields: &TaggedFields) -> Option<Vec<Self>> {
-        let (_, bytes) = fields.as_slice().iter().find(|(tag, _)| *tag == TAG)?;
+        let (_, bytes) = fields.as_slice().iter().find(|(tag, _)| *tag == LOG_REPORT)?;
         bytes.chunks(REPORT_BYTES).take(LOG_REPORTS_MAX).map(Self::decode).collect()
     }
 
@@ -80,7 +79,7 @@ mod tests {
         assert_eq!(LogReport::from_tagged(&TaggedFields::new()), None);
         for length in (1..2 * REPORT_BYTES).filter(|length| *length != REPORT_BYTES) {
             let mut truncated = TaggedFields::new();
-            truncated.push(TAG, fields.as_slice()[0].1.slice(..length));
+            truncated.push(LOG_REPORT, fields.as_slice()[0].1.slice(..length));
             assert_eq!(LogReport::from_tagged(&truncated), None, "{length}");
         }
     }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
-use broker::{Broker, PushReport, ServiceMetrics};
+use broker::{Broker, Entries, StatusProvider};
 use config::ServerConfig;
 use metadata::Image;
 use security::{Principal, Resource};
@@ -20,7 +20,7 @@ pub struct BrokerView {
 
 impl BrokerView {
     pub(crate) fn of(broker: &Arc<Broker>) -> Self {
-        BrokerView { broker: Arc::downgrade(broker), changes: broker.changes.subscribe() }
+        BrokerView { broker: Arc::downgrade(broker), changes: broker.services.changes.subscribe() }
     }
 
     pub fn topic_id(&self, name: &str) -> Option<Uuid> {
@@ -48,16 +48,23 @@ impl BrokerView {
     }
 
     /// Adds metrics to the node's from now on.
-    pub fn add_metrics(&self, write: ServiceMetrics) {
-        if let Some(broker) = self.broker.upgrade() {
-            broker.service_metrics.lock().push(write);
-        }
+    pub fn add_metrics(&self, write: impl Fn(&mut metrics::Text) + Send + Sync + 'static) {
+        self.add(StatusProvider::Metrics(Box::new(write)));
     }
 
-    /// Answers requests for the status of push subscriptions. Only the first call has an effect.
-    pub fn report_push(&self, report: PushReport) {
+    /// Adds entries to a report of `wire::extension::report` from now on. `entries` is given the name of
+    /// the described resource.
+    pub fn add_report(
+        &self,
+        key: &'static str,
+        entries: impl Fn(&str) -> Entries + Send + Sync + 'static,
+    ) {
+        self.add(StatusProvider::Report(key, Box::new(entries)));
+    }
+
+    fn add(&self, provider: StatusProvider) {
         if let Some(broker) = self.broker.upgrade() {
-            _ = broker.push_report.set(report);
+            broker.services.add(provider);
         }
     }
 }

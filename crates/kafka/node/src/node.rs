@@ -178,13 +178,6 @@ impl Node {
         servers.flat_map(|server: &Arc<Server>| server.addresses().to_vec()).collect()
     }
 
-    /// Shows scheduled backups in the metrics and to consoles from now on.
-    pub fn report_backups(&self, report: broker::BackupReport) {
-        if let Some(broker) = self.broker.as_ref().and_then(|running| running.broker.upgrade()) {
-            broker.report_backups(report);
-        }
-    }
-
     /// `None` on a node that is only a controller.
     pub fn broker_view(&self) -> Option<crate::BrokerView> {
         Some(crate::BrokerView::of(&self.broker.as_ref()?.broker.upgrade()?))

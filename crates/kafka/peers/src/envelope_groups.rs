@@ -2,10 +2,8 @@
 //! Format: the `is_partial` flag, then compact strings to the end.
 
 use security::Groups;
+use wire::extension::tag::PRINCIPAL_GROUPS;
 use wire::{DecodeError, EncodeError, Reader, TaggedFields, Writer};
-
-/// Far from the tags that Apache Kafka will use.
-const TAG: u32 = 10_000;
 
 pub(crate) fn write(groups: &Groups) -> Result<TaggedFields, EncodeError> {
     let mut fields = TaggedFields::new();
@@ -13,13 +11,14 @@ pub(crate) fn write(groups: &Groups) -> Result<TaggedFields, EncodeError> {
         let mut writer = Writer::new();
         writer.bool(groups.is_partial());
         groups.names().iter().try_for_each(|name| writer.str(name, true))?;
-        fields.push(TAG, writer.finish()?.flatten().unwrap_or_default());
+        fields.push(PRINCIPAL_GROUPS, writer.finish()?.flatten().unwrap_or_default());
     }
     Ok(fields)
 }
 
 pub(crate) fn read(fields: &TaggedFields) -> Result<Groups, DecodeError> {
-    let Some((_, bytes)) = fields.as_slice().iter().find(|(tag, _)| *tag == TAG) else {
+    let Some((_, bytes)) = fields.as_slice().iter().find(|(tag, _)| *tag == PRINCIPAL_GROUPS)
+    else {
         return Ok(Groups::NONE);
     };
     let mut reader = Reader::new(bytes.clone());

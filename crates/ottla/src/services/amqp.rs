@@ -108,7 +108,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     }
     if let Some(view) = view {
         let reported = server.clone();
-        view.add_metrics(Box::new(move |text| reported.write_metrics(text)));
+        view.add_metrics(move |text| reported.write_metrics(text));
     }
     running.on_stop(move || async move {
         _ = own.spawn("amqp stop", server.stop()).await;

@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup::{Passphrase, Schedule, ScheduleOptions, Status};
-use broker::{BackupFigure, BackupFigures};
+use backup::{Passphrase, Schedule, ScheduleOptions};
 use client_core::Cluster;
 use config::ServerConfig;
 use encryption::KeyStore;
 use env::{Env, Task};
 use node::{Node, StartError};
 use object_storage::{Store, process_variables};
+use wire::extension::report::STORAGE;
 
 use crate::services::http_access::own_client;
 use crate::services::products::start_error;
@@ -59,9 +59,12 @@ impl Backups {
                 .filter(|text| !text.is_empty())
                 .map(|text| Passphrase(text.to_owned())),
         };
-        let (schedule, clock) = (Arc::new(Schedule::new(store, options)), env.clock().clone());
-        let reported = Arc::clone(&schedule);
-        node.report_backups(Box::new(move || figures(reported.status(), clock.wall_ms())));
+        let schedule = Arc::new(Schedule::new(store, options));
+        let Some(view) = node.broker_view() else { return Ok(None) };
+        let (measured, clock) = (Arc::clone(&schedule), env.clock().clone());
+        view.add_metrics(move |text| measured.status().write_metrics(text, clock.wall_ms()));
+        let (reported, clock) = (Arc::clone(&schedule), env.clock().clone());
+        view.add_report(STORAGE, move |_| reported.status().report(clock.wall_ms()));
         let cluster = Cluster::new(&own, client);
         Ok(Some(Backups(own.spawn("backups", async move { schedule.run(&cluster).await }))))
     }
@@ -71,19 +74,4 @@ impl Drop for Backups {
     fn drop(&mut self) {
         self.0.abort();
     }
-}
-
-fn figures(status: Status, now_ms: i64) -> BackupFigures {
-    let Status { location, interval, backups, unprotected_since_ms, is_running, error, failures } =
-        status;
-    let age_ms = unprotected_since_ms.and_then(|since_ms| (now_ms - since_ms).try_into().ok());
-    let backups = backups.into_iter().map(|it| BackupFigure {
-        id: it.id,
-        time_ms: it.time_ms,
-        bytes: it.bytes,
-        new_bytes: it.new_bytes,
-        lacks_secrets: it.lacks_secrets,
-    });
-    let (age, backups) = (Duration::from_millis(age_ms.unwrap_or(0)), backups.collect());
-    BackupFigures { location, interval, age, backups, is_running, error, failures }
 }

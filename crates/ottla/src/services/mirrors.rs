@@ -42,11 +42,11 @@ async fn follow(
 ) {
     let current = Arc::new(Mutex::new(Weak::<Service>::new()));
     let reported = Arc::clone(&current);
-    view.add_metrics(Box::new(move |text| {
+    view.add_metrics(move |text| {
         if let Some(service) = reported.lock().upgrade() {
             service.write_metrics(text);
         }
-    }));
+    });
     let (mut thread, mut running) = (None, None);
     loop {
         let topic_id = view.topic_id(STATE_TOPIC);

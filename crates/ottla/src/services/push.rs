@@ -33,8 +33,8 @@ impl Push {
             Broker { env: env.clone(), config: config.clone(), addresses, view: view.clone() };
         let scheduler = Arc::new(Scheduler::new(env, Box::new(host)));
         let [measured, reported, running] = [(); 3].map(|()| Arc::clone(&scheduler));
-        view.add_metrics(Box::new(move |text| measured.write_metrics(text)));
-        view.report_push(Box::new(move |group| reported.report(group)));
+        view.add_metrics(move |text| measured.write_metrics(text));
+        view.add_report(wire::extension::report::PUSH, move |group| reported.report(group));
         let task = env.spawn("push subscriptions", async move { running.run(view.changes).await });
         Some(Push { scheduler, task })
     }

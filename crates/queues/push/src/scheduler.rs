@@ -151,9 +151,10 @@ impl Scheduler {
     }
 
     /// The status of a group's subscription as names and values; empty unless it belongs here.
-    pub fn report(&self, group: &str) -> Vec<(&'static str, String)> {
+    pub fn report(&self, group: &str) -> Vec<(String, String)> {
         let now_ms = self.env.clock().wall_ms();
-        self.entries().get(group).map(|it| it.status.lock().entries(now_ms)).unwrap_or_default()
+        let entries = self.entries().get(group).map(|it| it.status.lock().entries(now_ms));
+        entries.into_iter().flatten().map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
     pub fn write_metrics(&self, text: &mut Text) {

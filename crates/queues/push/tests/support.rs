@@ -83,7 +83,7 @@ async fn serve(
     let scheduler = Arc::new(Scheduler::new(&env, Box::new(host)));
     *shared.lock().expect("a lock") = Arc::downgrade(&scheduler);
     let reported = Arc::clone(&scheduler);
-    view.report_push(Box::new(move |group| reported.report(group)));
+    view.add_report(wire::extension::report::PUSH, move |group| reported.report(group));
     scheduler.run(view.changes).await;
 }
 

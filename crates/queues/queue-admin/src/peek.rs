@@ -3,6 +3,7 @@
 use client_core::queue::{self, header};
 use client_core::{Admin, BoxFuture, ConsumedRecord, Isolation, TopicPartition, check};
 use wire::Str;
+use wire::extension::report::QUEUE_RECORDS;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
@@ -10,8 +11,6 @@ use crate::reader::{self, Reader};
 use crate::settings::GROUP_RESOURCE;
 use crate::{Error, Queue};
 
-/// With `:PARTITION:TOPIC`, the name that makes DescribeConfigs return the states of records.
-const STATES: &str = "ottla.queue.records";
 /// A dead letter topic that queues share is searched this far in each partition.
 const SCANNED_MAX: usize = 100_000;
 
@@ -147,7 +146,7 @@ async fn states(
     let resource = DescribeConfigsResource {
         resource_type: GROUP_RESOURCE,
         resource_name: queue.group(),
-        configuration_keys: Some(vec![Str::from(format!("{STATES}:{partition}:{topic}"))]),
+        configuration_keys: Some(vec![Str::from(format!("{QUEUE_RECORDS}{partition}:{topic}"))]),
         ..DescribeConfigsResource::default()
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };

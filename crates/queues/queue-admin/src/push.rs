@@ -9,6 +9,7 @@ use config::{PUSH_SECRET_PREFIX, PushUrl};
 use futures_util::future::join_all;
 use serde::Serialize;
 use wire::Str;
+use wire::extension::report;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResult;
@@ -18,8 +19,6 @@ use crate::settings::{GROUP_RESOURCE, Settings};
 
 /// The client ID of the group members that push.
 pub const PUSH_CLIENT_ID: &str = "ottla-push";
-/// The name that makes DescribeConfigs return the status.
-const STATUS: &str = "ottla.push";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Push {
@@ -96,7 +95,7 @@ pub async fn push_statuses(
     let resource = |group: &Str| DescribeConfigsResource {
         resource_type: GROUP_RESOURCE,
         resource_name: group.clone(),
-        configuration_keys: Some(vec![Str::from_static(STATUS)]),
+        configuration_keys: Some(vec![Str::from_static(report::PUSH)]),
         ..DescribeConfigsResource::default()
     };
     let resources = groups.iter().map(resource).collect();

@@ -16,6 +16,7 @@ use crate::lock::Purpose;
 use crate::manifest::Summary;
 use crate::repository::{self, BACKUPS, Listed};
 use crate::secrets::Passphrase;
+use crate::status::Status;
 use crate::{Error, Progress, Retention, prune, topics};
 
 /// The longest time between two looks at the location, and between the turns of two brokers.
@@ -29,24 +30,6 @@ pub struct ScheduleOptions {
     pub retention: Option<Duration>,
     pub passphrase: Option<Passphrase>,
     pub key_store: Option<encryption::KeyStore>,
-}
-
-/// What a broker knows of its cluster's backups.
-#[derive(Clone, Debug, Default)]
-pub struct Status {
-    /// The URL, without options.
-    pub location: String,
-    pub interval: Duration,
-    /// Oldest first.
-    pub backups: Vec<Summary>,
-    /// Since when a backup has been wanted: the time of the newest one, or else of the first topic
-    /// that this broker has seen. `None` while there is nothing to back up.
-    pub unprotected_since_ms: Option<i64>,
-    /// Whether this broker is taking one.
-    pub is_running: bool,
-    /// Why its last attempt failed, until there is a newer backup.
-    pub error: Option<String>,
-    pub failures: u64,
 }
 
 #[derive(Debug)]

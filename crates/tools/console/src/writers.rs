@@ -5,17 +5,14 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::{Admin, Cluster};
 use env::Instant;
 use tokio::sync::Mutex;
 use wire::Str;
+use wire::extension::report::WRITERS;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
-const BROKER_RESOURCE: i8 = 4;
-/// Brokers of Ottla answer when they are asked for this setting: `since MS`, and a line
-/// `RECORDS TOPIC CLIENT` for each client and topic.
-const WRITERS: Str = Str::from_static("ottla.writers");
 /// An answer of this age will do.
 const AGE_MAX: Duration = Duration::from_millis(900);
 /// Rates are averaged over about this time.
@@ -105,18 +102,8 @@ impl Writers {
 
 /// What a broker tells, if it does.
 async fn ask(cluster: &Cluster, broker: i32) -> Option<Str> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: BROKER_RESOURCE,
-            resource_name: Str::from(broker.to_string()),
-            configuration_keys: Some(vec![WRITERS]),
-            ..DescribeConfigsResource::default()
-        }],
-        ..DescribeConfigsRequest::default()
-    };
-    let response = cluster.broker(broker).await.ok()?.call(&request).await.ok()?;
-    let configs = response.results.into_iter().flat_map(|result| result.configs);
-    configs.into_iter().find(|config| config.name == WRITERS)?.value
+    let entries = Admin::new(cluster).report(broker, WRITERS).await.ok()?;
+    entries.into_iter().find(|(name, _)| **name == *WRITERS).map(|(_, value)| value)
 }
 
 impl Sample {

@@ -12,6 +12,7 @@ mod partitions;
 mod queues;
 mod quorum;
 mod quotas;
+mod reports;
 mod scram;
 mod share_groups;
 mod streams_groups;

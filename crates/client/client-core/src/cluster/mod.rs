@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::Env;
-use wire::extension::{PRINCIPAL_TAG, TENANT_TAG};
+use wire::extension::tag::{PRINCIPAL, TENANT};
 use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::messages::{
     ApiVersionsRequest, DescribeClusterRequest, DescribeClusterResponse, MetadataResponse,
@@ -152,7 +152,7 @@ impl Cluster {
                         let name = tags.find(|(tag, _)| *tag == wanted);
                         name.map(|(_, name)| Str::copy_from(&String::from_utf8_lossy(name)))
                     };
-                    Sender { tenant: text(TENANT_TAG), principal: text(PRINCIPAL_TAG) }
+                    Sender { tenant: text(TENANT), principal: text(PRINCIPAL) }
                 }
                 Err(Error::Unsupported(_)) => Sender::default(),
                 Err(error) => return Err(error),
@@ -194,8 +194,8 @@ impl Cluster {
             include_cluster_authorized_operations: with_operations,
             ..DescribeClusterRequest::default()
         };
-        request.unknown_tagged_fields.push(TENANT_TAG, Bytes::new());
-        request.unknown_tagged_fields.push(PRINCIPAL_TAG, Bytes::new());
+        request.unknown_tagged_fields.push(TENANT, Bytes::new());
+        request.unknown_tagged_fields.push(PRINCIPAL, Bytes::new());
         let response = self.call(&request).await?;
         check(response.error_code, response.error_message.as_deref())?;
         Ok(response)

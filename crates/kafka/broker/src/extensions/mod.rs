@@ -1,11 +1,10 @@
-//! Ottla's own requests, for backup, restore, topic branches and mirrors (`wire::extension`).
-//!
-//! All of them need Alter on the cluster. Those about a topic also need Write or Read on it, and
-//! exporting credentials needs ClusterAction, as reading them from the metadata log does.
+//! Ottla's extensions of the protocol (`wire::extension`): one row per command here, and one per
+//! report in `reports`.
 
 mod branch;
 mod hold;
 mod import;
+mod reports;
 
 use requests::{Operation, Resource};
 use wire::extension::{Extension, ExtensionRequest};
@@ -17,6 +16,7 @@ use wire::extensions::{
 use wire::{ErrorCode, Str, TaggedFields};
 
 pub(crate) use self::hold::Holds;
+pub(crate) use self::reports::report;
 use crate::error_map;
 use crate::request::Request;
 
@@ -38,8 +38,8 @@ impl From<replication::AppendError> for Refused {
 /// Handles the extension request in `tags`. Returns no fields if there is none.
 pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFields {
     macro_rules! serve {
-        ($($message:ident => $response:ident, $handle:path;)*) => {$(
-            if let Some(message) = authorized::<$message>(request, tags) {
+        ($($message:ident => $response:ident, $handle:path, [$($operation:ident),+];)*) => {$(
+            if let Some(message) = authorized::<$message>(request, tags, &[$(Operation::$operation),+]) {
                 let result = match message {
                     Ok(message) => $handle(request, message).await,
                     Err(refused) => Err(refused),
@@ -53,11 +53,14 @@ pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFiel
             }
         )*};
     }
+    // Each command with the permissions that it needs on the cluster, which no tenant's user has. A
+    // handler checks those on its topics.
     serve! {
-        ImportRequest => ImportResponse, import::handle;
-        HoldRequest => HoldResponse, hold::handle;
-        StageBranchRequest => StageBranchResponse, branch::handle;
-        ExportCredentialsRequest => ExportCredentialsResponse, export_credentials;
+        ImportRequest => ImportResponse, import::handle, [Alter];
+        HoldRequest => HoldResponse, hold::handle, [Alter];
+        StageBranchRequest => StageBranchResponse, branch::handle, [Alter];
+        // Reading credentials from the metadata log needs ClusterAction too.
+        ExportCredentialsRequest => ExportCredentialsResponse, export_credentials, [Alter, ClusterAction];
     }
     TaggedFields::new()
 }
@@ -65,27 +68,20 @@ pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFiel
 fn authorized<R: ExtensionRequest>(
     request: &Request,
     tags: &TaggedFields,
+    operations: &[Operation],
 ) -> Option<Result<R, Refused>> {
     let message = R::from_tags(tags)?;
-    Some(if request.may(Operation::Alter, Resource::Cluster) {
-        message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string())))
-    } else {
-        Err(denied("Alter"))
-    })
-}
-
-fn denied(operation: &str) -> Refused {
-    let text = format!("this needs the permission {operation} on the cluster");
-    Refused(ErrorCode::ClusterAuthorizationFailed, Some(text))
+    if let Some(operation) = operations.iter().find(|it| !request.may(**it, Resource::Cluster)) {
+        let text = format!("this needs the permission {operation:?} on the cluster");
+        return Some(Err(Refused(ErrorCode::ClusterAuthorizationFailed, Some(text))));
+    }
+    Some(message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string()))))
 }
 
 async fn export_credentials(
     request: &Request,
     _: ExportCredentialsRequest,
 ) -> Result<ExportCredentialsResponse, Refused> {
-    if !request.may(Operation::ClusterAction, Resource::Cluster) {
-        return Err(denied("ClusterAction"));
-    }
     let all = request.image.scram.credentials.iter();
     let credentials = all.map(|((mechanism, user), credential)| ExportedCredential {
         user: user.clone(),

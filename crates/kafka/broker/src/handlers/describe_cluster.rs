@@ -2,7 +2,7 @@
 //! 241).
 
 use requests::Resource;
-use wire::extension::{PRINCIPAL_TAG, TENANT_TAG};
+use wire::extension::tag::{PRINCIPAL, TENANT};
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse,
     describe_cluster_response::DescribeClusterBroker,
@@ -64,9 +64,9 @@ pub(crate) async fn handle(
         ..DescribeClusterResponse::default()
     };
     add_tenant(&request, &message, &mut response);
-    match tagged(&message, PRINCIPAL_TAG).map(|wanted| principal(&request, wanted)) {
+    match tagged(&message, PRINCIPAL).map(|wanted| principal(&request, wanted)) {
         None => {}
-        Some(Ok(name)) => response.unknown_tagged_fields.push(PRINCIPAL_TAG, name.into_bytes()),
+        Some(Ok(name)) => response.unknown_tagged_fields.push(PRINCIPAL, name.into_bytes()),
         Some(Err(reason)) => {
             response.error_code = ErrorCode::SaslAuthenticationFailed.code();
             response.error_message = Some(Str::from(reason));
@@ -98,9 +98,9 @@ fn add_tenant(
     message: &DescribeClusterRequest,
     response: &mut DescribeClusterResponse,
 ) {
-    let asks = tagged(message, TENANT_TAG).is_some();
+    let asks = tagged(message, TENANT).is_some();
     let Some(tenant) = request.access.tenant().filter(|_| asks) else { return };
-    response.unknown_tagged_fields.push(TENANT_TAG, tenant.name.clone().into_bytes());
+    response.unknown_tagged_fields.push(TENANT, tenant.name.clone().into_bytes());
     if message.include_cluster_authorized_operations {
         let operations = Resource::Cluster.operations().iter();
         let allowed = operations.filter(|it| request.may_on_own_cluster_unlogged(**it));

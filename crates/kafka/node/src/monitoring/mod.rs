@@ -3,7 +3,6 @@
 //! `sources` is what is looked at, one file per area writes what it shows of it, with the rows of
 //! `metrics::table`. All of it runs on the control runtime and yields between pieces.
 
-mod backup;
 mod bind;
 mod cluster;
 mod encryption;

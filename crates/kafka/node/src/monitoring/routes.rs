@@ -13,8 +13,8 @@ use super::page::Page;
 use super::phase::Phase;
 use super::sources::Sources;
 use super::{
-    backup, cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests,
-    tenants, tiered, topics,
+    cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests, tenants,
+    tiered, topics,
 };
 use crate::progress::Progress;
 
@@ -78,11 +78,7 @@ async fn write(
         tiered::write(&sources, &mut page).await;
         quorum::write(&sources, &mut page.text);
         sources.parts.broker.identity.write_metrics(&mut page.text);
-        backup::write(&sources, &mut page.text);
-        {
-            let services = sources.parts.broker.service_metrics.lock();
-            services.iter().for_each(|write| write(&mut page.text));
-        }
+        sources.parts.broker.services.write_metrics(&mut page.text);
         cluster::write(&sources, &mut page).await;
         let mut left_out = partitions::LeftOut::default();
         topics::write(&sources, &mut page, &mut left_out).await;

@@ -2,17 +2,8 @@
 
 use bytes::Bytes;
 use quorum::{ReplicaKey, VoterStatus, message};
+use wire::extension::tag::{DIRECTORIES, LOG_ID, UNVERIFIED_VOTER, VOTER_STATUS};
 use wire::{Request, Response, TaggedFields, Uuid};
-
-/// Eight bytes: the id of the sender's metadata log. Kafka numbers its tags from 0.
-const LOG_ID: u32 = 10_000;
-/// One byte of flags: the status of a candidate.
-const VOTER_STATUS: u32 = 10_001;
-/// Four bytes: the id of an unverified voter. Its fetch has the replica id -1, so that a leader of
-/// Apache Kafka does not count it either.
-const UNVERIFIED_VOTER: u32 = 10_002;
-/// Twenty bytes for each static voter: its node id and its directory id.
-const DIRECTORIES: u32 = 10_003;
 
 const UNVERIFIED: u8 = 1;
 const RECOVERING: u8 = 2;

@@ -7,6 +7,7 @@ use client_core::ConsumedRecord;
 use kafka_tools::error::Error;
 use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
 use wire::Str;
+use wire::extension::report::TRAFFIC;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
@@ -78,17 +79,9 @@ async fn of_broker(context: &Context<'_>) -> Option<String> {
     seen_from_here(urls.split(',').next()?.trim(), &broker.host)
 }
 
-/// Apache Kafka returns no entries for this pseudo-config.
+/// Apache Kafka returns no entries for this report.
 async fn is_ottla(context: &Context<'_>, broker: i32) -> Option<bool> {
-    let resource = DescribeConfigsResource {
-        resource_type: BROKER,
-        resource_name: Str::from(broker.to_string()),
-        configuration_keys: Some(vec![Str::from_static("ottla.traffic")]),
-        ..DescribeConfigsResource::default()
-    };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let response = context.admin.cluster().broker(broker).await.ok()?.call(&request).await.ok()?;
-    Some(response.results.iter().any(|result| !result.configs.is_empty()))
+    Some(!context.admin.report(broker, TRAFFIC).await.ok()?.is_empty())
 }
 
 /// A URL in which the broker means its own host, with that host.

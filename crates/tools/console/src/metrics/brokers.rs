@@ -2,14 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use client_core::Cluster;
+use client_core::{Admin, Cluster};
 use wire::Str;
+use wire::extension::report::TRAFFIC;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
-
-const BROKER_RESOURCE: i8 = 4;
-/// `broker::traffic` describes the entries of this pseudo-config.
-const TRAFFIC: &str = "ottla.traffic";
 
 /// A broker's counters since its start.
 #[derive(Debug, Default)]
@@ -27,28 +24,8 @@ pub(super) struct Histogram(BTreeMap<u64, u64>);
 
 /// Returns `None` if the broker is not Ottla, does not respond, or denies the request.
 pub(super) async fn report(cluster: &Cluster, broker: i32) -> Option<Report> {
-    let entries = pseudo_config(cluster, broker, TRAFFIC).await?;
+    let entries = Admin::new(cluster).report(broker, TRAFFIC).await.ok()?;
     parse(entries.iter().map(|(name, value)| (name.as_str(), value.as_str())))
-}
-
-/// Asks a broker for one of Ottla's reports, and returns its entries.
-pub(crate) async fn pseudo_config(
-    cluster: &Cluster,
-    broker: i32,
-    name: &'static str,
-) -> Option<Vec<(Str, Str)>> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: BROKER_RESOURCE,
-            resource_name: Str::from(broker.to_string()),
-            configuration_keys: Some(vec![Str::from_static(name)]),
-            ..DescribeConfigsResource::default()
-        }],
-        ..DescribeConfigsRequest::default()
-    };
-    let response = cluster.broker(broker).await.ok()?.call(&request).await.ok()?;
-    let entries = response.results.into_iter().flat_map(|result| result.configs);
-    Some(entries.filter_map(|entry| Some((entry.name, entry.value?))).collect())
 }
 
 /// Unknown entries are those of a later version.

@@ -12,7 +12,6 @@ mod tier;
 
 use std::sync::Arc;
 
-pub(crate) use brokers::pseudo_config;
 pub(crate) use day::{STEP_MS, in_steps};
 pub(crate) use reading::Reading;
 use serde::{Deserialize, Serialize};

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use client_core::Cluster;
+use client_core::{Admin, Cluster};
 use serde::Serialize;
 use wire::Str;
+use wire::extension::report::STORAGE;
 
 use super::picture::ClusterSnapshot;
-use crate::metrics::pseudo_config;
 
-/// `broker::storage` describes the entries of this pseudo-config.
-const STORAGE: &str = "ottla.storage";
 /// Uploads are behind when a closed segment has waited this long.
 pub(crate) const UPLOAD_LAG_MAX_MS: u64 = 900_000;
 /// Backups are behind when the newest is older than two intervals and this.
@@ -73,7 +71,7 @@ impl Backups {
 pub(super) async fn survey(cluster: &Cluster, picture: &ClusterSnapshot) -> Storage {
     let mut storage = Storage::default();
     for broker in &picture.brokers {
-        let entries = pseudo_config(cluster, broker.id, STORAGE).await.unwrap_or_default();
+        let entries = Admin::new(cluster).report(broker.id, STORAGE).await.unwrap_or_default();
         storage.add(entries.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     }
     storage

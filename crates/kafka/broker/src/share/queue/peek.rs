@@ -10,34 +10,30 @@ use requests::{Operation, Resource};
 use share::ShareKey;
 use share::partition::RecordState;
 use share::queue::Status;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
+use wire::Str;
 
 use super::Served;
 use super::scan::scan;
+use crate::Entries;
 use crate::request::Request;
 use crate::share::partition::{Access, Phase};
 
-const PREFIX: &str = "ottla.queue.records:";
 /// The maximum number of records that one peek shows.
 const RECORDS_MAX: usize = 1_000;
 const FINISHED: &str = "finished";
 
 type Range = (i64, i64, i16, &'static str);
 
-/// `None` if the request is for other config keys.
-pub(crate) fn record_states(
-    request: &Request,
-    group: &DescribeConfigsResource,
-) -> Option<Vec<(&'static str, String)>> {
-    let [key] = group.configuration_keys.as_deref()? else { return None };
-    let (partition, topic) = key.strip_prefix(PREFIX)?.split_once(':')?;
+/// `None` if `argument` is not `PARTITION:TOPIC`.
+pub(crate) fn record_states(request: &Request, group: &Str, argument: &str) -> Option<Entries> {
+    let (partition, topic) = argument.split_once(':')?;
     // Tenant name mapping does not cover the topic name embedded in this key.
     let stored = request.access.tenant().map(|tenant| tenant.stored(topic));
     let topic = stored.as_deref().unwrap_or(topic);
     let ranges = || {
         request.may_unlogged(Operation::Describe, Resource::Topic(topic)).then_some(())?;
         let shared = request.broker.shares.get(&ShareKey {
-            group_id: group.resource_name.clone(),
+            group_id: group.clone(),
             topic_id: request.image.topics.id(topic)?,
             partition: partition.parse().ok()?,
         })?;
@@ -60,7 +56,7 @@ pub(crate) fn record_states(
             text
         })
     };
-    Some(ranges().map(|ranges| ("states", lines(ranges))).into_iter().collect())
+    Some(ranges().map(|ranges| ("states".to_owned(), lines(ranges))).into_iter().collect())
 }
 
 fn of_share_group((first, last, state, attempts): (i64, i64, RecordState, i16)) -> Range {

@@ -1,0 +1,87 @@
+//! The reports that DescribeConfigs returns for reserved keys. Each needs DescribeConfigs on its
+//! resource, and names only the topics that the client may describe.
+
+use metadata::ResourceType;
+use requests::{Operation, Resource};
+use wire::Str;
+use wire::extension::report;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
+
+use crate::request::Request;
+use crate::share::record_states;
+use crate::{Entries, storage, traffic};
+
+struct Report {
+    /// A key that ends with `:` takes an argument.
+    key: &'static str,
+    resource: ResourceType,
+    is_open_to_tenants: bool,
+    /// Returns the broker's own entries for a resource name and an argument, or `None` if the argument
+    /// is malformed. The entries of services follow.
+    entries: fn(&Request, &Str, &str) -> Option<Entries>,
+}
+
+const REPORTS: &[Report] = &[
+    Report {
+        key: report::WRITERS,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: true,
+        entries: |request, _, _| {
+            let now_ms = request.broker.env.clock().wall_ms();
+            let text = request.broker.writers.tell(now_ms, &|topic| visible(request, topic));
+            Some(vec![(report::WRITERS.to_owned(), text)])
+        },
+    },
+    Report {
+        key: report::TRAFFIC,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: true,
+        entries: |request, _, _| Some(traffic::report(&request.broker, &|it| visible(request, it))),
+    },
+    Report {
+        key: report::STORAGE,
+        resource: ResourceType::Broker,
+        // The report has the location of the cluster's backups.
+        is_open_to_tenants: false,
+        entries: |request, _, _| Some(storage::report(&request.broker, &|it| visible(request, it))),
+    },
+    Report {
+        key: report::SERVICES,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: false,
+        entries: |_, _, _| Some(Entries::new()),
+    },
+    Report {
+        key: report::PUSH,
+        resource: ResourceType::Group,
+        // Subscriptions are the operator's, and their errors have stored names.
+        is_open_to_tenants: false,
+        entries: |_, _, _| Some(Entries::new()),
+    },
+    Report {
+        key: report::QUEUE_RECORDS,
+        resource: ResourceType::Group,
+        is_open_to_tenants: true,
+        entries: record_states,
+    },
+];
+
+/// `None` unless the only requested key is that of a report which is open to the client.
+pub(crate) fn report(request: &Request, resource: &DescribeConfigsResource) -> Option<Entries> {
+    let [key] = resource.configuration_keys.as_deref()? else { return None };
+    let (key, argument) = key.split_at(key.find(':').map_or_else(|| key.len(), |colon| colon + 1));
+    let kind = ResourceType::from_code(resource.resource_type)?;
+    let row = REPORTS.iter().find(|row| row.key == key && row.resource == kind)?;
+    if !row.is_open_to_tenants && request.access.tenant().is_some() {
+        return None;
+    }
+    let mut entries = (row.entries)(request, &resource.resource_name, argument)?;
+    entries.extend(request.broker.services.report(key, &resource.resource_name));
+    Some(entries)
+}
+
+fn visible<'a>(request: &Request, topic: &'a str) -> Option<&'a str> {
+    request
+        .local_name(topic)
+        .filter(|_| request.may_unlogged(Operation::Describe, Resource::Topic(topic)))
+}
