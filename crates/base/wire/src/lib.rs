@@ -11,6 +11,7 @@ pub mod extension;
 mod framing;
 #[allow(clippy::large_enum_variant, reason = "requests and responses are moved once")]
 mod generated;
+pub mod offset_spec;
 mod primitives;
 pub mod queue;
 mod record_frame;

@@ -14,10 +14,12 @@ mod import;
 mod kerberos;
 mod lease;
 mod membership;
+mod placement;
 mod producer;
 mod properties;
 mod retry_log;
 mod security;
+mod snapshot;
 mod state_topic;
 mod streams_member;
 mod tokens;
@@ -45,6 +47,7 @@ pub use membership::{
     Assignment, GroupChange, GroupConfig, GroupProtocol, JoinedMember, JoinedMembers, Membership,
     remove_member,
 };
+pub use placement::Placement;
 pub use producer::{
     Acks, Delivered, Delivery, Producer, ProducerConfig, ProducerRecord, ProducerStats,
     TopicWriter, partition_of_key,
@@ -52,6 +55,7 @@ pub use producer::{
 pub use properties::PropertyError;
 pub use records::{Header, Record, TimestampType};
 pub use security::{Sasl, Security, SecurityError};
+pub use snapshot::{ClusterSnapshot, TopicSnapshot};
 pub use state_topic::{Follow, Follower, Offsets, Replay, StateTopic};
 pub use streams_member::{
     Endpoint, EndpointPartitions, InternalTopic, StreamsAssignment, StreamsMember,

@@ -10,14 +10,13 @@ use wire::messages::{
     ListOffsetsRequest,
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
+use wire::offset_spec::LATEST;
 use wire::{ErrorCode, Request, Response, Str};
 
 use crate::error_map;
 use crate::other_brokers::{RemoteRequest, Waiting};
 use crate::state::Broker;
 
-/// The ListOffsets timestamp that selects the latest offset.
-const LATEST: i64 = -1;
 /// The replica ID of a consumer, which reads up to the high watermark.
 const CONSUMER: i32 = -1;
 

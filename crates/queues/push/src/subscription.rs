@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client_core::Placement;
 use config::{PushUrl, Value, table};
 use metadata::{ConfigMap, Image};
 use security::Resource;
@@ -38,13 +39,10 @@ pub(crate) enum Stopped {
     Blocked(String),
 }
 
-/// The active broker that runs a group's subscription. With rendezvous hashing, a broker that comes
-/// or goes moves only its own subscriptions.
+/// The active broker that runs a group's subscription.
 pub(crate) fn owner(image: &Image, group: &str) -> Option<i32> {
     let active = image.cluster.brokers.values().filter(|broker| broker.is_active());
-    let weight =
-        |id: i32| client_core::partition_of_key(format!("{id}/{group}").as_bytes(), 1 << 31);
-    active.map(|broker| broker.id).max_by_key(|id| weight(*id))
+    Placement::by_key(active.map(|broker| broker.id).collect(), group).owner()
 }
 
 impl Subscription {

@@ -8,11 +8,10 @@ use client_core::{
     TopicPartition, check,
 };
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::Error;
 
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
 const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The offsets that each partition of these topics has. Missing topics are left out.

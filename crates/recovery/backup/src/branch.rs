@@ -6,13 +6,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{Admin, BoxFuture, Cluster, NewTopic, Partitions, check};
+use client_core::{
+    Admin, BoxFuture, Cluster, ClusterSnapshot, NewTopic, Partitions, TopicSnapshot, check,
+};
 use futures_util::future::join_all;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Str};
 
-use crate::brokers::{self, EARLIEST, LATEST, Layout, RETRY_FOR, Retry, TopicLayout, retrying};
+use crate::brokers::{self, RETRY_FOR, Retry, retrying};
 use crate::cut::Hold;
 use crate::fetch::{Cursor, Event, Reader};
 use crate::import::Importer;
@@ -38,7 +41,7 @@ struct Branch<'a> {
     cluster: &'a Cluster,
     parent: Str,
     name: Str,
-    layout: TopicLayout,
+    layout: TopicSnapshot,
     starts: Vec<i64>,
     ends: Vec<i64>,
 }
@@ -54,7 +57,7 @@ pub fn branch<'a>(
 ) -> BoxFuture<'a, Result<Branched, Error>> {
     Box::pin(async move {
         let (parent, name) = (Str::copy_from(parent), Str::copy_from(name));
-        let mut layout = Layout::of(cluster, None).await?;
+        let mut layout = brokers::snapshot(cluster, None).await?;
         let reason = match layout.topics.remove(&parent) {
             None => format!("topic {parent} does not exist"),
             Some(_) if topics::is_left_out(&parent) => format!("topic {parent} is internal"),
@@ -140,7 +143,7 @@ impl Branch<'_> {
             None => hold.cut(Some(parent)).await.map(|cut| (cut.layout, cut.ends))?,
             Some(at_ms) => {
                 hold.begin().await?;
-                let layout = Layout::of(cluster, Some(std::slice::from_ref(parent))).await?;
+                let layout = brokers::snapshot(cluster, Some(std::slice::from_ref(parent))).await?;
                 let all = layout.partitions(&|_| true);
                 let mut ends = brokers::offsets(cluster, all.clone(), LATEST).await?;
                 let later = brokers::offsets(cluster, all, at_ms.max(0).saturating_add(1)).await?;
@@ -229,7 +232,7 @@ impl Branch<'_> {
     ) -> Result<Branched, Error> {
         let names = std::slice::from_ref(&self.name);
         let layout =
-            retrying(self.cluster.env(), &|| Box::pin(Layout::with_all(self.cluster, names)))
+            retrying(self.cluster.env(), &|| Box::pin(brokers::snapshot_with(self.cluster, names)))
                 .await?;
         // The controller may have given it a key that the parent's segments do not have.
         let settings =
@@ -282,7 +285,7 @@ impl Branch<'_> {
     /// Copies the records through the client, and returns the end offsets.
     async fn copy(
         &self,
-        layout: &Layout,
+        layout: &ClusterSnapshot,
         mut hold: Option<&mut Hold>,
         progress: &Progress,
     ) -> Result<Vec<i64>, Error> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{Admin, BoxFuture, Cluster, Partitions, check};
+use client_core::{Admin, BoxFuture, Cluster, ClusterSnapshot, Partitions, check};
 use env::{Backoff, Env};
 use wire::extension::{Extension, ExtensionRequest};
 use wire::messages::AlterReplicaLogDirsRequest;
@@ -12,75 +12,30 @@ use wire::{ErrorCode, Str, TaggedFields, Uuid};
 
 use crate::Error;
 
-/// The timestamps of a log's end and start in ListOffsets.
-pub(crate) const LATEST: i64 = -1;
-pub(crate) const EARLIEST: i64 = -2;
 /// How long a step is retried without progress. It outlasts a failover and a shrinking ISR.
 pub(crate) const RETRY_FOR: Duration = Duration::from_secs(90);
 
-/// The brokers and topics of a cluster.
-#[derive(Debug)]
-pub(crate) struct Layout {
-    pub(crate) cluster_id: String,
-    pub(crate) brokers: Vec<i32>,
-    pub(crate) topics: BTreeMap<Str, TopicLayout>,
+/// Describes these topics, or all. One that does not exist is left out, and any other error fails.
+pub(crate) async fn snapshot(
+    cluster: &Cluster,
+    topics: Option<&[Str]>,
+) -> Result<ClusterSnapshot, Error> {
+    let mut snapshot = cluster.snapshot(topics).await?;
+    match snapshot.errors.pop_first() {
+        Some((name, error)) => Err(Error::about(format!("topic {name}"), error)),
+        None => Ok(snapshot),
+    }
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct TopicLayout {
-    pub(crate) id: Uuid,
-    /// By index.
-    pub(crate) partitions: Vec<MetadataResponsePartition>,
-}
-
-impl Layout {
-    /// Describes these topics, or all. One that does not exist is left out.
-    pub(crate) async fn of(cluster: &Cluster, topics: Option<&[Str]>) -> Result<Self, Error> {
-        let response = cluster.metadata(topics).await?;
-        let mut brokers: Vec<i32> = response.brokers.iter().map(|broker| broker.node_id).collect();
-        brokers.sort_unstable();
-        let mut topics = BTreeMap::new();
-        for mut topic in response.topics {
-            let name = topic.name.unwrap_or_default();
-            if topic.error_code != ErrorCode::UnknownTopicOrPartition.code() {
-                check(topic.error_code, None)
-                    .map_err(|it| Error::about(format!("topic {name}"), it))?;
-                topic.partitions.sort_by_key(|partition| partition.partition_index);
-                topics
-                    .insert(name, TopicLayout { id: topic.topic_id, partitions: topic.partitions });
-            }
-        }
-        Ok(Layout {
-            cluster_id: response.cluster_id.unwrap_or_default().to_string(),
-            brokers,
-            topics,
-        })
-    }
-
-    /// Describes topics that were just created, of which a broker may not have heard yet.
-    pub(crate) async fn with_all(cluster: &Cluster, topics: &[Str]) -> Result<Self, Error> {
-        let layout = Layout::of(cluster, Some(topics)).await?;
-        match topics.iter().find(|name| !layout.topics.contains_key(*name)) {
-            Some(name) => Err(Error::Interrupted(format!("topic {name} does not exist"))),
-            None => Ok(layout),
-        }
-    }
-
-    /// The leader of a partition, if it has one and the topic still has this ID.
-    pub(crate) fn leader(&self, topic: &Str, id: Uuid, index: i32) -> Option<i32> {
-        let topic = self.topics.get(topic).filter(|topic| topic.id == id)?;
-        Some(topic.partitions.get(usize::try_from(index).ok()?)?.leader_id).filter(|id| *id >= 0)
-    }
-
-    /// The partitions of the topics that `wanted` accepts.
-    pub(crate) fn partitions(&self, wanted: &dyn Fn(&str) -> bool) -> Vec<(Str, i32)> {
-        let topics = self.topics.iter().filter(|(name, _)| wanted(name));
-        let of = |(name, topic): (&Str, &TopicLayout)| {
-            (0..topic.partitions.len() as i32)
-                .map(|index| (name.clone(), index))
-                .collect::<Vec<_>>()
-        };
-        topics.flat_map(of).collect()
+/// Describes topics that were just created, which a broker may not know yet.
+pub(crate) async fn snapshot_with(
+    cluster: &Cluster,
+    topics: &[Str],
+) -> Result<ClusterSnapshot, Error> {
+    let snapshot = snapshot(cluster, Some(topics)).await?;
+    match topics.iter().find(|name| !snapshot.topics.contains_key(*name)) {
+        Some(name) => Err(Error::Interrupted(format!("topic {name} does not exist"))),
+        None => Ok(snapshot),
     }
 }
 
@@ -91,20 +46,11 @@ pub(crate) async fn offsets(
     timestamp: i64,
 ) -> Result<Partitions<i64>, Error> {
     let mut offsets = Partitions::new();
-    if partitions.is_empty() {
-        return Ok(offsets);
+    for (key, found) in Admin::new(cluster).offsets(partitions, timestamp, false).await? {
+        let offset = found.map_err(|it| Error::about(format!("{}-{}", key.0, key.1), it))?;
+        offsets.insert(key, offset);
     }
-    let asked: Partitions<i64> = partitions.into_iter().map(|key| (key, timestamp)).collect();
-    let count = asked.len();
-    for (key, found) in Admin::new(cluster).list_offsets(asked, false).await? {
-        let found = found.map_err(|it| Error::about(format!("{}-{}", key.0, key.1), it))?;
-        offsets.insert(key, found.offset);
-    }
-    if offsets.len() == count {
-        Ok(offsets)
-    } else {
-        Err(Error::Interrupted("a broker has not returned all offsets".to_owned()))
-    }
+    Ok(offsets)
 }
 
 /// Sends an extension, other than an import, to a broker.

@@ -8,13 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client_core::{Cluster, Partitions, check};
+use client_core::{Cluster, ClusterSnapshot, Partitions, check};
 use env::Instant;
 use futures_util::future::join_all;
 use wire::extensions::{HoldRequest, HoldResponse};
+use wire::offset_spec::LATEST;
 use wire::{Str, Uuid};
 
-use crate::brokers::{self, LATEST, Layout};
+use crate::brokers;
 use crate::manifest::Group;
 use crate::{Error, groups, topics};
 
@@ -35,7 +36,7 @@ pub(crate) struct Hold {
 
 pub(crate) struct Cut {
     pub(crate) time_ms: i64,
-    pub(crate) layout: Layout,
+    pub(crate) layout: ClusterSnapshot,
     pub(crate) ends: Partitions<i64>,
     pub(crate) groups: Vec<Group>,
 }
@@ -51,7 +52,7 @@ impl Hold {
     }
 
     pub(crate) async fn begin(&mut self) -> Result<(), Error> {
-        self.brokers = Layout::of(&self.cluster, Some(&[])).await?.brokers;
+        self.brokers = brokers::snapshot(&self.cluster, Some(&[])).await?.broker_ids();
         self.send(0, COMPACTION_MS).await.map(drop)
     }
 
@@ -87,7 +88,7 @@ impl Hold {
         self.cluster.env().now() - self.renewed >= RENEW_AFTER
     }
 
-    /// At a broker that cannot be reached it expires.
+    /// The hold expires by itself at a broker that cannot be reached.
     pub(crate) async fn release(&mut self) {
         _ = self.send(0, 0).await;
         self.brokers.clear();
@@ -96,12 +97,12 @@ impl Hold {
     /// Takes a cut of one topic, or else of all topics and consumer groups.
     pub(crate) async fn cut(&mut self, topic: Option<&Str>) -> Result<Cut, Error> {
         // Commits must not be held again and again for a cut that cannot succeed.
-        let layout = Layout::of(&self.cluster, None).await?;
+        let layout = brokers::snapshot(&self.cluster, None).await?;
         let needed = layout.partitions(&|name| {
             name == topics::TRANSACTIONS || topic.is_none_or(|only| **only == *name)
         });
         let is_offline = |(name, index): &&(Str, i32)| {
-            layout.leader(name, layout.topics[name].id, *index).is_none()
+            layout.leader_of_same(name, layout.topics[name].id, *index).is_none()
         };
         if let Some((name, index)) = needed.iter().find(is_offline) {
             return Err(Error::Interrupted(format!("{name}-{index} has no leader")));
@@ -120,7 +121,8 @@ impl Hold {
             let held: BTreeSet<i32> = before.values().flat_map(shards).copied().collect();
             held.len() >= cut.layout.topics.get(topic).map_or(0, |it| it.partitions.len())
         };
-        let reason = if !before.iter().all(is_unchanged) || cut.layout.brokers != self.brokers {
+        let reason = if !before.iter().all(is_unchanged) || cut.layout.broker_ids() != self.brokers
+        {
             "brokers or coordinators have changed, or transactions were committed meanwhile"
         } else if !has_all(topics::TRANSACTIONS, |it| &it.transaction_shards) {
             "a transaction coordinator is not available"
@@ -154,7 +156,7 @@ impl Hold {
             Some(_) => Vec::new(),
             None => groups::read(&cluster, &self.brokers).await?,
         };
-        let layout = Layout::of(&cluster, None).await?;
+        let layout = brokers::snapshot(&cluster, None).await?;
         let mut ends = Partitions::new();
         for order in 0..3 {
             let partitions = layout.partitions(&|name| {

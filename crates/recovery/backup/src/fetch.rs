@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use client_core::{BoxFuture, Cluster, Partitions, check};
+use client_core::{BoxFuture, Cluster, ClusterSnapshot, Partitions, check};
 use futures_util::future::join_all;
 use tier::read_failure;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse};
+use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::Error;
-use crate::brokers::{self, EARLIEST, Layout, RETRY_FOR, Retry};
+use crate::brokers::{self, RETRY_FOR, Retry};
 
 const RESPONSE_BYTES: i32 = 16 << 20;
 /// The size of a chunk, unless one batch is larger.
@@ -55,7 +56,7 @@ pub(crate) struct Run {
 pub(crate) struct Reader<K> {
     cluster: Cluster,
     cursors: BTreeMap<K, Cursor>,
-    layout: Option<Layout>,
+    layout: Option<ClusterSnapshot>,
     retry: Retry,
     /// The brokers that batches came from.
     pub(crate) sources: BTreeSet<i32>,
@@ -130,7 +131,7 @@ impl<K: Copy + Ord> Reader<K> {
     ) -> Result<(BTreeMap<i32, BTreeMap<(Uuid, i32), K>>, Result<(), Error>), Error> {
         let layout = match &self.layout {
             Some(layout) => layout,
-            None => self.layout.insert(Layout::of(&self.cluster, None).await?),
+            None => self.layout.insert(brokers::snapshot(&self.cluster, None).await?),
         };
         let (mut led, mut result) = (BTreeMap::<_, BTreeMap<_, _>>::new(), Ok(()));
         for (key, Cursor { topic, topic_id, index, .. }) in &self.cursors {
@@ -139,7 +140,7 @@ impl<K: Copy + Ord> Reader<K> {
                     "topic {topic} was deleted while it was read"
                 )));
             }
-            let Some(leader) = layout.leader(topic, *topic_id, *index) else {
+            let Some(leader) = layout.leader_of_same(topic, *topic_id, *index) else {
                 let error = client_core::Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
                 result = Err(Error::about(format!("{topic}-{index}"), error));
                 continue;
@@ -263,11 +264,11 @@ pub fn why_unreadable(
 ) -> BoxFuture<'_, Option<String>> {
     Box::pin(async move {
         let names: BTreeSet<Str> = offsets.keys().map(|(topic, _)| topic.clone()).collect();
-        let layout = Layout::of(cluster, Some(&Vec::from_iter(names))).await.ok()?;
+        let layout = brokers::snapshot(cluster, Some(&Vec::from_iter(names))).await.ok()?;
         let mut led = BTreeMap::<i32, Vec<Cursor>>::new();
         for ((topic, index), offset) in offsets {
             let topic_id = layout.topics.get(&topic)?.id;
-            let Some(leader) = layout.leader(&topic, topic_id, index) else { continue };
+            let Some(leader) = layout.leader_of_same(&topic, topic_id, index) else { continue };
             let cursor = Cursor { topic, topic_id, index, offset, end: offset, last_epoch: None };
             led.entry(leader).or_default().push(cursor);
         }

@@ -13,7 +13,7 @@ use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, Al
 use wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 use crate::Error;
-use crate::brokers::{Layout, retrying};
+use crate::brokers::{self, retrying};
 use crate::metadata::TopicSettings;
 
 const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
@@ -106,7 +106,7 @@ async fn applied(cluster: &Cluster, topic: &Str, is_closed: bool) -> Result<(), 
         ..DescribeConfigsResource::default()
     }];
     let request = DescribeConfigsRequest { resources, ..DescribeConfigsRequest::default() };
-    for broker in Layout::of(cluster, Some(&[])).await?.brokers {
+    for broker in brokers::snapshot(cluster, Some(&[])).await?.broker_ids() {
         let response = cluster.broker(broker).await?.call(&request).await?;
         let entry = response.results.first().and_then(|result| result.configs.first());
         if entry.is_none_or(|entry| (entry.value.as_deref() == Some("0")) != is_closed) {

@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client_core::Cluster;
+use client_core::{Cluster, ClusterSnapshot};
 use wire::extensions::ImportRequest;
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::Error;
-use crate::brokers::{Layout, RETRY_FOR, Retry};
+use crate::brokers::{self, RETRY_FOR, Retry};
 
 /// For the replicas; less than the client waits for the response.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -29,7 +29,7 @@ impl<'a> Importer<'a> {
     /// `layout` has the topic.
     pub(crate) async fn open(
         cluster: &'a Cluster,
-        layout: &Layout,
+        layout: &ClusterSnapshot,
         topic: &Str,
         index: i32,
     ) -> Result<Self, Error> {
@@ -42,8 +42,12 @@ impl<'a> Importer<'a> {
             timeout_ms,
             ..Default::default()
         };
-        let mut importer =
-            Importer { cluster, target, leader: layout.leader(topic, topic_id, index), end: 0 };
+        let mut importer = Importer {
+            cluster,
+            target,
+            leader: layout.leader_of_same(topic, topic_id, index),
+            end: 0,
+        };
         importer.end = importer.send_retrying(importer.target.clone()).await?;
         Ok(importer)
     }
@@ -122,9 +126,9 @@ impl<'a> Importer<'a> {
         let ImportRequest { topic, topic_id, partition, .. } = request;
         let leader = match self.leader.take() {
             Some(leader) => Some(leader),
-            None => Layout::of(self.cluster, Some(std::slice::from_ref(topic)))
+            None => brokers::snapshot(self.cluster, Some(std::slice::from_ref(topic)))
                 .await?
-                .leader(topic, *topic_id, *partition),
+                .leader_of_same(topic, *topic_id, *partition),
         };
         let leader =
             leader.ok_or_else(|| Error::Interrupted(format!("{} has no leader", self.name())))?;

@@ -6,11 +6,11 @@
 
 use std::time::Duration;
 
-use client_core::{BoxFuture, Cluster};
+use client_core::{BoxFuture, Cluster, ClusterSnapshot, Placement};
 use object_storage::Store;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::brokers::Layout;
+use crate::brokers;
 use crate::create::{CreateOptions, create_as};
 use crate::lock::Purpose;
 use crate::manifest::Summary;
@@ -79,18 +79,14 @@ impl Schedule {
         poll: Duration,
     ) -> Result<Duration, Error> {
         let env = cluster.env();
-        let layout = Layout::of(cluster, None).await?;
+        let layout = brokers::snapshot(cluster, None).await?;
         // The backup of a cluster that waits to be restored must not be taken for the newest.
         if layout.topics.keys().any(|name| !topics::is_left_out(name) && !name.starts_with('_')) {
             self.lock().unprotected_since_ms.get_or_insert_with(|| env.clock().wall_ms());
         }
         let has_backups = self.refresh(&layout, known).await?;
         let Some(since_ms) = self.lock().unprotected_since_ms else { return Ok(poll) };
-        let rank = layout
-            .brokers
-            .iter()
-            .position(|id| *id == self.options.node_id)
-            .unwrap_or(layout.brokers.len());
+        let rank = Placement::lowest_id(layout.broker_ids()).ahead_of(self.options.node_id).len();
         let due = (poll * 2 * rank as u32).saturating_add(if has_backups {
             self.options.interval
         } else {
@@ -138,7 +134,11 @@ impl Schedule {
     }
 
     /// Lists the location, and returns whether it has a backup of this cluster.
-    async fn refresh(&self, layout: &Layout, known: &mut Vec<Listed>) -> Result<bool, Error> {
+    async fn refresh(
+        &self,
+        layout: &ClusterSnapshot,
+        known: &mut Vec<Listed>,
+    ) -> Result<bool, Error> {
         *known = repository::list_in(&self.store, BACKUPS, known).await?;
         let own = known.iter().filter(|listed| listed.is_of(&layout.cluster_id));
         let backups: Vec<Summary> = own.flat_map(|listed| listed.summary.clone()).collect();

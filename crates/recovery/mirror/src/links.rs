@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{BoxFuture, ClientConfig, Cluster};
+use client_core::{BoxFuture, ClientConfig, Cluster, ClusterSnapshot};
 use wire::ErrorCode;
 use wire::extensions::ImportRequest;
 
 use crate::error::During as _;
-use crate::layout::{Layout, check_identity};
+use crate::layout::{self, check_identity};
 use crate::link::{Goal, Link, LinkOptions, Source, check_name};
 use crate::report::{LinkReport, Phase};
 use crate::state::{Key, LinkState};
@@ -127,14 +127,14 @@ impl Links {
         store.write(changes).await
     }
 
-    async fn identify(&self, source: &Source) -> Result<Layout, Error> {
+    async fn identify(&self, source: &Source) -> Result<ClusterSnapshot, Error> {
         let client = source.client(self.cluster.env())?;
-        Layout::of(&client, Some(&[]), "the source").await
+        layout::of(&client, Some(&[]), "the source").await
     }
 
     /// Returns the brokers, unless one does not know of links, and so would accept writes.
-    pub(crate) async fn check_brokers(&self) -> Result<Layout, Error> {
-        let layout = Layout::local(&self.cluster, Some(&[])).await?;
+    pub(crate) async fn check_brokers(&self) -> Result<ClusterSnapshot, Error> {
+        let layout = layout::local(&self.cluster, Some(&[])).await?;
         for &broker in layout.brokers.keys() {
             let probe = ImportRequest { link: "probe".into(), ..ImportRequest::default() };
             match self.cluster.import(broker, &probe).await {

@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Admin, BoxFuture, Cluster, ConsumedRecord, Isolation};
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::error::During as _;
-use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::layout;
 use crate::link::{Goal, Link, LinkOptions, Source};
 use crate::state::{Key, id_text};
 use crate::verify::{Reader, have_same_tail};
@@ -60,7 +61,7 @@ impl Reversal {
                 );
                 return Err(Error::Rejected(text));
             }
-            let layout = Layout::source(old, None, &link.cluster_id).await?;
+            let layout = layout::source(old, None, &link.cluster_id).await?;
             let (new, links) = (&links.cluster, Links::open(old).await?);
             links.check_brokers().await?;
             if links.report(name).is_ok_and(|it| !it.phase.has_ended()) {
@@ -151,7 +152,7 @@ impl Reversal {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let old = self.old.cluster.clone();
-            Layout::of(&new.client(old.env())?, Some(&[]), "the new source").await?;
+            layout::of(&new.client(old.env())?, Some(&[]), "the new source").await?;
             let diverged: BTreeSet<&str> =
                 self.surplus.iter().map(|it| it.topic.as_str()).collect();
             let diverged: Vec<Str> = diverged.into_iter().map(Str::copy_from).collect();

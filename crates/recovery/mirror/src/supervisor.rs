@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client_core::{Admin, BoxFuture, Cluster, ConfigChange};
+use client_core::{Admin, BoxFuture, Cluster, ConfigChange, Placement};
 use env::{Env, Task};
 use metrics::Text;
 use metrics::table::mirror as table;
@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use wire::Str;
 
 use crate::error::During as _;
-use crate::layout::Layout;
+use crate::layout;
 use crate::link::{Goal, Link, Source};
 use crate::report::LinkReport;
 use crate::state::Key;
@@ -134,8 +134,9 @@ impl Service {
 
     async fn elect(&self) -> Result<(), Error> {
         let was_coordinator = self.is_coordinator.swap(false, Ordering::Relaxed);
-        let layout = Layout::local(&self.local, Some(&[Str::from_static(STATE_TOPIC)])).await?;
-        if layout.leader(STATE_TOPIC, 0).is_some_and(|(leader, _)| leader == self.host.node_id) {
+        let layout = layout::local(&self.local, Some(&[Str::from_static(STATE_TOPIC)])).await?;
+        let leader = layout.leader(STATE_TOPIC, 0).map(|(leader, _)| leader);
+        if Placement::with_leader(layout.broker_ids(), leader).owner() == Some(self.host.node_id) {
             if !was_coordinator {
                 self.store.catch_up().await?;
             }

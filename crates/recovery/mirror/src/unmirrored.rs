@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use client_core::Cluster;
+use client_core::{Cluster, ClusterSnapshot};
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::Error;
 use crate::error::During as _;
-use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::layout;
 use crate::link::LinkOptions;
 use crate::state::{Topic, id_text};
 
@@ -25,7 +26,7 @@ pub(crate) fn is_internal(name: &str) -> bool {
 pub(crate) fn topics(
     options: &LinkOptions,
     mirrors: &BTreeMap<String, Topic>,
-    source: &Layout,
+    source: &ClusterSnapshot,
 ) -> Result<Vec<(Str, i32)>, Error> {
     let (filter, mut found) = (options.topics.compile()?, Vec::new());
     for (name, topic) in &source.topics {

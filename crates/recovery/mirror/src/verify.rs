@@ -5,13 +5,14 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
 use client_core::{
-    BoxFuture, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Isolation, OffsetReset,
-    TopicPartition,
+    BoxFuture, Cluster, ClusterSnapshot, ConsumedRecord, Consumer, ConsumerConfig, Isolation,
+    OffsetReset, TopicPartition,
 };
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::error::During as _;
-use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::layout;
 use crate::state::Topic;
 use crate::{Error, Links, unmirrored};
 
@@ -102,7 +103,7 @@ pub struct Verified {
 pub struct Verifier {
     local: Cluster,
     source: Cluster,
-    layout: Layout,
+    layout: ClusterSnapshot,
     topics: VecDeque<(String, Topic)>,
     /// With their partition counts.
     unmirrored: Vec<(Str, i32)>,
@@ -122,8 +123,8 @@ impl Verifier {
         Box::pin(async move {
             let (_, link, mut state) = links.find(name)?;
             let (local, source) = (links.cluster.clone(), source.clone());
-            let layout = Layout::source(&source, None, &link.cluster_id).await?;
-            let existing = Layout::local(&local, None).await?.topics;
+            let layout = layout::source(&source, None, &link.cluster_id).await?;
+            let existing = layout::local(&local, None).await?.topics;
             state.topics.retain(|topic, _| existing.contains_key(topic.as_str()));
             let mut unmirrored = unmirrored::topics(&link.options, &state.topics, &layout)?;
             unmirrored.retain(|(topic, _)| !state.topics.contains_key(topic.as_str()));

@@ -8,9 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf, BufMut};
 use client_core::{Admin, Cluster, Str, TopicPartition};
 use env::Backoff;
+use wire::offset_spec::{EARLIEST, LATEST};
 
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
 /// The version of Kafka Streams' `TopicPartitionMetadata`.
 const METADATA_VERSION: u8 = 2;
 

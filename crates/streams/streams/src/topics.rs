@@ -75,18 +75,15 @@ fn external(instance: &Instance) -> impl Iterator<Item = &Arc<str>> {
 async fn describe(instance: &Instance) -> Result<Layout, Fault> {
     let all = external(instance).chain(internal(instance).map(|(_, topic)| &topic.name));
     let names: BTreeSet<Str> = all.map(|name| Str::copy_from(name)).collect();
-    let response = instance.cluster.metadata(Some(&Vec::from_iter(names))).await?;
+    let snapshot = instance.cluster.snapshot(Some(&Vec::from_iter(names))).await?;
+    if let Some((name, error)) = snapshot.errors.iter().find(|(_, error)| !error.is_retriable()) {
+        return Err(StreamsError::Kafka(format!("topic {name}: {error}")).into());
+    }
     let mut layout = Layout::default();
-    for topic in response.topics {
-        let name: Arc<str> = topic.name.as_deref().unwrap_or_default().into();
-        match client_core::check(topic.error_code, None) {
-            Ok(()) => {
-                layout.partitions.insert(name.clone(), topic.partitions.len() as i32);
-                layout.ids.insert(name, topic.topic_id.0);
-            }
-            Err(error) if error.is_retriable() => {}
-            Err(error) => return Err(StreamsError::Kafka(format!("topic {name}: {error}")).into()),
-        }
+    for (name, topic) in snapshot.topics {
+        let name: Arc<str> = name.as_str().into();
+        layout.partitions.insert(name.clone(), topic.count());
+        layout.ids.insert(name, topic.id.0);
     }
     Ok(layout)
 }

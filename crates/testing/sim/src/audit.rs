@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{Consumer, ConsumerConfig, Isolation, OffsetReset};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Str};
 
 use crate::history::{Event, History, Partition, Seen};
 use crate::plan::Plan;
 use crate::rot::Rotten;
 use crate::workload::group::committed;
-use crate::workload::offsets::{EARLIEST, LATEST, list_offset};
+use crate::workload::offsets::list_offset;
 
 /// The number of attempts after which the node counts as not serving.
 const TRIES: usize = 40;

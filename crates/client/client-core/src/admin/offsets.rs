@@ -99,7 +99,34 @@ impl Admin {
         })
     }
 
-    async fn list_offsets_at(
+    /// Looks up one timestamp, or a value of `wire::offset_spec`, in all these partitions. Each
+    /// partition has a result.
+    ///
+    /// # Errors
+    /// As [`Admin::list_offsets`].
+    pub fn offsets(
+        &self,
+        partitions: Vec<(Str, i32)>,
+        timestamp: i64,
+        read_committed: bool,
+    ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
+        Box::pin(async move {
+            if partitions.is_empty() {
+                return Ok(Partitions::new());
+            }
+            let requested = partitions.iter().map(|key| (key.clone(), timestamp)).collect();
+            let mut found = self.list_offsets(requested, read_committed).await?;
+            let missing = || Err(Error::refused(ErrorCode::LeaderNotAvailable.code(), None));
+            partitions.into_iter().for_each(|key| _ = found.entry(key).or_insert_with(missing));
+            Ok(found.into_iter().map(|(key, it)| (key, it.map(|it| it.offset))).collect())
+        })
+    }
+
+    /// Sends one ListOffsets request to the leader of these partitions, without retries.
+    ///
+    /// # Errors
+    /// The broker cannot be reached, or the partitions have failed over.
+    pub async fn list_offsets_at(
         &self,
         leader: i32,
         timestamps: Partitions<i64>,

@@ -10,6 +10,7 @@ use wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use wire::messages::{ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ApiKey, ErrorCode, Str};
 
 use super::config::Isolation;
@@ -59,11 +60,6 @@ impl GroupMetadata {
 
 /// The last version with topic names; later ones need ids.
 const BY_NAME: i16 = 9;
-
-/// Stands for the oldest record in ListOffsets.
-pub(crate) const EARLIEST: i64 = -2;
-/// Stands for the end of the log in ListOffsets.
-pub(crate) const LATEST: i64 = -1;
 
 /// Groups partition indexes by topic.
 pub(crate) fn by_topic<'a>(

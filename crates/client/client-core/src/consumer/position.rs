@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::Instant;
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Records};
 
 use super::Consumer;
 use super::config::{Isolation, OffsetReset};
 use super::fetch::{Answer, LeaderFetch, PartitionFetch};
 use super::fetched::Fetched;
-use super::offsets::{self, EARLIEST, LATEST, TopicPartition};
+use super::offsets::{self, TopicPartition};
 use super::record::{ConsumedRecord, PartitionRecords};
 use crate::error::{Error, check};
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use wire::offset_spec::LATEST;
 use wire::{ErrorCode, Str};
 
 use crate::{
@@ -17,8 +18,6 @@ use crate::{
 };
 pub use follower::{Follow, Follower};
 
-/// The timestamp that selects the end of a partition in ListOffsets.
-const LATEST: i64 = -1;
 /// How long one poll of a replay waits.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -4,16 +4,12 @@ use std::collections::HashMap;
 
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Response, Str};
 
 use super::run::{Fetcher, range};
 use super::{FetcherSettings, Key};
 use crate::partition::{Cut, Following};
-
-/// `timestamp` of the offset after the last record.
-const LATEST: i64 = -1;
-/// `timestamp` of the first record.
-const EARLIEST: i64 = -2;
 
 type Offsets = HashMap<(Str, i32), i64>;
 

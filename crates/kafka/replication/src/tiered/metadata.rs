@@ -18,6 +18,7 @@ use wire::messages::fetch_response::PartitionData;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Records, Request, Response, Str, Uuid};
 
 use super::{Failure, Tiering};
@@ -34,8 +35,6 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const DECOMPRESSED_MAX: usize = 16 << 20;
 const PARTITION_BYTES: i32 = 1 << 20;
 const CONSUMER: i32 = -1;
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
 
 /// The replayed state of the topic.
 pub(super) struct MetadataTopic {

@@ -9,9 +9,10 @@ use client_core::{BoxFuture, Cluster, Partitions};
 use encryption::KeyStore;
 use object_storage::Store;
 use wire::Str;
+use wire::offset_spec::EARLIEST;
 
 use self::upload::Uploader;
-use crate::brokers::{self, EARLIEST, retrying};
+use crate::brokers::{self, retrying};
 use crate::cut::{Cut, Hold};
 use crate::fetch::Cursor;
 use crate::lock::{Lock, Purpose};
@@ -93,7 +94,7 @@ async fn attempt(
 ) -> Result<Created, Error> {
     let (cluster, store) = (uploader.cluster, uploader.store);
     let env = cluster.env();
-    let layout = retrying(env, &|| Box::pin(brokers::Layout::of(cluster, Some(&[])))).await?;
+    let layout = retrying(env, &|| Box::pin(brokers::snapshot(cluster, Some(&[])))).await?;
     let (mut base, unfinished) = base::find(store, &layout.cluster_id, full).await?;
     let key = match &options.passphrase {
         Some(passphrase) => Some(base::key(env, passphrase, &mut base).await?),
@@ -143,7 +144,7 @@ async fn describe(
     metadata::read(cluster, &mut contents).await?;
     let starts = brokers::offsets(cluster, cut.ends.keys().cloned().collect(), EARLIEST).await?;
     let mut lacks_secrets = false;
-    match (key, cut.layout.brokers.first()) {
+    match (key, cut.layout.brokers.keys().next()) {
         (Some(key), Some(broker)) => {
             let credentials = metadata::read_credentials(cluster, *broker).await?;
             contents.secrets = Some(key.secrets(cluster.env(), &credentials)?);

@@ -1,14 +1,15 @@
 //! Carries out the plan of a restore.
 
 use bytes::Bytes;
-use client_core::{Admin, BoxFuture, NewTopic};
+use client_core::{Admin, BoxFuture, ClusterSnapshot, NewTopic};
 use futures_util::{StreamExt as _, stream};
 use records::EndTxnMarker;
 use wire::Str;
+use wire::offset_spec::LATEST;
 
 use super::time::marker_of;
 use super::{Plan, TargetState, TopicPlan};
-use crate::brokers::{self, LATEST, Layout, retrying};
+use crate::brokers::{self, retrying};
 use crate::import::Importer;
 use crate::manifest::Chunk;
 use crate::metadata::{Stage, TopicSettings};
@@ -178,9 +179,10 @@ impl Plan {
 
     async fn fill(&self, topics: &[&TopicPlan], progress: &Progress) -> Result<(), Error> {
         let names: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
-        let layout =
-            retrying(self.cluster.env(), &|| Box::pin(Layout::with_all(&self.cluster, &names)))
-                .await?;
+        let layout = retrying(self.cluster.env(), &|| {
+            Box::pin(brokers::snapshot_with(&self.cluster, &names))
+        })
+        .await?;
         let mut partitions: Vec<BoxFuture<'_, Result<(), Error>>> = Vec::new();
         for topic in topics {
             for index in 0..topic.ends.len() {
@@ -192,7 +194,7 @@ impl Plan {
 
     async fn fill_partition(
         &self,
-        layout: &Layout,
+        layout: &ClusterSnapshot,
         topic: &TopicPlan,
         index: usize,
         progress: &Progress,

@@ -17,7 +17,7 @@ use wire::Str;
 use wire::extensions::ExportCredentialsResponse;
 
 pub use self::target::TargetState;
-use crate::brokers::{Layout, retrying};
+use crate::brokers::{self, retrying};
 use crate::gate::Settings;
 use crate::manifest::{Group, Manifest, Summary, Topic, format_time};
 use crate::secrets::{Key, Passphrase};
@@ -89,7 +89,7 @@ impl Plan {
     ) -> BoxFuture<'a, Result<Plan, Error>> {
         Box::pin(async move {
             let env = cluster.env();
-            let layout = retrying(env, &|| Box::pin(Layout::of(cluster, Some(&[])))).await?;
+            let layout = retrying(env, &|| Box::pin(brokers::snapshot(cluster, Some(&[])))).await?;
             let (manifest, earlier) = choose::backup(store, &layout.cluster_id, options).await?;
             let mut plan = Plan {
                 backup: manifest.summary.clone(),
@@ -112,7 +112,7 @@ impl Plan {
             }
             plan.select_groups(earlier.as_ref());
             plan.check_amqp_is_off().await?;
-            plan.drop_tiering(layout.brokers.first().copied()).await?;
+            plan.drop_tiering(layout.brokers.keys().next().copied()).await?;
             plan.warn(options, earlier.as_ref(), layout.brokers.len());
             let states = retrying(env, &|| Box::pin(plan.inspect())).await?;
             plan.topics.iter_mut().zip(states).for_each(|(topic, state)| topic.state = state);

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use client_core::Admin;
+use client_core::{Admin, ClusterSnapshot};
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::{Plan, TopicPlan};
-use crate::brokers::{self, EARLIEST, LATEST, Layout};
+use crate::brokers;
 use crate::fetch::{Cursor, Event, Reader};
 use crate::metadata::{BROKER_RESOURCE, TopicSettings};
 use crate::{Error, gate, topics};
@@ -27,7 +28,7 @@ pub enum TargetState {
 impl Plan {
     /// Returns the state of each topic.
     pub(super) async fn inspect(&self) -> Result<Vec<TargetState>, Error> {
-        let mut layout = Layout::of(&self.cluster, None).await?;
+        let mut layout = brokers::snapshot(&self.cluster, None).await?;
         let planned: BTreeMap<&Str, &TopicPlan> =
             self.topics.iter().map(|it| (&it.name, it)).collect();
         layout.topics.retain(|name, _| planned.contains_key(name));
@@ -68,7 +69,7 @@ impl Plan {
     /// A Schema Registry writes tombstones when it starts. Anything else would clash with schema IDs.
     async fn has_schemas(
         &self,
-        layout: &Layout,
+        layout: &ClusterSnapshot,
         topic: &TopicPlan,
         ends: &[i64],
     ) -> Result<bool, Error> {

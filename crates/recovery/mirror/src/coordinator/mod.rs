@@ -11,13 +11,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::{Cluster, ClusterSnapshot};
 use wire::Str;
+use wire::offset_spec::LATEST;
 
 use self::groups::Groups;
 use self::lag::Lags;
 pub(crate) use self::switch::frozen_ends;
-use crate::layout::{self, LATEST, Layout};
+use crate::layout;
 use crate::link::Goal;
 use crate::report::LinkReport;
 use crate::state::{Key, Lag, Status, id_text};
@@ -160,7 +161,7 @@ impl Coordinator {
             Some(source) => source.clone(),
             None => self.source.insert(context.source()?).clone(),
         };
-        let remote = Layout::source(source, None, &context.link.cluster_id).await?;
+        let remote = layout::source(source, None, &context.link.cluster_id).await?;
         self.status.contact_ms = Some(self.status.time_ms);
         let is_due = |rounds| {
             copies && (self.round.is_multiple_of(rounds) || context.link.goal == Goal::Promote)
@@ -207,7 +208,11 @@ impl Coordinator {
         ends
     }
 
-    async fn count_unmirrored(&mut self, source: &Cluster, remote: &Layout) -> Result<(), Error> {
+    async fn count_unmirrored(
+        &mut self,
+        source: &Cluster,
+        remote: &ClusterSnapshot,
+    ) -> Result<(), Error> {
         let Context { store, name, link, host, .. } = &*self.context;
         let mut topics =
             store.with(name, |state| unmirrored::topics(&link.options, &state.topics, remote))?;
@@ -231,7 +236,7 @@ impl Coordinator {
         self.lags.track(topics);
     }
 
-    async fn sample(&mut self, source: &Cluster, remote: &Layout) -> Result<Notes, Error> {
+    async fn sample(&mut self, source: &Cluster, remote: &ClusterSnapshot) -> Result<Notes, Error> {
         let (context, time_ms, mut notes) = (&self.context, self.status.time_ms, Notes::default());
         let (mut ours, mut theirs, mut ended) = (Vec::new(), Vec::new(), Ends::new());
         context.store.with(&context.name, |state| {

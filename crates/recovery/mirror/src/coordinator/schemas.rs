@@ -7,14 +7,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use client_core::{Cluster, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic};
+use client_core::{
+    Cluster, ClusterSnapshot, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic,
+};
 use serde_json::Value;
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::Notes;
 use crate::Error;
 use crate::error::During as _;
-use crate::layout::{self, EARLIEST, LATEST, Layout};
+use crate::layout;
 use crate::state::{Key, Schemas, id_text};
 use crate::supervisor::Context;
 use crate::unmirrored::SCHEMAS_TOPIC;
@@ -28,7 +31,7 @@ type Records = Vec<(Bytes, Option<Bytes>)>;
 pub(super) async fn copy(
     context: &Context,
     source: &Cluster,
-    remote: &Layout,
+    remote: &ClusterSnapshot,
 ) -> Result<Notes, Error> {
     let mut notes = Notes::default();
     let copied = context.store.with(&context.name, |state| state.schemas.clone());

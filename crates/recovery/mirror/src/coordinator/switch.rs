@@ -10,11 +10,12 @@ use client_core::Cluster;
 use futures_util::future::join_all;
 use wire::Str;
 use wire::extensions::ImportRequest;
+use wire::offset_spec::LATEST;
 
 use crate::Error;
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
-use crate::layout::{self, LATEST, Layout};
+use crate::layout;
 use crate::state::{Key, Switch, Topic, id_text};
 use crate::supervisor::Context;
 
@@ -37,7 +38,7 @@ pub(super) async fn run(context: &Context, is_planned: bool) -> Result<(), Error
         store.write(vec![Key::Switch.put(name, &switch)]).await?;
     }
     // The gates count, not the records: a topic may have been created and not recorded yet.
-    let layout = Layout::local(&context.local, None).await?;
+    let layout = layout::local(&context.local, None).await?;
     let names: Vec<Str> = layout.topics.keys().cloned().collect();
     let mut gated = Vec::new();
     for (topic, settings) in Settings::of(&context.local, &names).await? {
@@ -127,7 +128,7 @@ async fn on_every_leader(
     request: ImportRequest,
 ) -> Result<Vec<i64>, Error> {
     let attempt = async || {
-        let layout = Layout::local(cluster, Some(std::slice::from_ref(topic))).await?;
+        let layout = layout::local(cluster, Some(std::slice::from_ref(topic))).await?;
         let found = layout
             .topics
             .get(topic)

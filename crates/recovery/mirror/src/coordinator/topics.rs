@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{Admin, Cluster, NewTopic};
+use client_core::{Admin, Cluster, ClusterSnapshot, NewTopic, TopicSnapshot};
 use futures_util::future::join_all;
+use wire::offset_spec::LATEST;
 use wire::{Str, Uuid};
 
 use super::Notes;
 use crate::Error;
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
-use crate::layout::{self, LATEST, Layout, TopicLayout};
+use crate::layout;
 use crate::state::{Key, Topic, id_text};
 use crate::supervisor::Context;
 use crate::unmirrored::is_internal;
@@ -25,10 +26,10 @@ fn known(context: &Context) -> BTreeMap<String, Topic> {
 pub(super) async fn create(
     context: &Context,
     source: &Cluster,
-    remote: &Layout,
+    remote: &ClusterSnapshot,
 ) -> Result<Notes, Error> {
     let (known, filter) = (known(context), context.link.options.topics.compile()?);
-    let (local, mut notes) = (Layout::local(&context.local, None).await?, Notes::default());
+    let (local, mut notes) = (layout::local(&context.local, None).await?, Notes::default());
     let (mut new, mut changes) = (Vec::new(), Vec::new());
     for (name, theirs) in &remote.topics {
         let ours = local.topics.get(name);
@@ -85,7 +86,7 @@ async fn follow(
     context: &Context,
     name: &Str,
     mirror: &Topic,
-    (ours, theirs): (&TopicLayout, &TopicLayout),
+    (ours, theirs): (&TopicSnapshot, &TopicSnapshot),
 ) -> Result<Topic, Error> {
     let source_id = id_text(theirs.id);
     // Topics get their IDs when a source is upgraded to 2.8.
@@ -120,7 +121,7 @@ async fn match_partitions(
 async fn add(
     context: &Context,
     name: &Str,
-    (local, theirs): (&Layout, &TopicLayout),
+    (local, theirs): (&ClusterSnapshot, &TopicSnapshot),
     settings: &Settings,
 ) -> Result<Topic, Error> {
     let (mut configs, _) = settings.for_mirror();
@@ -161,7 +162,7 @@ async fn add(
 async fn adopt(
     context: &Context,
     name: &Str,
-    (ours, theirs): (&TopicLayout, &TopicLayout),
+    (ours, theirs): (&TopicSnapshot, &TopicSnapshot),
     configs: &[(Str, Str)],
 ) -> Result<i64, Error> {
     let settings = Settings::of(&context.local, std::slice::from_ref(name)).await?.remove(name);
@@ -197,7 +198,7 @@ async fn adopt(
 pub(super) async fn copy_settings(
     context: &Context,
     source: &Cluster,
-    remote: &Layout,
+    remote: &ClusterSnapshot,
 ) -> Result<Notes, Error> {
     let mut known = known(context);
     known.retain(|name, it| {

@@ -12,6 +12,7 @@ use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchResponse, MetadataRequest};
+use wire::offset_spec::EARLIEST;
 use wire::{ApiKey, ErrorCode, Str, Uuid};
 
 use super::cursor::{Append, Cursor, Fetched, Stop};
@@ -20,7 +21,7 @@ use super::target::Target;
 use super::{Assigned, Shared};
 use crate::Error;
 use crate::error::During as _;
-use crate::layout::{EARLIEST, check_identity};
+use crate::layout::check_identity;
 use crate::state::{Finding, Key, id_text};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::{Cluster, ClusterSnapshot};
 use env::Instant;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -19,7 +19,7 @@ use wire::{Str, Uuid};
 use self::fetcher::Fetcher;
 use self::throttle::Throttle;
 use crate::Error;
-use crate::layout::Layout;
+use crate::layout;
 use crate::state::{Errors, Key, LinkState, id_text};
 use crate::supervisor::{Context, Running};
 
@@ -156,7 +156,7 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
     let Shared { context, source, throttle, .. } = shared;
     let names = |state: &LinkState| state.topics.keys().map(|it| Str::copy_from(it)).collect();
     let names: Vec<Str> = context.store.with(&context.name, names);
-    let local = Layout::local(&context.local, Some(&names)).await?;
+    let local = layout::local(&context.local, Some(&names)).await?;
     let leaders = |name: &Str| {
         local.topics.get(name).into_iter().flat_map(|it| &it.partitions).map(|it| it.leader_id)
     };
@@ -170,7 +170,7 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
     let mut assignment = Assignment::new();
     let mut leaderless = None;
     if !led.is_empty() {
-        let remote = Layout::source(source, Some(&led), &context.link.cluster_id).await?;
+        let remote = layout::source(source, Some(&led), &context.link.cluster_id).await?;
         context.store.with(&context.name, |state| {
             for (leader, assigned) in
                 led.iter().flat_map(|name| of_topic(context, state, name, (&local, &remote)))
@@ -191,7 +191,7 @@ fn of_topic(
     context: &Context,
     state: &LinkState,
     name: &Str,
-    (local, remote): (&Layout, &Layout),
+    (local, remote): (&ClusterSnapshot, &ClusterSnapshot),
 ) -> Vec<(Option<i32>, Assigned)> {
     let (Some(topic), Some(ours), Some(theirs)) =
         (state.topics.get(name.as_str()), local.topics.get(name), remote.topics.get(name))

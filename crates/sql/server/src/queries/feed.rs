@@ -9,13 +9,12 @@ use client_core::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
 use sql::InputRecord;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::topic_watch::{TopicState, TopicWatch};
 
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
 /// One fetch response, and the part of one partition. They bound a query's memory.
 const FETCH_BYTES_MAX: i32 = 2 << 20;
 const PARTITION_BYTES_MAX: i32 = 256 << 10;

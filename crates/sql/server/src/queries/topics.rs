@@ -7,6 +7,7 @@ use std::time::Duration;
 use client_core::{Admin, GroupOffset};
 use schema_client::SchemaId;
 use sql::PersistentQuery;
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Str};
 
 use crate::error::{ApiError, Result};
@@ -14,8 +15,6 @@ use crate::facts;
 use crate::server::Server;
 use crate::topic_watch::{TopicState, TopicWatch};
 
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
 /// How often a running query's topics and schemas are looked up.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a failed query looks whether they are back.

@@ -3,14 +3,10 @@
 use wire::Str;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::Client;
 use crate::history::{Event, Partition};
-
-/// Stands for the first record.
-pub(crate) const EARLIEST: i64 = -2;
-/// Stands for the offset after the last record.
-pub(crate) const LATEST: i64 = -1;
 
 /// Returns the offset of a timestamp, or of an end; -1 if there is none.
 ///

@@ -6,9 +6,10 @@ use std::time::Duration;
 use client_core::{ConsumedRecord, Consumer, ConsumerConfig, Error, Isolation, OffsetReset};
 use env::Random;
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::Client;
-use super::offsets::{EARLIEST, LATEST, list};
+use super::offsets::list;
 use crate::audit::is_corrupt;
 use crate::history::{Event, Partition, Seen};
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client_core::{Cluster, Error, Replay, StateTopic};
+use client_core::{Cluster, Error, Placement, Replay, StateTopic};
 use tokio::sync::Mutex;
 use wire::messages::ApiVersionsRequest;
 use wire::{ErrorCode, Str};
@@ -98,12 +98,12 @@ impl Shared {
         appended.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Whether it is for this node to tell people: whoever comes before it is dead.
+    /// Whether this node sends the notifications, because no node ahead of it responds.
     pub(crate) async fn is_notifier(&self, picture: &ClusterSnapshot) -> bool {
-        for id in order(picture) {
-            if id == self.node {
-                return true;
-            }
+        let partition = picture.topic(TOPIC.as_str()).and_then(|topic| topic.partition(0));
+        let leader = partition.map(|partition| partition.leader).filter(|leader| *leader >= 0);
+        let brokers = picture.brokers.iter().map(|broker| broker.id).collect();
+        for id in Placement::with_leader(brokers, leader).ahead_of(self.node) {
             if self.is_alive(id).await {
                 return false;
             }
@@ -120,13 +120,4 @@ impl Shared {
         let asked = async { self.topic.cluster().broker(node).await?.call(&request).await };
         matches!(tokio::time::timeout(ALIVE_MAX, asked).await, Ok(Ok(_)))
     }
-}
-
-/// Who tells people, and who does so if those before are dead: the topic's leader first.
-fn order(picture: &ClusterSnapshot) -> Vec<i32> {
-    let led = picture.topic(TOPIC.as_str()).and_then(|topic| topic.partition(0));
-    let leader = led.map(|partition| partition.leader).filter(|leader| *leader >= 0);
-    let others: BTreeSet<i32> = picture.brokers.iter().map(|broker| broker.id).collect();
-    let others = others.into_iter().filter(|id| Some(*id) != leader);
-    leader.into_iter().chain(others).collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::{Error as ClientError, GroupOffset, Partitions};
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ErrorCode, Str};
 
 use super::{Context, Kind, plan};
@@ -15,10 +16,6 @@ use crate::time;
 
 /// The new offsets of one group.
 pub(crate) type Offsets = Partitions<i64>;
-
-/// The timestamps of ends and starts in requests for offsets.
-pub(crate) const LATEST: i64 = -1;
-pub(crate) const EARLIEST: i64 = -2;
 
 /// Returns the offsets in Java's order.
 fn ordered(offsets: &Offsets) -> Vec<((String, i32), i64)> {

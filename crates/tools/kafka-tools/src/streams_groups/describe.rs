@@ -5,6 +5,7 @@ use wire::Str;
 use wire::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Member, TaskIds,
 };
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::internal_topics::subtopologies;
 use crate::error::Error;
@@ -14,9 +15,6 @@ use crate::table::padded;
 
 /// The minimum width of columns.
 const WIDTH: usize = 15;
-/// The timestamps of ends and starts in requests for offsets.
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
 
 /// Describes the groups. For a group without members, only the state can be shown, as in Apache
 /// Kafka's tool: only the members' tasks tell which partitions it reads.

@@ -1,10 +1,11 @@
 //! Resets the offsets of an application's input and intermediate topics.
 
 use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
 
 use super::{Reset, bracketed};
 use crate::error::Error;
-use crate::group_tool::new_offsets::{EARLIEST, LATEST, Offsets};
+use crate::group_tool::new_offsets::Offsets;
 use crate::group_tool::plan;
 use crate::java::{hash_order, sized_hash_order};
 use crate::json::read_text;

@@ -6,14 +6,12 @@ use std::time::Duration;
 use client_core::queue::header;
 use client_core::{Admin, ConsumedRecord, Consumer, ConsumerConfig, Error, OffsetReset};
 use wire::Str;
+use wire::offset_spec::LATEST;
 
 use super::{DEAD_LETTER_PARTITIONS, DEAD_LETTER_TOPIC, TOPIC};
 use crate::history::Event;
 use crate::queues::{QueueEvent, QueuePlan};
 use crate::workload::Client;
-
-/// The timestamp that asks for the end of a partition.
-const LATEST: i64 = -1;
 
 pub(super) async fn read_all(client: &Client, plan: &QueuePlan) {
     for record in read(client, &TOPIC, plan.partitions).await {
