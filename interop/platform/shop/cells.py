@@ -17,7 +17,7 @@ from shop.events import Event
 from shop.orders import SqlJoin, SqlWindow
 from shop.product import Product
 from shop.site import Site
-from shop.stored import Offsets, Replicas, Tiered
+from shop.stored import Replicas, Tiered
 
 EVENTS: list[Event] = [
     *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth),
@@ -42,7 +42,6 @@ KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
         SqlWindow: KnownFault("a window after a repartition drops most of a backlog as late", "orders are missing"),
     },
     events.restore: {
-        Offsets: KnownFault("a topic is taken for Connect's by its name", "committed offsets .* are lost"),
         Streams: KnownFault(NEW_TOPIC_IDS, "was deleted or renamed after the last commit"),
         SqlJoin: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
         SqlWindow: KnownFault(NEW_TOPIC_IDS, "orders are missing"),

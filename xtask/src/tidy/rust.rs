@@ -51,6 +51,7 @@ pub(super) fn check(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     }
     check_banned(file, complaints);
     check_outside_world(file, complaints);
+    check_topic_names(file, complaints);
 }
 
 fn complain(complaints: &mut Vec<Complaint>, file: &SourceFile, line: usize, what: String) {
@@ -165,6 +166,21 @@ fn check_outside_world(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     }
 }
 
+fn check_topic_names(file: &SourceFile, complaints: &mut Vec<Complaint>) {
+    if file.path.starts_with("crates/base/system-topics") {
+        return;
+    }
+    let is_declared = |text: &&str| {
+        system_topics::find(text).is_some()
+            || system_topics::all().any(|topic| topic.per_tenant == Some(*text))
+    };
+    for (at, code) in product_code(file) {
+        for name in code.split('"').skip(1).step_by(2).filter(is_declared) {
+            complain(complaints, file, at + 1, format!("take `{name}` from `system_topics`"));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -199,6 +215,15 @@ mod tests {
         assert!(complaints("crates/kafka/log/tests/roll.rs", text).is_empty());
         let tested = "//! x\n#[cfg(test)]\nmod tests {\nuse std::fs;\n}\n";
         assert!(complaints("crates/kafka/log/src/roll.rs", tested).is_empty());
+    }
+
+    #[test]
+    fn only_their_table_names_system_topics() {
+        for name in ["_schemas", "_sql-commands", "_ottla_amqp_inbox_{node}"] {
+            let text = format!("//! x\nconst TOPIC: &str = {name:?};\n");
+            assert_eq!(complaints("crates/recovery/backup/src/cut.rs", &text).len(), 1);
+            assert!(complaints("crates/base/system-topics/src/table.rs", &text).is_empty());
+        }
     }
 
     #[test]

@@ -46,6 +46,3 @@ pub use standalone::{RegistryConfig, RestConfig, set_sql_environment};
 pub use static_config::{Origin, Sources, StaticConfig, built_in};
 pub use valid::{Items, Valid};
 pub use value::{Password, Value};
-
-/// The topic with a cluster's mirror links.
-pub const MIRROR_STATE_TOPIC: &str = "_ottla_mirrors";

@@ -15,9 +15,6 @@ pub const SERVICE_USER: &str = "_service";
 pub const CONNECTOR_HOSTS: &str = "connector.hosts";
 /// The setting of a tenant that limits the tasks of its connectors.
 pub const CONNECTOR_TASKS: &str = "max.connector.tasks";
-/// What the names of the internal topics of each tenant begin with.
-const SERVICE_TOPICS: [&str; 5] =
-    ["_connect-configs", "_connect-offsets", "_connect-status", "_schemas", "_sql-commands"];
 const NAME_LEN_MAX: usize = 40;
 
 /// Settings whose values are topic names, separated by commas.
@@ -75,24 +72,6 @@ pub fn split(name: &str) -> Option<(&str, &str)> {
 /// The row for a broker setting that stores a setting of a tenant.
 pub fn row(name: &str) -> Option<&'static Setting> {
     table::find(table::TENANT, split(name)?.1)
-}
-
-/// The topic in which Schema Registry stores the schemas of a tenant. It is outside the tenant,
-/// since the registry trusts what it reads there.
-pub fn schemas_topic(tenant: &str) -> String {
-    format!("_schemas.tenant.{tenant}")
-}
-
-/// The name of an internal topic or group of a service for a tenant, such as `_connect-configs`.
-/// These are outside the tenant for the same reason as [`schemas_topic`].
-pub fn service_name(kind: &str, tenant: &str) -> String {
-    format!("{kind}.tenant.{tenant}")
-}
-
-/// The tenant for which a service keeps an internal topic.
-pub fn of_service_topic(topic: &str) -> Option<&str> {
-    let (kind, tenant) = topic.split_once(".tenant.")?;
-    SERVICE_TOPICS.contains(&kind).then_some(tenant)
 }
 
 /// Whether the value of a topic or group setting is a list of topic names.

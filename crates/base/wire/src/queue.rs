@@ -16,11 +16,6 @@ pub const TRIM: &str = "queue.trim.enable";
 /// The group setting that says where priorities come from.
 pub const PRIORITY: &str = "queue.priority";
 
-/// The topic through which AMQP servers route dead letters, and the share group that reads it.
-pub const AMQP_TRANSIT: &str = "dlq.amqp";
-/// The topic with AMQP's exchanges, queues and bindings.
-pub const AMQP_CATALOG: &str = "_ottla_amqp";
-
 /// Whether a group setting makes the group a queue.
 pub fn is_setting(name: &str) -> bool {
     name.starts_with(SETTING_PREFIX) || name == DEAD_LETTER_TOPIC || name == DEAD_LETTER_COPY

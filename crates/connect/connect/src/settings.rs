@@ -34,13 +34,13 @@ const GROUP: Setting =
     Setting::string("group.id", "The ID of the worker group in distributed mode.").or_nothing();
 const CONFIG_TOPIC: Setting =
     Setting::string("config.storage.topic", "The topic that stores connector configs.")
-        .default("connect-configs");
+        .default(system_topics::CONNECT_CONFIGS);
 const OFFSET_TOPIC: Setting =
     Setting::string("offset.storage.topic", "The topic that stores source offsets.")
-        .default("connect-offsets");
+        .default(system_topics::CONNECT_OFFSETS);
 const STATUS_TOPIC: Setting =
     Setting::string("status.storage.topic", "The topic that stores connector and task status.")
-        .default("connect-status");
+        .default(system_topics::CONNECT_STATUS);
 const OFFSET_PARTITIONS: Setting =
     Setting::int("offset.storage.partitions", "Number of partitions of the offsets topic.")
         .default("25");

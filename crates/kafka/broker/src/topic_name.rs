@@ -1,13 +1,10 @@
 //! Names of topics (kafka-semantics 85, kafka-storage §8).
 
-use group::GROUP_TOPIC;
 use metadata::controller::validate_topic_name;
-use share::coordinator::SHARE_TOPIC;
-use txn::TRANSACTION_TOPIC;
 
 /// Topics the broker itself writes; clients may read but not write them.
 pub(crate) fn is_internal(name: &str) -> bool {
-    matches!(name, GROUP_TOPIC | TRANSACTION_TOPIC | SHARE_TOPIC)
+    system_topics::is_of_coordinator(name)
 }
 
 pub(crate) fn is_valid(name: &str) -> bool {

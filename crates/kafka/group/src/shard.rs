@@ -36,7 +36,7 @@ macro_rules! ctx {
 }
 
 /// The internal topic of group coordinators.
-pub const GROUP_TOPIC: &str = "__consumer_offsets";
+pub const GROUP_TOPIC: &str = system_topics::CONSUMER_OFFSETS;
 
 /// The group coordinator of one partition of `__consumer_offsets`: its groups and their offsets.
 ///

@@ -66,4 +66,4 @@ pub use segment::txn_index;
 pub use settings::{CleanupSettings, LogSettings};
 
 /// Topic of the metadata log, which the quorum opens itself.
-pub const CLUSTER_METADATA: &str = "__cluster_metadata";
+pub const CLUSTER_METADATA: &str = system_topics::CLUSTER_METADATA;

@@ -23,10 +23,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The resource type of brokers in requests about configurations.
 const BROKER_RESOURCE: i8 = 4;
 const MIN_ISR: Str = Str::from_static("min.insync.replicas");
-const GROUPS: &str = "__consumer_offsets";
+const GROUPS: &str = system_topics::CONSUMER_OFFSETS;
 /// Their minimum of replicas in sync is a setting of their own.
 const WITH_MIN_ISR: [&str; 3] =
-    ["__transaction_state", "__share_group_state", tier::METADATA_TOPIC];
+    [system_topics::TRANSACTION_STATE, system_topics::SHARE_GROUP_STATE, tier::METADATA_TOPIC];
 
 /// A node that may become a voter.
 pub(crate) struct Newcomer {

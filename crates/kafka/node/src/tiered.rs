@@ -99,10 +99,7 @@ impl<'a> PluginSettings<'a> {
 
 /// As in Kafka, `remote.storage.enable` has no effect on the topics that brokers replay themselves.
 pub(crate) fn may_be_tiered(topic: &str) -> bool {
-    !matches!(
-        topic,
-        "__consumer_offsets" | "__transaction_state" | "__share_group_state" | tier::METADATA_TOPIC
-    )
+    !system_topics::is_of_coordinator(topic) && topic != tier::METADATA_TOPIC
 }
 
 /// The store of a node with tiered storage. Sends no request.

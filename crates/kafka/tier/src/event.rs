@@ -15,7 +15,7 @@ use crate::owner::Claim;
 use crate::{Cleaned, Error, PartitionId, RemoteSegment, SegmentState};
 
 /// The topic that holds the metadata of all remote segments.
-pub const METADATA_TOPIC: &str = "__remote_log_metadata";
+pub const METADATA_TOPIC: &str = system_topics::REMOTE_LOG_METADATA;
 
 // Tagged fields of Ottla, which Apache Kafka ignores.
 const IMAGE_OFFSET: u32 = 10_000;

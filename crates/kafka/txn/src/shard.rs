@@ -10,7 +10,7 @@ use crate::state::{Context, State};
 use crate::version::TransactionVersion;
 
 /// The internal topic of transaction coordinators.
-pub const TRANSACTION_TOPIC: &str = "__transaction_state";
+pub const TRANSACTION_TOPIC: &str = system_topics::TRANSACTION_STATE;
 
 /// The transaction coordinator of one partition of `__transaction_state`.
 ///

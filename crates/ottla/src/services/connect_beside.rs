@@ -55,21 +55,6 @@ pub(crate) const SERVICE: Service = Service {
     start: |host, running| Box::pin(start(host, running)),
 };
 
-/// The topics in which the node's worker stores its connectors, offsets and statuses.
-pub(crate) fn topics(config: &ServerConfig) -> Vec<String> {
-    let topic = |(kind, default): (&str, &str)| {
-        let name = format!("{PREFIX}{kind}.storage.topic");
-        let own = config.static_config().iter().find(|(known, _)| *known == name);
-        own.map_or(default, |(_, value)| value.trim()).to_owned()
-    };
-    let defaults = [
-        ("config", "connect-configs"),
-        ("offset", "connect-offsets"),
-        ("status", "connect-status"),
-    ];
-    defaults.map(topic).into()
-}
-
 /// How other workers call those of this node; known once it listens.
 pub(crate) type WorkerId = Arc<OnceLock<String>>;
 /// Makes the plugins of a worker for the thread that it runs on.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client_core::ClientConfig;
-use config::tenant::{CONNECTOR_HOSTS, CONNECTOR_TASKS, service_name, setting_name};
+use config::tenant::{CONNECTOR_HOSTS, CONNECTOR_TASKS, setting_name};
 use connect::{Catalogue, Tenancy, WorkerSettings};
 use env::{AllowedHosts, Env};
 use metadata::{Image, ResourceType};
 use schema_client::SchemaRegistry;
+use system_topics::for_tenant;
 
 use crate::services::connect_beside::{Beside, WorkerId};
 use crate::services::tenant_instances::TenantService;
@@ -48,7 +49,7 @@ impl TenantService for ConnectTenants {
     type Instance = Arc<Beside>;
     type Settings = Limits;
     const TITLE: &'static str = "Kafka Connect";
-    const TOPIC: &'static str = "_connect-configs";
+    const TOPIC: &'static str = system_topics::TENANT_CONNECT_CONFIGS;
 
     fn settings(image: &Image, tenant: &str) -> Limits {
         let settings = image.configs.of(ResourceType::Broker, "");
@@ -76,10 +77,10 @@ impl TenantService for ConnectTenants {
         let mut values = self.of_node.clone();
         values.retain(|name, _| INHERITED.contains(&name.as_str()));
         let own = [
-            ("group.id", service_name("_connect", tenant)),
-            ("config.storage.topic", service_name(Self::TOPIC, tenant)),
-            ("offset.storage.topic", service_name("_connect-offsets", tenant)),
-            ("status.storage.topic", service_name("_connect-status", tenant)),
+            ("group.id", for_tenant("_connect", tenant)),
+            ("config.storage.topic", for_tenant(Self::TOPIC, tenant)),
+            ("offset.storage.topic", for_tenant(system_topics::TENANT_CONNECT_OFFSETS, tenant)),
+            ("status.storage.topic", for_tenant(system_topics::TENANT_CONNECT_STATUS, tenant)),
             ("offset.storage.partitions", "1".to_owned()),
             ("status.storage.partitions", "1".to_owned()),
         ];

@@ -127,7 +127,7 @@ fn may_be_of_a_service(group: &ListedGroup) -> bool {
     *group.group_state != *"Empty"
         && match &*group.group_type.to_ascii_lowercase() {
             "classic" => matches!(protocol, "sr" | "connect") || id.contains("connect-"),
-            "streams" => id.contains("_confluent-ksql-"),
+            "streams" => id.contains(system_topics::SQL_PREFIX),
             _ => false,
         }
 }

@@ -10,8 +10,8 @@ use env::{Env, Task};
 use mirror::{Host, STATE_TOPIC, Service};
 use node::{BrokerView, Node};
 use parking_lot::Mutex;
+use system_topics::{Mirror, SystemTopic};
 
-use crate::services::connect_beside;
 use crate::services::http_access::own_client;
 
 const CLIENT_ID: &str = "ottla-mirror";
@@ -85,10 +85,15 @@ fn host(config: &ServerConfig, view: &BrokerView) -> Host {
         let secret = view.config()?.products.mirror_secret_key.as_ref()?.reveal().to_owned();
         Some(secret).filter(|secret| !secret.is_empty())
     };
+    let own_name = |topic: &SystemTopic| {
+        let configured = topic.setting.and_then(|setting| config.static_config().get(setting));
+        configured.map_or(topic.name, str::trim).to_owned()
+    };
+    let in_use = system_topics::all().filter(|topic| topic.mirror == Mirror::UnlessInUse);
     Host {
         node_id: config.node.node_id,
         metadata,
         secret: Box::new(secret),
-        connect_topics: connect_beside::topics(config),
+        topics_in_use: in_use.map(own_name).collect(),
     }
 }

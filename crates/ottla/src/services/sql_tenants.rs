@@ -78,13 +78,13 @@ impl TenantService for SqlTenants {
     type Instance = Arc<(SqlServer, Task<()>)>;
     type Settings = ();
     const TITLE: &'static str = "the SQL server";
-    const TOPIC: &'static str = "_sql-commands";
+    const TOPIC: &'static str = system_topics::TENANT_SQL_COMMANDS;
 
     fn settings(_: &Image, _: &str) {}
 
     async fn create(&self, tenant: &str, (): &()) -> Result<Self::Instance, String> {
         let names = TenantNames {
-            command_topic: config::tenant::service_name(Self::TOPIC, tenant),
+            command_topic: system_topics::for_tenant(Self::TOPIC, tenant),
             service_user: format!("{tenant}/{}", config::tenant::SERVICE_USER),
         };
         let own = self.credentials.as_ref().and_then(|own| impersonating(own, &names.service_user));

@@ -123,7 +123,7 @@ impl<S: TenantService> TenantInstances<S> {
     }
 
     fn has_topic(image: &Image, tenant: &str) -> bool {
-        image.topics.by_name(&config::tenant::service_name(S::TOPIC, tenant)).is_some()
+        image.topics.by_name(&system_topics::for_tenant(S::TOPIC, tenant)).is_some()
     }
 
     /// Stops, creates or keeps the instance of a tenant. Returns whether it has stored anything.

@@ -14,7 +14,7 @@ use wire::Uuid;
 
 use crate::error::{OrException, Result, from_kafka};
 
-pub(crate) const TOPIC: Str = Str::from_static(wire::queue::AMQP_CATALOG);
+pub(crate) const TOPIC: Str = Str::from_static(system_topics::AMQP_CATALOG);
 /// The time limit of a write, and of catching up. It covers a failover.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The size of all records in force, beyond which nothing more is declared or bound.

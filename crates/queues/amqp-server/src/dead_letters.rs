@@ -22,7 +22,7 @@ use crate::ticket::{Outcome, Ticket};
 use crate::topics;
 
 /// The transit topic, and its share group.
-pub(crate) const TOPIC: Str = Str::from_static(wire::queue::AMQP_TRANSIT);
+pub(crate) const TOPIC: Str = Str::from_static(system_topics::AMQP_TRANSIT);
 const IN_FLIGHT_MAX: usize = 500;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 

@@ -33,7 +33,7 @@ const WRITERS_MAX: usize = 1_000;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 fn topic(node: i32) -> Str {
-    format!("_ottla_amqp_inbox_{node}").into()
+    system_topics::AMQP_INBOX.replace('*', &node.to_string()).into()
 }
 
 #[derive(Default)]

@@ -42,13 +42,13 @@ impl Settings {
     }
 
     pub(crate) fn dead_letter_topic(&self) -> Option<&str> {
-        self.get(queue::DEAD_LETTER_TOPIC).filter(|topic| *topic != queue::AMQP_TRANSIT)
+        self.get(queue::DEAD_LETTER_TOPIC).filter(|topic| *topic != system_topics::AMQP_TRANSIT)
     }
 }
 
 /// Whether a name belongs to the AMQP server: `amqp.QUEUE` or `amqp-VHOST.QUEUE`.
 pub(crate) fn is_amqp(name: &str) -> bool {
-    name == queue::AMQP_TRANSIT
+    name == system_topics::AMQP_TRANSIT
         || name.starts_with("amqp.")
         || name.starts_with("amqp-") && name.contains('.')
 }

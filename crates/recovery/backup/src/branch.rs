@@ -10,6 +10,7 @@ use client_core::{
     Admin, BoxFuture, Cluster, ClusterSnapshot, NewTopic, Partitions, TopicSnapshot, check,
 };
 use futures_util::future::join_all;
+use system_topics::Names;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};
 use wire::offset_spec::{EARLIEST, LATEST};
@@ -140,7 +141,9 @@ impl Branch<'_> {
     ) -> Result<(i32, Option<Vec<StageBranchResponse>>), Error> {
         let (cluster, parent) = (self.cluster, &self.parent);
         let (mut layout, ends) = match at_ms {
-            None => hold.cut(Some(parent)).await.map(|cut| (cut.layout, cut.ends))?,
+            None => {
+                hold.cut(Some(parent), &Names::default()).await.map(|cut| (cut.layout, cut.ends))?
+            }
             Some(at_ms) => {
                 hold.begin().await?;
                 let layout = brokers::snapshot(cluster, Some(std::slice::from_ref(parent))).await?;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use client_core::{Cluster, ClusterSnapshot, Partitions, check};
 use env::Instant;
 use futures_util::future::join_all;
+use system_topics::{CONSUMER_OFFSETS, CutOrder, Names, TRANSACTION_STATE};
 use wire::extensions::{HoldRequest, HoldResponse};
 use wire::offset_spec::LATEST;
 use wire::{Str, Uuid};
@@ -95,11 +96,11 @@ impl Hold {
     }
 
     /// Takes a cut of one topic, or else of all topics and consumer groups.
-    pub(crate) async fn cut(&mut self, topic: Option<&Str>) -> Result<Cut, Error> {
+    pub(crate) async fn cut(&mut self, topic: Option<&Str>, names: &Names) -> Result<Cut, Error> {
         // Commits must not be held again and again for a cut that cannot succeed.
         let layout = brokers::snapshot(&self.cluster, None).await?;
         let needed = layout.partitions(&|name| {
-            name == topics::TRANSACTIONS || topic.is_none_or(|only| **only == *name)
+            name == TRANSACTION_STATE || topic.is_none_or(|only| **only == *name)
         });
         let is_offline = |(name, index): &&(Str, i32)| {
             layout.leader_of_same(name, layout.topics[name].id, *index).is_none()
@@ -108,7 +109,7 @@ impl Hold {
             return Err(Error::Interrupted(format!("{name}-{index} has no leader")));
         }
         self.begin().await?;
-        let result = self.read_while_held(topic).await;
+        let result = self.read_while_held(topic, names).await;
         let after = self.send(0, COMPACTION_MS).await;
         let ((before, cut), after) = (result?, after?);
         let is_unchanged = |(id, before): (&i32, &HoldResponse)| {
@@ -124,9 +125,9 @@ impl Hold {
         let reason = if !before.iter().all(is_unchanged) || cut.layout.broker_ids() != self.brokers
         {
             "brokers or coordinators have changed, or transactions were committed meanwhile"
-        } else if !has_all(topics::TRANSACTIONS, |it| &it.transaction_shards) {
+        } else if !has_all(TRANSACTION_STATE, |it| &it.transaction_shards) {
             "a transaction coordinator is not available"
-        } else if topic.is_none() && !has_all(topics::GROUPS, |it| &it.group_shards) {
+        } else if topic.is_none() && !has_all(CONSUMER_OFFSETS, |it| &it.group_shards) {
             "a group coordinator is not available"
         } else {
             return Ok(cut);
@@ -134,7 +135,11 @@ impl Hold {
         Err(Error::Interrupted(format!("cannot take a consistent cut: {reason}")))
     }
 
-    async fn read_while_held(&mut self, topic: Option<&Str>) -> Result<(Responses, Cut), Error> {
+    async fn read_while_held(
+        &mut self,
+        topic: Option<&Str>,
+        names: &Names,
+    ) -> Result<(Responses, Cut), Error> {
         let cluster = self.cluster.clone();
         let env = cluster.env();
         let deadline = env.now() + DRAIN_MAX;
@@ -158,9 +163,9 @@ impl Hold {
         };
         let layout = brokers::snapshot(&cluster, None).await?;
         let mut ends = Partitions::new();
-        for order in 0..3 {
+        for order in [CutOrder::BeforeRecords, CutOrder::WithRecords, CutOrder::AfterRecords] {
             let partitions = layout.partitions(&|name| {
-                topics::cut_order(name) == order
+                names.cut_order(name) == order
                     && topic.map_or_else(|| !topics::is_left_out(name), |only| **only == *name)
             });
             ends.append(&mut brokers::offsets(&cluster, partitions, LATEST).await?);

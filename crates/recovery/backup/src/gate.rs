@@ -16,7 +16,7 @@ use crate::Error;
 use crate::brokers::{self, retrying};
 use crate::metadata::TopicSettings;
 
-const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
+const MAX_MESSAGE_BYTES: &str = system_topics::settings::RESTORE_MARK;
 const RETENTION_BYTES: &str = "retention.bytes";
 const RETENTION_MS: &str = "retention.ms";
 const MARK_BASE: i64 = 1 << 62;

@@ -9,6 +9,7 @@ use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, QuotaOp, ResourcePattern, TOPIC_RESOURCE,
     check,
 };
+use system_topics::settings::is_local;
 use wire::extension::Extension;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse, ScramKeys};
 use wire::messages::AlterUserScramCredentialsRequest;
@@ -62,12 +63,10 @@ impl TopicSettings {
     }
 }
 
-/// Throttles name brokers, and belong to one reassignment. The copy of a mirror is no mirror.
 fn values(
     entries: &[ConfigEntry],
     wanted: &dyn Fn(&ConfigEntry) -> bool,
 ) -> BTreeMap<String, String> {
-    let is_local = |name: &str| name.contains(".throttled.") || name == "mirror.link";
     let entries = entries.iter().filter(|it| wanted(it) && !is_local(&it.name));
     entries.filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.to_string()))).collect()
 }

@@ -81,7 +81,11 @@ impl Schedule {
         let env = cluster.env();
         let layout = brokers::snapshot(cluster, None).await?;
         // The backup of a cluster that waits to be restored must not be taken for the newest.
-        if layout.topics.keys().any(|name| !topics::is_left_out(name) && !name.starts_with('_')) {
+        if layout
+            .topics
+            .keys()
+            .any(|name| !topics::is_left_out(name) && !system_topics::is_reserved(name))
+        {
             self.lock().unprotected_since_ms.get_or_insert_with(|| env.clock().wall_ms());
         }
         let has_backups = self.refresh(&layout, known).await?;

@@ -1,48 +1,36 @@
-//! The topics that services keep their state in, which need more care than others.
+//! Applies the services' declarations to the topics of one cluster.
 
-pub(crate) const GROUPS: &str = "__consumer_offsets";
-pub(crate) const TRANSACTIONS: &str = "__transaction_state";
-pub(crate) const SCHEMAS: &str = "_schemas";
-const ALERTS: &str = "_ottla_alerts";
+use client_core::{Admin, Cluster};
+use system_topics::{Backup, Names};
+use wire::extension::report;
 
-/// Whether it only makes sense in its own cluster. Group offsets are backed up by request.
-pub(crate) fn is_left_out(name: &str) -> bool {
-    matches!(
-        name,
-        GROUPS
-            | TRANSACTIONS
-            | "__share_group_state"
-            | "__remote_log_metadata"
-            | "_ottla_mirrors"
-            | "_ottla_schema_requests"
-    ) || name.starts_with("_ottla_amqp_inbox_")
-}
+use crate::{Error, brokers};
 
-/// Whether it defines connectors, queries or notifications. Such a topic holds passwords, and its
-/// service begins to work as soon as it is restored.
-pub(crate) fn is_secret(name: &str) -> bool {
-    is_of_connect(name, "config")
-        || name.ends_with("_command_topic")
-        || matches!(name, ALERTS | "_ottla_schema_exporters")
-}
-
-/// Whether a new cluster's own services may write to it before a restore. They only replay it, so
-/// its records can follow theirs, at other offsets.
-pub(crate) fn is_appendable(name: &str) -> bool {
-    matches!(name, SCHEMAS | ALERTS)
-}
-
-/// When a cut reads the end offset. A source offset must not be ahead of its records, and a record
-/// not ahead of its schema.
-pub(crate) fn cut_order(name: &str) -> u8 {
-    match name {
-        SCHEMAS => 2,
-        _ if is_of_connect(name, "offset") => 0,
-        _ => 1,
+/// Reads the names that the brokers have configured for system topics.
+pub(crate) async fn names(cluster: &Cluster) -> Result<Names, Error> {
+    let (admin, mut names) = (Admin::new(cluster), Names::default());
+    for broker in brokers::snapshot(cluster, Some(&[])).await?.broker_ids() {
+        let entries = admin.report(broker, report::SERVICES).await;
+        let entries =
+            entries.map_err(|it| Error::about(format!("settings of broker {broker}"), it))?;
+        entries.iter().for_each(|(setting, value)| names.add(setting, value));
     }
+    Ok(names)
 }
 
-/// Workers can name their topics freely; these are the usual names.
-fn is_of_connect(name: &str, kind: &str) -> bool {
-    (name.contains("connect") || name.starts_with("mm2-")) && name.contains(kind)
+/// A topic that a setting can rename is always copied, so the default names suffice.
+fn rule(name: &str) -> Backup {
+    system_topics::find(name).map_or(Backup::Copy, |topic| topic.backup)
+}
+
+pub(crate) fn is_left_out(name: &str) -> bool {
+    rule(name) == Backup::Skip
+}
+
+pub(crate) fn is_appendable(name: &str) -> bool {
+    matches!(rule(name), Backup::Append | Backup::AppendIds)
+}
+
+pub(crate) fn allocates_ids(name: &str) -> bool {
+    rule(name) == Backup::AppendIds
 }

@@ -359,7 +359,7 @@ fn a_group_gets_its_settings_only_after_its_offsets() {
 #[test]
 fn amqp_queues_are_not_restored_under_a_running_amqp_server() {
     run(10, async |world| {
-        let transit = Str::from_static(wire::queue::AMQP_TRANSIT);
+        let transit = Str::from_static(system_topics::AMQP_TRANSIT);
         let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
         old.create(&transit, 1, &[]).await;
         world.backup(&old).await;

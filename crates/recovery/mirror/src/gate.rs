@@ -10,7 +10,7 @@ use wire::Str;
 use crate::Error;
 use crate::error::During as _;
 
-pub(crate) const GATE: &str = "mirror.link";
+pub(crate) const GATE: &str = system_topics::settings::MIRROR_LINK;
 // Sources of a value in DescribeConfigs.
 const SET_FOR_TOPIC: i8 = 1;
 const TOPICS_PER_REQUEST: usize = 200;
@@ -27,13 +27,10 @@ const ALWAYS: [&str; 7] = [
     "retention.ms",
 ];
 /// Prefixes of the settings that depend on a cluster's own brokers and storage.
-const NEVER: [&str; 8] = [
-    "follower.replication.",
-    "leader.replication.",
+const NEVER: [&str; 5] = [
     "local.retention.",
     "message.format.version",
     "min.insync.replicas",
-    GATE,
     "remote.",
     "unclean.leader.election.enable",
 ];
@@ -109,7 +106,7 @@ impl Settings {
 }
 
 fn is_copied(name: &str) -> bool {
-    !NEVER.iter().any(|prefix| name.starts_with(prefix))
+    !system_topics::settings::is_local(name) && !NEVER.iter().any(|prefix| name.starts_with(prefix))
 }
 
 pub(crate) async fn alter(cluster: &Cluster, topic: &Str, changes: Changes) -> Result<(), Error> {

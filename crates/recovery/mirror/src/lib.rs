@@ -37,4 +37,4 @@ pub use supervisor::{Host, Service};
 pub use verify::{Verdict, Verified, Verifier};
 
 /// The topic with the links. It exists once the first one was created.
-pub const STATE_TOPIC: &str = config::MIRROR_STATE_TOPIC;
+pub const STATE_TOPIC: &str = system_topics::MIRROR_LINKS;

@@ -36,8 +36,8 @@ pub struct Host {
     pub metadata: watch::Receiver<()>,
     /// Returns the current value of `mirror.secret.key`.
     pub secret: Box<dyn Fn() -> Option<String> + Send + Sync>,
-    /// The topics of this cluster's Connect workers, which would run whatever is mirrored there.
-    pub connect_topics: Vec<String>,
+    /// This node's names of the system topics that are `Mirror::UnlessInUse`.
+    pub topics_in_use: Vec<String>,
 }
 
 /// What the tasks of one link have. They are restarted when the link changes.

@@ -13,16 +13,7 @@ use crate::layout;
 use crate::link::LinkOptions;
 use crate::state::{Topic, id_text};
 
-/// Prefixes of the topics with a cluster's own state.
-const INTERNAL: [&str; 3] = ["__", "_confluent", "_ottla"];
-pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
-
-/// Whether no link copies the topic as a mirror.
-pub(crate) fn is_internal(name: &str) -> bool {
-    name == SCHEMAS_TOPIC || INTERNAL.iter().any(|prefix| name.starts_with(prefix))
-}
-
-/// Returns them with their partition counts.
+/// Returns the unmirrored topics with their partition counts.
 pub(crate) fn topics(
     options: &LinkOptions,
     mirrors: &BTreeMap<String, Topic>,
@@ -33,14 +24,14 @@ pub(crate) fn topics(
         let is_its =
             |mirror: &Topic| mirror.source_id.is_empty() || mirror.source_id == id_text(topic.id);
         let has_mirror = mirrors.get(name.as_str()).is_some_and(is_its);
-        if !has_mirror && !is_internal(name) && filter.accepts(name)? {
+        if !has_mirror && system_topics::is_mirrored(name) && filter.accepts(name)? {
             found.push((name.clone(), topic.count()));
         }
     }
     Ok(found)
 }
 
-/// Returns the number of offsets that each has.
+/// Returns the number of offsets that each topic has.
 pub(crate) async fn sizes(
     source: &Cluster,
     topics: &[(Str, i32)],

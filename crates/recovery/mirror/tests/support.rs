@@ -104,7 +104,7 @@ async fn serve(env: Env, options: NodeOptions, address: String) {
         node_id,
         metadata,
         secret: Box::new(secret),
-        connect_topics: vec!["connect-configs".to_owned()],
+        topics_in_use: vec!["connect-configs".to_owned()],
     };
     let local = Cluster::new(&env, ClientConfig::new(&address, "mirror").expect("an address"));
     Service::new(&local, host).run().await;

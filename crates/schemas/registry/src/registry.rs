@@ -108,7 +108,7 @@ impl Registry {
         let mut known = self.inner.of_tenants.lock();
         let registry = known.entry(tenant.clone()).or_insert_with(|| {
             let settings = Settings {
-                topic: config::tenant::schemas_topic(tenant),
+                topic: system_topics::for_tenant(system_topics::SCHEMAS, tenant),
                 group_id: format!("{}/{tenant}", self.settings().group_id),
                 ..Settings::clone(self.settings())
             };

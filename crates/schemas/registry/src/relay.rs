@@ -25,7 +25,7 @@ use wire::{ErrorCode, Str, Uuid};
 use crate::settings::Settings;
 use crate::stored::to_string;
 
-pub(crate) const TOPIC: Str = Str::from_static("_ottla_schema_requests");
+pub(crate) const TOPIC: Str = Str::from_static(system_topics::SCHEMA_REQUESTS);
 /// Part of the client id, and so of the member id, of a registry that listens on loopback only.
 const MARK: &str = "-loopback-";
 /// The largest HTTP request, with room for its key.

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ottla_streams::StreamsConfig;
+use system_topics::{SQL_COMMANDS, SQL_PREFIX, SQL_PROCESSING_LOG};
 
 use crate::compat;
 use crate::error::StartError;
@@ -368,7 +369,7 @@ impl Config {
         }
         let log = LogConfig {
             topic: match values.text(LOG_TOPIC) {
-                "" => format!("{service_id}ksql_processing_log"),
+                "" => SQL_PROCESSING_LOG.replace('*', &service_id),
                 topic => topic.to_owned(),
             },
             creates_topic: values.get(LOG_TOPIC_CREATE)?,
@@ -445,12 +446,12 @@ impl Config {
     }
 
     pub(crate) fn command_topic(&self) -> String {
-        format!("_confluent-ksql-{}_command_topic", self.service_id)
+        SQL_COMMANDS.replace('*', &self.service_id)
     }
 
     /// The consumer group of a persistent query, which is also its Streams application ID.
     pub(crate) fn group_of(&self, query_id: &str) -> String {
-        format!("_confluent-ksql-{}query_{query_id}", self.service_id)
+        format!("{SQL_PREFIX}{}query_{query_id}", self.service_id)
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use client_core::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogins, Users};
 use env::{Env, OsOptions};
 use ottla_streams::LocalState;
+use system_topics::SQL_PREFIX;
 use tokio::sync::{Mutex, OnceCell};
 use web::Authorization;
 use web::client::Target;
@@ -346,7 +347,7 @@ impl Server {
         let start = async || {
             // Another cluster has other topics under the same query IDs.
             let name =
-                format!("_confluent-ksql-{}{}", self.config.service_id, self.cluster_id().await?);
+                format!("{SQL_PREFIX}{}{}", self.config.service_id, self.cluster_id().await?);
             let mut directories = self.state_dirs.iter().map(|directory| directory.join(&name));
             let directory = directories.find(|it| self.env.files().create_dir_all(it).is_ok());
             let directory = directory.ok_or_else(|| {

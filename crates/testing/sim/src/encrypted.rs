@@ -110,7 +110,7 @@ impl WriteObserver for Writes {
         if value::is_in(bytes) {
             return self.violated(NOTHING_CLEAR, format!("{name} gets the value of a record"));
         }
-        let has_records = name.contains(".log") && !name.contains("__cluster_metadata")
+        let has_records = name.contains(".log") && !name.contains(system_topics::CLUSTER_METADATA)
             || name.contains("remote-log-cache");
         if !has_records || end <= HEADER {
             return;

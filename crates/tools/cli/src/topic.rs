@@ -167,12 +167,7 @@ async fn create(
 
 async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error> {
     for name in names {
-        let loss = match name.as_str() {
-            "__remote_log_metadata" => "tiered topics lose their remote records",
-            wire::queue::AMQP_CATALOG => "AMQP loses its exchanges, queues and bindings",
-            wire::queue::AMQP_TRANSIT => "AMQP queues lose their dead letters",
-            _ => continue,
-        };
+        let Some(loss) = system_topics::find(name).and_then(|topic| topic.loss) else { continue };
         return Err(Error::Refused(format!(
             "without {name}, {loss}; if there are none, delete it with `ottla kafka-topics --delete`"
         )));

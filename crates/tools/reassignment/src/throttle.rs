@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Admin, ConfigChange, Error, Reassignments, TOPIC_RESOURCE};
+use system_topics::settings::{FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_REPLICAS};
 use wire::Str;
 
 use crate::layout::Move;
@@ -17,8 +18,7 @@ const BROKER: i8 = 4;
 const ALL_BROKERS: Str = Str::from_static("");
 const RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-const REPLICAS: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+const REPLICAS: [&str; 2] = [LEADER_THROTTLED_REPLICAS, FOLLOWER_THROTTLED_REPLICAS];
 
 /// A throttled replica, as it stands in the setting of its topic.
 fn entry(index: i32, broker: i32) -> String {

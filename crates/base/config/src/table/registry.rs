@@ -21,7 +21,9 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(1)
         .works()
         .doc("Timeout for storing a change. Confluent's default is 500."),
-    string("kafkastore.topic", "_schemas").works().doc("Topic that stores the schemas."),
+    string("kafkastore.topic", system_topics::SCHEMAS)
+        .works()
+        .doc("Topic that stores the schemas."),
     int("kafkastore.topic.replication.factor", 3).at_least(1).high().works().doc(
         "Replication factor of the schemas topic at creation, capped at the number of brokers.",
     ),

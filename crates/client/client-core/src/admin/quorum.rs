@@ -28,7 +28,7 @@ impl Admin {
         Box::pin(async move {
             let request = DescribeQuorumRequest {
                 topics: vec![TopicData {
-                    topic_name: Str::from("__cluster_metadata"),
+                    topic_name: Str::from(system_topics::CLUSTER_METADATA),
                     partitions: vec![Asked { partition_index: 0, ..Asked::default() }],
                     ..TopicData::default()
                 }],

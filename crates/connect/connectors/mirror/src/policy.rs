@@ -75,7 +75,7 @@ impl Policy {
     pub(crate) fn is_internal(&self, topic: &str) -> bool {
         let dot = &self.internal_separator;
         topic.starts_with("__")
-            || topic.starts_with("_ottla")
+            || topic.starts_with(system_topics::OTTLA_PREFIX)
             || topic.starts_with('.')
             || (topic.starts_with("mm2") && topic.ends_with(&format!("{dot}internal")))
             || topic.ends_with(&format!("{dot}checkpoints{dot}internal"))

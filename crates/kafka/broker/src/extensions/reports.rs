@@ -49,7 +49,12 @@ const REPORTS: &[Report] = &[
         key: report::SERVICES,
         resource: ResourceType::Broker,
         is_open_to_tenants: false,
-        entries: |_, _, _| Some(Entries::new()),
+        entries: |request, _, _| {
+            let config = request.broker.config();
+            let entry =
+                |name: &str| Some((name.to_owned(), config.static_config().get(name)?.to_owned()));
+            Some(system_topics::all().filter_map(|topic| entry(topic.setting?)).collect())
+        },
     },
     Report {
         key: report::PUSH,

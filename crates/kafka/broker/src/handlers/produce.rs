@@ -440,7 +440,7 @@ fn resolve(request: &Request, topic: &TopicProduceData) -> Result<Str, ErrorCode
     };
     // Brokers run the mirror links in this topic with their own permissions.
     let is_denied =
-        *name == *config::MIRROR_STATE_TOPIC && !request.may(Operation::Alter, Resource::Cluster);
+        *name == *system_topics::MIRROR_LINKS && !request.may(Operation::Alter, Resource::Cluster);
     if !is_denied && request.may(Operation::Write, Resource::Topic(&name)) {
         Ok(name)
     } else {

@@ -86,7 +86,7 @@ fn check_for_tenant(context: &RequestContext, topic: &CreatableTopic) -> Result<
     if context.access.tenant().is_none() {
         return Ok(());
     }
-    if context.local_name(&topic.name) == Some(config::MIRROR_STATE_TOPIC) {
+    if context.local_name(&topic.name) == Some(system_topics::MIRROR_LINKS) {
         // No service would run the mirror links in a tenant's topic.
         return Err(Error::new(
             Reason::PolicyViolation,

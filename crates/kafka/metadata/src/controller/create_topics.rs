@@ -14,7 +14,7 @@ use super::{Controller, Decision, PARTITIONS_PER_REQUEST_MAX, PartitionQuota, Ra
 use crate::image::{ConfigResource, Partition};
 
 /// The name of the metadata log, which no other topic may have.
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+const CLUSTER_METADATA_TOPIC: &str = system_topics::CLUSTER_METADATA;
 
 #[derive(Clone, Debug, Default)]
 pub struct CreateTopics {

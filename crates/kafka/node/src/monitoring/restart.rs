@@ -86,7 +86,7 @@ pub(super) async fn obstacle(env: &Env, sources: &Sources) -> Option<String> {
 async fn voters(sources: &Sources) -> Option<Vec<Voter>> {
     let request = DescribeQuorumRequest {
         topics: vec![TopicData {
-            topic_name: Str::from_static("__cluster_metadata"),
+            topic_name: Str::from_static(system_topics::CLUSTER_METADATA),
             partitions: vec![PartitionData::default()],
             ..TopicData::default()
         }],

@@ -16,7 +16,7 @@ pub(crate) use to_wire::{Payload, request as request_to_wire, response as respon
 use wire::Uuid;
 
 /// Name of the metadata log's topic.
-pub const METADATA_TOPIC: &str = "__cluster_metadata";
+pub const METADATA_TOPIC: &str = system_topics::CLUSTER_METADATA;
 /// Its id.
 pub const METADATA_TOPIC_ID: Uuid = Uuid::from_halves(0, 1);
 /// Its only partition.

@@ -30,7 +30,7 @@ const UNINITIALIZED: Summary = Summary {
 };
 
 /// The internal topic of share coordinators.
-pub const SHARE_TOPIC: &str = "__share_group_state";
+pub const SHARE_TOPIC: &str = system_topics::SHARE_GROUP_STATE;
 
 /// The share coordinator of one partition of `__share_group_state`.
 #[derive(Debug)]

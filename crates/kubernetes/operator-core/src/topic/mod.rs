@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use system_topics::settings::{RESTORE_MARK, is_owned};
 
 use self::calls::{AddPartitions, ChangeReplicas, Configure, Create, Delete, Describe, Topic};
 use crate::cluster::ClusterRef;
@@ -24,14 +25,7 @@ const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 const MANAGED: &str = "strimzi.io/managed";
 const NAME_MAX: usize = 249;
 const POLL: Duration = Duration::from_secs(2);
-/// Kafka's own topics, which outlive their resources.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
-/// Reassignments set and remove these.
-const THROTTLES: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 const MIN_IN_SYNC: &str = "min.insync.replicas";
-/// A restore sets this to 0 until the topic is complete.
-const RESTORE_MARK: &str = "max.message.bytes";
 
 struct Spec {
     name: String,
@@ -135,7 +129,8 @@ fn reconcile(pass: &Pass<'_>) -> Step {
 
 fn delete(pass: &Pass<'_>, cluster: ClusterRef) -> Step {
     let name = topic_name(pass.object);
-    if manager(pass).is_none() && !INTERNAL.contains(&name) {
+    // Kafka's internal topics outlive their resources.
+    if manager(pass).is_none() && !system_topics::is_of_coordinator(name) {
         pass.call(&Delete { cluster, name: name.to_owned() })?;
     }
     pass.set_finalizer(FINALIZER, false)
@@ -151,8 +146,7 @@ fn configure(pass: &Pass<'_>, cluster: &ClusterRef, spec: &Spec, topic: &Topic) 
     }
     let mut set = spec.config.clone();
     set.retain(|name, value| topic.config.get(name) != Some(value));
-    let is_surplus =
-        |name: &&String| !spec.config.contains_key(*name) && !THROTTLES.contains(&name.as_str());
+    let is_surplus = |name: &&String| !spec.config.contains_key(*name) && !is_owned(name);
     let remove: Vec<String> = topic.config.keys().filter(is_surplus).cloned().collect();
     if set.is_empty() && remove.is_empty() {
         return Ok(());

@@ -28,7 +28,7 @@ const ATTEMPTS: usize = 4;
 pub struct CreateOptions {
     /// Without it, secrets are left out.
     pub passphrase: Option<Passphrase>,
-    /// Topics to treat as secrets, besides those that are recognized by their names.
+    /// Topics to treat as secrets, besides those that services declare.
     pub secret_topics: Vec<String>,
     /// Uploads everything again, so that the backup shares no data with earlier ones.
     pub full: bool,
@@ -137,7 +137,8 @@ async fn describe(
 ) -> Result<(Manifest, Cut, Partitions<i64>), Error> {
     let mut contents =
         Contents { groups: groups::read_share_groups(cluster).await?, ..Contents::default() };
-    let mut cut = hold.cut(None).await?;
+    let system = topics::names(cluster).await?;
+    let mut cut = hold.cut(None, &system).await?;
     contents.groups.append(&mut cut.groups);
     contents.groups.retain(|group| !group.offsets.is_empty());
     contents.groups.sort_by(|a, b| a.id.cmp(&b.id));
@@ -159,15 +160,16 @@ async fn describe(
         cut.layout.topics.keys().filter(|it| !topics::is_left_out(it)).cloned().collect();
     for (name, settings) in TopicSettings::of(cluster, &names).await? {
         let Some(layout) = cut.layout.topics.get(&name) else { continue };
-        let is_secret =
-            topics::is_secret(&name) || options.secret_topics.iter().any(|it| **it == *name);
+        let policy = settings.get("cleanup.policy");
+        let row = system.classify(&name, policy.contains("compact"), layout.partitions.len());
+        let is_secret = row.is_some_and(|row| row.holds_secrets)
+            || options.secret_topics.iter().any(|it| **it == *name);
         if gate::mark_of(&settings).is_some() {
             contents.omitted.push(format!("topic {name}, which is being restored"));
         } else if is_secret && key.is_none() {
             contents.omitted.push(format!("topic {name}, which holds secrets"));
             lacks_secrets = true;
         } else {
-            let policy = settings.get("cleanup.policy");
             let replicas = layout.partitions.iter().map(|it| it.replica_nodes.len());
             contents.topics.push(Topic {
                 name: name.to_string(),

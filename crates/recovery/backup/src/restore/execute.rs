@@ -4,6 +4,7 @@ use bytes::Bytes;
 use client_core::{Admin, BoxFuture, ClusterSnapshot, NewTopic};
 use futures_util::{StreamExt as _, stream};
 use records::EndTxnMarker;
+use system_topics::Names;
 use wire::Str;
 use wire::offset_spec::LATEST;
 
@@ -58,6 +59,7 @@ impl Plan {
     async fn attempt(&self, progress: &Progress) -> Result<Vec<String>, Error> {
         self.check()?;
         let (cluster, mut warnings) = (&self.cluster, Vec::new());
+        let names = if self.is_whole { topics::names(cluster).await? } else { Names::default() };
         // Access rules come before the records that they protect.
         if self.is_whole {
             // Without their tenants, users would be users of the whole cluster.
@@ -67,14 +69,17 @@ impl Plan {
         }
         // Connectors and queries start once their topics appear, so those come last.
         let pending = self.topics.iter().filter(|topic| topic.state != TargetState::Restored);
-        let (services, data): (Vec<_>, Vec<_>) =
-            pending.partition(|it| topics::is_secret(&it.name));
+        let (services, data): (Vec<_>, Vec<_>) = pending.partition(|it| {
+            let row = names.classify(&it.name, self.source(it).is_compacted, it.ends.len());
+            row.is_some_and(|row| row.defines_jobs)
+        });
         progress.begin(data.iter().chain(&services).map(|topic| topic.bytes).sum());
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
         warnings.append(&mut self.commit_offsets(&data).await?);
         warnings.append(&mut self.restore_configs(Stage::AfterOffsets).await?);
         self.close_gates(&services).await?;
+        warnings.append(&mut self.commit_offsets(&services).await?);
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
         self.open_gates(&services).await?;

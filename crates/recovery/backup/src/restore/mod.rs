@@ -135,7 +135,7 @@ impl Plan {
 
     /// A running AMQP server would serve its queues before their offsets are restored.
     async fn check_amqp_is_off(&self) -> Result<(), Error> {
-        let transit = Str::from_static(wire::queue::AMQP_TRANSIT);
+        let transit = Str::from_static(system_topics::AMQP_TRANSIT);
         if self.topics.iter().all(|topic| topic.name != transit) {
             return Ok(());
         }

@@ -73,7 +73,7 @@ impl Plan {
         topic: &TopicPlan,
         ends: &[i64],
     ) -> Result<bool, Error> {
-        if *topic.name != *topics::SCHEMAS {
+        if !topics::allocates_ids(&topic.name) {
             return Ok(false);
         }
         let starts =

@@ -74,8 +74,8 @@ fn decide(scanned: &[Scanned]) -> (BTreeSet<Producer>, Option<Doubt>) {
 
 impl Plan {
     pub(super) async fn cut_at(&mut self, at_ms: i64, may_tear: bool) -> Result<(), Error> {
-        // Later schemas do no harm, and their IDs must not be given out again.
-        let topics = self.topics.iter().enumerate().filter(|(_, it)| it.source != topics::SCHEMAS);
+        let topics =
+            self.topics.iter().enumerate().filter(|(_, it)| !topics::allocates_ids(&it.source));
         let places = topics.flat_map(|(nth, it)| (0..it.ends.len()).map(move |index| (nth, index)));
         let places: Vec<(usize, usize)> = places.collect();
         let mut scanned = self.scan_all(&places, at_ms, at_ms).await?;

@@ -217,7 +217,7 @@ impl Coordinator {
         let mut topics =
             store.with(name, |state| unmirrored::topics(&link.options, &state.topics, remote))?;
         // These have a note of their own.
-        topics.retain(|(name, _)| !host.connect_topics.iter().any(|topic| **name == **topic));
+        topics.retain(|(name, _)| !host.topics_in_use.iter().any(|topic| **name == **topic));
         let mut sizes = Vec::from_iter(unmirrored::sizes(source, &topics).await?);
         sizes.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
         self.status.unmirrored_records = sizes.iter().map(|(_, size)| size).sum();

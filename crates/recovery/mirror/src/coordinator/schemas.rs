@@ -11,6 +11,7 @@ use client_core::{
     Cluster, ClusterSnapshot, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic,
 };
 use serde_json::Value;
+use system_topics::SCHEMAS;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -20,7 +21,6 @@ use crate::error::During as _;
 use crate::layout;
 use crate::state::{Key, Schemas, id_text};
 use crate::supervisor::Context;
-use crate::unmirrored::SCHEMAS_TOPIC;
 use crate::verify::Reader;
 
 const MODE_KEY: &str = r#"{"keytype":"MODE","magic":0}"#;
@@ -35,8 +35,7 @@ pub(super) async fn copy(
 ) -> Result<Notes, Error> {
     let mut notes = Notes::default();
     let copied = context.store.with(&context.name, |state| state.schemas.clone());
-    let Some(topic) = remote.topics.get(SCHEMAS_TOPIC).filter(|_| context.link.options.schemas)
-    else {
+    let Some(topic) = remote.topics.get(SCHEMAS).filter(|_| context.link.options.schemas) else {
         return Ok(notes);
     };
     let source_id = id_text(topic.id);
@@ -53,8 +52,8 @@ pub(super) async fn copy(
     }
     records.retain(|(key, _)| is_copied(key));
     if from.is_none() {
-        let topic = StateTopic::new(&context.local, Str::from_static(SCHEMAS_TOPIC));
-        topic.ensure_compacted(3).await.during(format!("create topic {SCHEMAS_TOPIC}"))?;
+        let topic = StateTopic::new(&context.local, Str::from_static(SCHEMAS));
+        topic.ensure_compacted(3).await.during(format!("create topic {SCHEMAS}"))?;
         check_no_conflict(&read(&context.local, 0).await?.0, &records)?;
         // The record comes first, so that the end of the link always lifts the mode.
         let begun = Schemas { source_id: "-".to_owned(), next_offset: 0 };
@@ -120,7 +119,7 @@ fn check_no_conflict(ours: &Records, theirs: &Records) -> Result<(), Error> {
 
 /// Returns the records from an offset on, and the offset after them.
 async fn read(cluster: &Cluster, from: i64) -> Result<(Records, i64), Error> {
-    let at = (Str::from_static(SCHEMAS_TOPIC), 0);
+    let at = (Str::from_static(SCHEMAS), 0);
     let offset = async |which| {
         Ok::<_, Error>(layout::offsets_of(cluster, (at.0.clone(), 1), (which, true)).await?[0])
     };
@@ -136,7 +135,7 @@ async fn read(cluster: &Cluster, from: i64) -> Result<(Records, i64), Error> {
 }
 
 async fn write(context: &Context, records: Records) -> Result<(), Error> {
-    let topic = Str::from_static(SCHEMAS_TOPIC);
+    let topic = Str::from_static(SCHEMAS);
     let step = format!("write to topic {topic}");
     let config = ProducerConfig { request_size_max: RECORD_BYTES_MAX, ..ProducerConfig::default() };
     let producer = Producer::new(&context.local, config);

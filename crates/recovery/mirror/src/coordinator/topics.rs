@@ -14,7 +14,6 @@ use crate::gate::{self, GATE, Settings};
 use crate::layout;
 use crate::state::{Key, Topic, id_text};
 use crate::supervisor::Context;
-use crate::unmirrored::is_internal;
 
 const CONCURRENCY: usize = 32;
 
@@ -43,10 +42,10 @@ pub(super) async fn create(
                 ),
                 Err(error) => notes.problems.push(error.to_string()),
             }
-        } else if is_internal(name) || !filter.accepts(name)? {
+        } else if !system_topics::is_mirrored(name) || !filter.accepts(name)? {
             changes
                 .extend(known.get(name.as_str()).map(|_| Key::Topic(name).remove(&context.name)));
-        } else if context.host.connect_topics.iter().any(|topic| **name == **topic) {
+        } else if context.host.topics_in_use.iter().any(|topic| **name == **topic) {
             notes.not_copied.push(format!(
                 "topic {name}: this cluster's Connect workers use a topic of that name"
             ));

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::registry::Registry;
 use crate::store::prepare;
 
-const TOPIC: Str = Str::from_static("_ottla_schema_exporters");
+const TOPIC: Str = Str::from_static(system_topics::SCHEMA_EXPORTERS);
 
 fn failed(source: impl Into<Arc<client_core::Error>>) -> Error {
     Error::Store { what: "the exporters topic", source: source.into() }

@@ -108,7 +108,9 @@ impl Grow {
             return Err(no_such_topic(unknown));
         }
         let is_chosen = |name: &Str| {
-            self.all || name.starts_with('_') || self.topics.iter().any(|it| **name == **it)
+            self.all
+                || system_topics::is_reserved(name)
+                || self.topics.iter().any(|it| **name == **it)
         };
         Ok(known.into_iter().filter(is_chosen).collect())
     }

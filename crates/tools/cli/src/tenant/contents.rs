@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use client_core::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
-use config::tenant::of_service_topic;
 use kafka_tools::error::Error;
+use system_topics::tenant_of;
 use wire::{ErrorCode, Str};
 
 use crate::Context;
@@ -47,9 +47,7 @@ impl Contents {
             parts.any(|(kind, name)| kind == "user" && name.as_deref().is_some_and(is_own_user))
         });
         Ok(Self {
-            topics: topics
-                .filter(|name| is_own(name) || of_service_topic(name) == Some(tenant))
-                .collect(),
+            topics: topics.filter(|name| is_own(name) || tenant_of(name) == Some(tenant)).collect(),
             groups: groups.filter(is_own).collect(),
             configured_groups: configured.into_iter().map(|it| it.name).filter(is_own).collect(),
             users: users.filter(|(user, _)| is_own_user(user)).collect(),

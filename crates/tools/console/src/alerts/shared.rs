@@ -14,7 +14,7 @@ use wire::{ErrorCode, Str};
 
 use crate::survey::ClusterSnapshot;
 
-const TOPIC: Str = Str::from_static("_ottla_alerts");
+const TOPIC: Str = Str::from_static(system_topics::ALERTS);
 const REPLICATION_FACTOR: i16 = 3;
 const READ_MAX: Duration = Duration::from_secs(5);
 const WRITE_MAX: Duration = Duration::from_secs(10);

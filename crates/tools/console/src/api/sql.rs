@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sql_client::{Event, Reply, Rows, Server, Session, items, type_name};
 use sql_syntax::{StatementText, split, tokenize};
+use system_topics::SQL_COMMANDS;
 use web::client::Target;
 use web::{BodyStream, Response};
 
@@ -67,8 +68,9 @@ impl From<sql_client::Error> for Error {
 
 /// Returns the catalog if the cluster has a command topic. Otherwise the SQL server is left idle.
 pub(crate) async fn catalog_in_use(console: &Console, snapshot: &ClusterSnapshot) -> Catalog {
-    let is_commands =
-        |name: &str| name.starts_with("_confluent-ksql-") && name.ends_with("_command_topic");
+    let is_commands = |name: &str| {
+        system_topics::find(name).is_some_and(|it| it.name == SQL_COMMANDS && it.matches(name))
+    };
     if !snapshot.topics.iter().any(|topic| is_commands(&topic.name)) {
         return Catalog::default();
     }

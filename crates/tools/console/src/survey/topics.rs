@@ -94,8 +94,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
     // The picture outlives the answer.
     let name = found.name?.detach();
     Some(Topic {
-        // The registry's topic is no application's either.
-        is_internal: found.is_internal || name.starts_with('_'),
+        is_internal: found.is_internal || system_topics::is_reserved(&name),
         name,
         partitions,
         bytes: None,

@@ -180,7 +180,9 @@ impl Topics {
         for (topic, entries) in describe_configs(&self.source, topics).await? {
             let mut configs = Configs::new();
             for it in entries {
-                let is_fixed = it.read_only || it.is_sensitive || it.name == *"mirror.link";
+                let is_fixed = it.read_only
+                    || it.is_sensitive
+                    || it.name == *system_topics::settings::MIRROR_LINK;
                 if is_fixed
                     || it.config_source == STATIC_BROKER_CONFIG
                     || self.excluded_configs.matches(&it.name)?

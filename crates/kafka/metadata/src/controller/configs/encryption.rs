@@ -153,7 +153,7 @@ fn key_of(value: Option<&Str>) -> Option<&str> {
 
 /// The tenant whose data a topic would hold, which includes those of its services.
 fn tenant_of_topic(topic: &str) -> Option<&str> {
-    config::tenant::of_service_topic(topic).or_else(|| Some(topic.split_once('.')?.0))
+    system_topics::tenant_of(topic).or_else(|| Some(topic.split_once('.')?.0))
 }
 
 /// The tenant of the setting `tenant.NAME.encryption.key`.

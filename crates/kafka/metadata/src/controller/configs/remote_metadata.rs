@@ -7,7 +7,7 @@ use crate::controller::Controller;
 use crate::controller::error::{Error, Reason, Result};
 use crate::image::{ConfigResource, ResourceType};
 
-const METADATA_TOPIC: &str = "__remote_log_metadata";
+const METADATA_TOPIC: &str = system_topics::REMOTE_LOG_METADATA;
 
 impl Controller {
     /// Rejects a change of the topic `name` if tiered topics depend on it. `change` completes the

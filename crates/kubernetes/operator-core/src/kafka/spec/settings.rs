@@ -109,19 +109,19 @@ const DEFAULT: &str = "default.replication.factor";
 /// A topic, the setting of its replication factor, and that of its minimum ISR.
 const TOPICS: &[(Option<&str>, &str, Option<&str>)] = &[
     (None, DEFAULT, Some("min.insync.replicas")),
-    (Some("__consumer_offsets"), "offsets.topic.replication.factor", None),
+    (Some(system_topics::CONSUMER_OFFSETS), "offsets.topic.replication.factor", None),
     (
-        Some("__transaction_state"),
+        Some(system_topics::TRANSACTION_STATE),
         "transaction.state.log.replication.factor",
         Some("transaction.state.log.min.isr"),
     ),
     (
-        Some("__share_group_state"),
+        Some(system_topics::SHARE_GROUP_STATE),
         "share.coordinator.state.topic.replication.factor",
         Some("share.coordinator.state.topic.min.isr"),
     ),
     (
-        Some("__remote_log_metadata"),
+        Some(system_topics::REMOTE_LOG_METADATA),
         "remote.log.metadata.topic.replication.factor",
         Some("remote.log.metadata.topic.min.isr"),
     ),

@@ -1,0 +1,129 @@
+//! The rows of the table.
+
+/// The state and the outside effects of a service.
+#[derive(Debug)]
+pub struct Declaration {
+    /// The name in the start line, which programs parse, and in the audit log.
+    pub name: &'static str,
+    /// The name in messages and docs.
+    pub title: &'static str,
+    pub topics: &'static [SystemTopic],
+    /// The group settings that define the service's jobs. `*` stands for any text.
+    pub group_settings: &'static [&'static str],
+    /// What the service does without a client's request, and two copies of a cluster must not both do.
+    pub effects: Option<&'static str>,
+    pub tenants: Tenants,
+}
+
+impl Declaration {
+    /// A service without state and effects, closed to tenants.
+    pub const fn stateless(name: &'static str, title: &'static str) -> Self {
+        Self {
+            name,
+            title,
+            topics: &[],
+            group_settings: &[],
+            effects: None,
+            tenants: Tenants::Closed,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tenants {
+    Closed,
+    /// One instance serves all tenants, each with its own names and permissions.
+    Shared,
+    /// Each tenant has an instance, with topics of its own.
+    Instances,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct SystemTopic {
+    /// The default name. One `*` may stand for any text.
+    pub name: &'static str,
+    pub contents: &'static str,
+    /// The setting of a node that gives the topic another name.
+    pub setting: Option<&'static str>,
+    /// If each tenant has such a topic, its name before `.tenant.NAME`.
+    pub per_tenant: Option<&'static str>,
+    /// A backup stores the topic only under a passphrase.
+    pub holds_secrets: bool,
+    /// The service runs the topic's records as soon as they appear, so a restore fills it last.
+    pub defines_jobs: bool,
+    pub backup: Backup,
+    pub cut_order: CutOrder,
+    pub mirror: Mirror,
+    /// What a deletion would break, if `ottla topic delete` rejects it.
+    pub loss: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backup {
+    Copy,
+    /// The records only make sense in their own cluster.
+    Skip,
+    /// A new cluster's service may write before the restore. It only replays the topic, so the
+    /// restored records can follow, at other offsets.
+    Append,
+    /// As `Append`, for records that allocate IDs. The new cluster may only have written tombstones,
+    /// and a restore to an earlier time keeps all records, so that no ID is allocated twice.
+    AppendIds,
+}
+
+/// When a backup reads a topic's end offsets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CutOrder {
+    /// The topic has positions, which must not be ahead of the records that they stand for.
+    BeforeRecords,
+    WithRecords,
+    /// Records refer to the topic, and must not be ahead of it.
+    AfterRecords,
+}
+
+/// What a mirror link does with the cluster's own topic. It copies a tenant's like any other topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mirror {
+    Copy,
+    Skip,
+    /// The topic is copied unless the target's own service uses a topic of that name.
+    UnlessInUse,
+    /// The link adds the records to the target's own topic.
+    Merge,
+}
+
+impl SystemTopic {
+    /// A topic that is backed up, and not mirrored.
+    pub const fn new(name: &'static str, contents: &'static str) -> Self {
+        Self {
+            name,
+            contents,
+            setting: None,
+            per_tenant: None,
+            holds_secrets: false,
+            defines_jobs: false,
+            backup: Backup::Copy,
+            cut_order: CutOrder::WithRecords,
+            mirror: Mirror::Skip,
+            loss: None,
+        }
+    }
+
+    /// A topic that is neither backed up nor mirrored.
+    pub const fn local(name: &'static str, contents: &'static str) -> Self {
+        Self { backup: Backup::Skip, ..Self::new(name, contents) }
+    }
+
+    /// A topic that defines jobs, with their passwords.
+    pub const fn jobs(name: &'static str, contents: &'static str) -> Self {
+        Self { holds_secrets: true, defines_jobs: true, ..Self::new(name, contents) }
+    }
+
+    /// Whether this is the topic's default name.
+    pub fn matches(&self, name: &str) -> bool {
+        match self.name.split_once('*') {
+            Some((start, end)) => name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+            None => self.name == name,
+        }
+    }
+}

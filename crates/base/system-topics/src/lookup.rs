@@ -1,0 +1,153 @@
+//! Finds the row of a topic by its name.
+
+use crate::table::*;
+use crate::{CutOrder, Mirror, SystemTopic};
+
+const TENANT_INFIX: &str = ".tenant.";
+/// Topics with these prefixes are a cluster's own, also those of other products and later releases.
+const LOCAL_PREFIXES: [&str; 3] = ["__", "_confluent", OTTLA_PREFIX];
+
+/// Returns all rows. Of those that match a name, the first counts.
+pub fn all() -> impl Iterator<Item = &'static SystemTopic> {
+    DECLARATIONS.iter().flat_map(|service| service.topics)
+}
+
+/// Returns the row of a topic with its default name, the cluster's own or a tenant's.
+pub fn find(name: &str) -> Option<&'static SystemTopic> {
+    split(name).map(|(row, _)| row).or_else(|| all().find(|row| row.matches(name)))
+}
+
+/// The name of a topic or group that a service keeps for a tenant. It is outside the tenant, because
+/// the service trusts what it reads there.
+pub fn for_tenant(kind: &str, tenant: &str) -> String {
+    format!("{kind}{TENANT_INFIX}{tenant}")
+}
+
+/// The tenant for which a service keeps this topic.
+pub fn tenant_of(name: &str) -> Option<&str> {
+    split(name).map(|(_, tenant)| tenant)
+}
+
+fn split(name: &str) -> Option<(&'static SystemTopic, &str)> {
+    let (kind, tenant) = name.split_once(TENANT_INFIX)?;
+    Some((all().find(|row| row.per_tenant == Some(kind))?, tenant))
+}
+
+/// Whether only a coordinator writes to the topic. Kafka calls these topics internal.
+pub fn is_of_coordinator(name: &str) -> bool {
+    matches!(name, CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE)
+}
+
+/// Whether the name is by convention not an application's.
+pub fn is_reserved(name: &str) -> bool {
+    name.starts_with('_')
+}
+
+/// Whether a mirror link may copy the topic as a mirror topic.
+pub fn is_mirrored(name: &str) -> bool {
+    let row = all().find(|row| row.matches(name));
+    row.is_none_or(|row| matches!(row.mirror, Mirror::Copy | Mirror::UnlessInUse))
+        && !LOCAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// The names that the nodes of one cluster have configured for system topics.
+#[derive(Debug, Default)]
+pub struct Names(Vec<(String, &'static SystemTopic)>);
+
+impl Names {
+    /// Adds a setting of a node. One that names no system topic has no effect.
+    pub fn add(&mut self, setting: &str, value: &str) {
+        let row = all().find(|row| row.setting == Some(setting));
+        self.0.extend(row.map(|row| (value.trim().to_owned(), row)));
+    }
+
+    /// Returns the row of a topic, which may also belong to a worker or server outside the nodes.
+    pub fn classify(
+        &self,
+        name: &str,
+        is_compacted: bool,
+        partitions: usize,
+    ) -> Option<&'static SystemTopic> {
+        // Kafka Connect creates its config topic so, and Apache Kafka's workers accept no other.
+        let may_be_configs = is_compacted && partitions == 1 && is_usual(name, "config");
+        // A tenant's own servers and MirrorMaker put a prefix before the default names.
+        let is_commands = |at: usize| find(&name[at..]).is_some_and(|row| row.name == SQL_COMMANDS);
+        match self.known(name) {
+            None if may_be_configs || name.ends_with(CONNECT_CONFIGS) => find(CONNECT_CONFIGS),
+            None if name.find(SQL_PREFIX).is_some_and(is_commands) => find(SQL_COMMANDS),
+            known => known,
+        }
+    }
+
+    /// A wrong guess costs an application's topic only the last moment before the cut.
+    pub fn cut_order(&self, name: &str) -> CutOrder {
+        match self.known(name) {
+            Some(row) => row.cut_order,
+            None if is_usual(name, "offset") => CutOrder::BeforeRecords,
+            None => CutOrder::WithRecords,
+        }
+    }
+
+    fn known(&self, name: &str) -> Option<&'static SystemTopic> {
+        let configured = self.0.iter().find(|(known, _)| known == name);
+        configured.map(|(_, row)| *row).or_else(|| find(name))
+    }
+}
+
+/// Workers outside the nodes name their topics freely; these are the usual names.
+fn is_usual(name: &str, kind: &str) -> bool {
+    (name.contains("connect") || name.starts_with("mm2-")) && name.contains(kind)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Backup, Tenants};
+
+    #[test]
+    fn every_row_is_found_by_its_names() {
+        for row in all() {
+            assert_eq!(find(&row.name.replace('*', "x")).unwrap().name, row.name);
+            if let Some(name) = row.per_tenant.map(|kind| for_tenant(kind, "acme")) {
+                assert_eq!((find(&name).unwrap().name, tenant_of(&name)), (row.name, Some("acme")));
+            }
+        }
+        assert_eq!(tenant_of("orders.tenant.acme"), None);
+    }
+
+    #[test]
+    fn declarations_are_consistent() {
+        for service in DECLARATIONS {
+            let (name, topics) = (service.name, service.topics);
+            let has_instances = topics.iter().any(|row| row.per_tenant.is_some());
+            assert_eq!(has_instances, service.tenants == Tenants::Instances, "{name}");
+            assert!(
+                topics.iter().all(|it| it.setting.is_none() || it.backup == Backup::Copy),
+                "{name}"
+            );
+            assert!(
+                service.effects.is_some() || !topics.iter().any(|it| it.defines_jobs),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn secrets_are_known_by_configuration_or_guessed_by_name_and_shape() {
+        let mut names = Names::default();
+        names.add("connect.config.storage.topic", " pipelines");
+        for (name, is_compacted, partitions, holds_secrets) in [
+            ("pipelines", true, 1, true),
+            ("mm2-configs.a.internal", true, 1, true),
+            ("connect-cluster-configs", true, 1, true),
+            ("docker-connect-configs", false, 1, true),
+            ("acme._confluent-ksql-x_command_topic", false, 1, true),
+            ("device-connection-config", false, 1, false),
+            ("device-connection-config", true, 3, false),
+            ("robot_command_topic", false, 1, false),
+        ] {
+            let row = names.classify(name, is_compacted, partitions);
+            assert_eq!(row.is_some_and(|row| row.holds_secrets), holds_secrets, "{name}");
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The declarations of all services. `cargo xtask tidy` rejects their topics' names as literals
+//! elsewhere.
+
+use crate::{Backup, CutOrder, Declaration, Mirror, SystemTopic, Tenants};
+
+pub const DECLARATIONS: &[&Declaration] = &[
+    &BROKER, &REGISTRY, &REST, &CONSOLE, &CONNECT, &SQL, &AMQP, &PUSH, &MIRROR, &BACKUP, &EVICTION,
+];
+
+/// The start of the names of the topics that only Ottla has.
+pub const OTTLA_PREFIX: &str = "_ottla";
+
+pub const CLUSTER_METADATA: &str = "__cluster_metadata";
+pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+pub const TRANSACTION_STATE: &str = "__transaction_state";
+pub const SHARE_GROUP_STATE: &str = "__share_group_state";
+pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
+
+/// Backups and mirror links read metadata and group offsets by request, not from these topics.
+pub const BROKER: Declaration = Declaration {
+    topics: &[
+        SystemTopic::local(CLUSTER_METADATA, "Brokers, topics, settings, users and ACLs"),
+        SystemTopic::local(CONSUMER_OFFSETS, "Groups and committed offsets"),
+        SystemTopic::local(TRANSACTION_STATE, "Transactions"),
+        SystemTopic::local(SHARE_GROUP_STATE, "Delivery state of share groups"),
+        SystemTopic {
+            loss: Some("tiered topics lose their remote records"),
+            ..SystemTopic::local(REMOTE_LOG_METADATA, "The segments in tiered storage")
+        },
+    ],
+    group_settings: &["queue.*", "errors.deadletterqueue.*"],
+    tenants: Tenants::Shared,
+    ..Declaration::stateless("broker", "Broker")
+};
+
+pub const SCHEMAS: &str = "_schemas";
+pub const SCHEMA_EXPORTERS: &str = "_ottla_schema_exporters";
+pub const SCHEMA_REQUESTS: &str = "_ottla_schema_requests";
+
+pub const REGISTRY: Declaration = Declaration {
+    topics: &[
+        SystemTopic {
+            per_tenant: Some(SCHEMAS),
+            backup: Backup::AppendIds,
+            cut_order: CutOrder::AfterRecords,
+            mirror: Mirror::Merge,
+            ..SystemTopic::new(SCHEMAS, "Schemas")
+        },
+        SystemTopic::jobs(SCHEMA_EXPORTERS, "Schema exporters"),
+        SystemTopic::local(SCHEMA_REQUESTS, "Writes forwarded to the leading Schema Registry"),
+    ],
+    effects: Some("Exports schemas to other registries"),
+    tenants: Tenants::Instances,
+    ..Declaration::stateless("schemas", "Schema Registry")
+};
+
+pub const REST: Declaration =
+    Declaration { tenants: Tenants::Shared, ..Declaration::stateless("rest", "REST Proxy") };
+
+pub const ALERTS: &str = "_ottla_alerts";
+
+pub const CONSOLE: Declaration = Declaration {
+    topics: &[SystemTopic {
+        backup: Backup::Append,
+        ..SystemTopic::jobs(ALERTS, "Alert receivers")
+    }],
+    effects: Some("Sends alerts"),
+    tenants: Tenants::Shared,
+    ..Declaration::stateless("console", "Console")
+};
+
+pub const CONNECT_CONFIGS: &str = "connect-configs";
+pub const CONNECT_OFFSETS: &str = "connect-offsets";
+pub const CONNECT_STATUS: &str = "connect-status";
+pub const TENANT_CONNECT_CONFIGS: &str = "_connect-configs";
+pub const TENANT_CONNECT_OFFSETS: &str = "_connect-offsets";
+pub const TENANT_CONNECT_STATUS: &str = "_connect-status";
+
+pub const CONNECT: Declaration = Declaration {
+    topics: &[
+        SystemTopic {
+            setting: Some("connect.config.storage.topic"),
+            per_tenant: Some(TENANT_CONNECT_CONFIGS),
+            mirror: Mirror::UnlessInUse,
+            ..SystemTopic::jobs(CONNECT_CONFIGS, "Connectors")
+        },
+        SystemTopic {
+            setting: Some("connect.offset.storage.topic"),
+            per_tenant: Some(TENANT_CONNECT_OFFSETS),
+            cut_order: CutOrder::BeforeRecords,
+            mirror: Mirror::UnlessInUse,
+            ..SystemTopic::new(CONNECT_OFFSETS, "Offsets of source connectors")
+        },
+        SystemTopic {
+            setting: Some("connect.status.storage.topic"),
+            per_tenant: Some(TENANT_CONNECT_STATUS),
+            mirror: Mirror::UnlessInUse,
+            ..SystemTopic::new(CONNECT_STATUS, "Status of connectors and tasks")
+        },
+    ],
+    effects: Some("Reads from and writes to other systems"),
+    tenants: Tenants::Instances,
+    ..Declaration::stateless("connect", "Kafka Connect")
+};
+
+/// The start of the names of SQL's topics and groups. `ksql.service.id` follows.
+pub const SQL_PREFIX: &str = "_confluent-ksql-";
+/// `*` is `ksql.service.id`.
+pub const SQL_COMMANDS: &str = "_confluent-ksql-*_command_topic";
+pub const TENANT_SQL_COMMANDS: &str = "_sql-commands";
+/// `*` is `ksql.service.id`.
+pub const SQL_PROCESSING_LOG: &str = "*ksql_processing_log";
+
+pub const SQL: Declaration = Declaration {
+    topics: &[
+        SystemTopic {
+            per_tenant: Some(TENANT_SQL_COMMANDS),
+            ..SystemTopic::jobs(SQL_COMMANDS, "SQL statements")
+        },
+        SystemTopic::new("_confluent-ksql-*", "Changelog and repartition topics of SQL queries"),
+        SystemTopic {
+            setting: Some("ksql.logging.processing.topic.name"),
+            mirror: Mirror::Copy,
+            ..SystemTopic::new(SQL_PROCESSING_LOG, "SQL's processing log")
+        },
+    ],
+    effects: Some("Writes the results of queries to topics"),
+    tenants: Tenants::Instances,
+    ..Declaration::stateless("sql", "SQL (ksqlDB API)")
+};
+
+pub const AMQP_CATALOG: &str = "_ottla_amqp";
+/// `*` is a node ID.
+pub const AMQP_INBOX: &str = "_ottla_amqp_inbox_*";
+/// Also the share group that reads this topic.
+pub const AMQP_TRANSIT: &str = "dlq.amqp";
+
+pub const AMQP: Declaration = Declaration {
+    topics: &[
+        SystemTopic {
+            loss: Some("AMQP loses its exchanges, queues and bindings"),
+            ..SystemTopic::new(AMQP_CATALOG, "AMQP's exchanges, queues and bindings")
+        },
+        SystemTopic::local(AMQP_INBOX, "AMQP messages for the temporary queues of a node"),
+        SystemTopic {
+            mirror: Mirror::Copy,
+            loss: Some("AMQP queues lose their dead letters"),
+            ..SystemTopic::new(AMQP_TRANSIT, "AMQP dead letters on their way to an exchange")
+        },
+    ],
+    effects: Some("Routes dead letters, and deletes expired queues"),
+    tenants: Tenants::Shared,
+    ..Declaration::stateless("amqp", "AMQP")
+};
+
+pub const PUSH: Declaration = Declaration {
+    group_settings: &["push.*"],
+    effects: Some("Sends records to URLs"),
+    ..Declaration::stateless("push", "Push subscriptions")
+};
+
+pub const MIRROR_LINKS: &str = "_ottla_mirrors";
+
+pub const MIRROR: Declaration = Declaration {
+    topics: &[SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")],
+    ..Declaration::stateless("mirror", "Mirror links")
+};
+
+pub const BACKUP: Declaration = Declaration {
+    effects: Some("Writes and deletes backups in an object store"),
+    ..Declaration::stateless("backup", "Scheduled backups")
+};
+
+pub const EVICTION: Declaration = Declaration::stateless("eviction", "Member eviction");
