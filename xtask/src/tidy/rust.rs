@@ -71,7 +71,9 @@ pub(super) fn is_test(path: &Path) -> bool {
 }
 
 fn check_name(file: &SourceFile, complaints: &mut Vec<Complaint>) {
-    for part in file.path.components() {
+    // That crate defines the term.
+    let path = file.path.strip_prefix("crates/base/service").unwrap_or(&file.path);
+    for part in path.components() {
         let part = part.as_os_str().to_string_lossy();
         let name = part.strip_suffix(".rs").unwrap_or(&part);
         if NAMES.contains(&name) {

@@ -82,9 +82,9 @@ pub trait LogOutput: Send + Sync + fmt::Debug {
         vec![name.to_owned()]
     }
 
-    /// The name that a logger had before its module moved.
-    fn old_name(&self, _name: &str) -> Option<String> {
-        None
+    /// The names that a logger had before it moved.
+    fn old_names(&self, _name: &str) -> Vec<String> {
+        Vec::new()
     }
 
     fn set_levels(&self, levels: &LogLevels);
@@ -194,7 +194,7 @@ impl Loggers {
     /// All loggers except [`ROOT`], under their current and their old names.
     fn names(&self, levels: &LogLevels) -> BTreeSet<String> {
         let current = self.output.names().into_iter().chain(levels.own.keys().cloned());
-        current.flat_map(|name| self.output.old_name(&name).into_iter().chain([name])).collect()
+        current.flat_map(|name| self.output.old_names(&name).into_iter().chain([name])).collect()
     }
 
     fn current_name(&self, name: &str) -> String {
@@ -394,8 +394,8 @@ mod tests {
             if name == "old" { vec!["new".into(), "part".into()] } else { vec![name.into()] }
         }
 
-        fn old_name(&self, name: &str) -> Option<String> {
-            (name == "new").then(|| "old".into())
+        fn old_names(&self, name: &str) -> Vec<String> {
+            (name == "new").then(|| "old".into()).into_iter().collect()
         }
 
         fn set_levels(&self, _: &LogLevels) {}

@@ -8,8 +8,7 @@ use std::time::Duration;
 use config::ServerConfig;
 use config::endpoint::{HostPort, SecurityProtocol};
 use node::Node;
-
-use crate::services::embedded::Services;
+use service::Services;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The server that Ottla's commands use without `--server`.

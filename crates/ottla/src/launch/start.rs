@@ -12,6 +12,7 @@ use node::StartError;
 use node::refusals;
 use node::{Node, NodeOptions};
 use node::{join, member};
+use service::Services;
 
 use crate::launch::container;
 use crate::launch::free_memory;
@@ -19,8 +20,7 @@ use crate::launch::greeting::Greeting;
 use crate::launch::logging;
 use crate::launch::secure::{self, Chosen, Secure};
 use crate::launch::systemd::Systemd;
-use crate::services::backups;
-use crate::services::hosted::Hosted;
+use crate::services::{SERVICES, backups};
 
 /// Starts a Kafka node.
 ///
@@ -204,21 +204,21 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let Some(node) = unless_terminated(starting, &mut termination).await else { return Ok(()) };
         let node = node?;
         let completing = async {
-            let hosted = Hosted::start(&serving, &config, &node, &loggers).await?;
-            greeting.print(&node, &config, &hosted.services, began.elapsed());
+            let services = Services::start(SERVICES, &serving, &config, &node, &loggers).await?;
+            greeting.print(&node, &config, &services, began.elapsed());
             warn_of_strangers(&node, &config);
             let renewal = match secure {
                 Some(secure) => Some(complete(&serving, secure, &config, &node).await),
                 None => None,
             };
-            Ok::<_, StartError>((hosted, renewal))
+            Ok::<_, StartError>((services, renewal))
         };
         let completed = tokio::select! {
             biased;
             reason = node.failed() => return Err(StartError::Failed(reason)),
             completed = unless_terminated(Box::pin(completing), &mut termination) => completed,
         };
-        let Some((hosted, _renewal)) = completed.transpose()? else {
+        let Some((services, _renewal)) = completed.transpose()? else {
             node.stop().await;
             return Ok(());
         };
@@ -237,7 +237,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         }
         systemd.stopping();
         node.keep_replicas_in_memory();
-        systemd.wait_for(&serving, hosted.stop()).await;
+        systemd.wait_for(&serving, services.stop()).await;
         systemd.wait_for(&serving, node.stop()).await;
         outcome
     });
@@ -347,9 +347,7 @@ fn warn_of_strangers(node: &Node, config: &ServerConfig) {
     }
     let is_open = |listener: &str| match config.listeners.protocol(listener) {
         Some(SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl) => false,
-        Some(SecurityProtocol::Ssl) => {
-            !crate::services::http_access::requires_certificate(config, listener)
-        }
+        Some(SecurityProtocol::Ssl) => !service::requires_certificate(config, listener),
         Some(SecurityProtocol::Plaintext) | None => true,
     };
     let addresses = node.addresses().into_iter();

@@ -3,25 +3,22 @@
 use std::time::Duration;
 
 use amqp_server::{Config, Definitions, Server};
-use client_core::ClientConfig;
-use client_core::Cluster;
+use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use env::{Env, ListenOptions};
+use node::StartError;
 use node::http_address::resolve_any;
-use node::{StartError, settings};
-
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::{Access, own_client};
-use crate::services::products::{Running, start_error};
+use service::{Access, Host, Running, Service, own_client, start_error};
 
 const CLIENT_ID: &str = "ottla-amqp";
 const LISTENERS: &str = "amqp.listeners";
 
 pub(crate) const SERVICE: Service = Service {
-    name: "amqp",
-    title: "AMQP",
-    setting: LISTENERS,
-    listeners: |config| &config.products.amqp_listeners,
+    declaration: &system_topics::AMQP,
+    listeners: Some(LISTENERS),
+    needs: &[],
+    // The server is off by default, so applications depend on it where it is on.
+    is_required: true,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -75,10 +72,10 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
 
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config, addresses, view, .. } = host;
-    let urls = config.products.amqp_listeners.iter().map(|listener| as_http(listener));
+    let urls = host.listeners.iter().map(|listener| as_http(listener));
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
     let server_config = server_config(env, config)?;
-    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, &urls).await;
+    let access = Access::beside_broker(host, CLIENT_ID, &urls).await;
     let evicted = |client| ClientConfig { node_id: Some(config.node.node_id), ..client };
     let access = match access.map_err(start_error)? {
         Access::Open(client) => amqp_server::Access::Open(evicted(client)),
@@ -86,7 +83,6 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     };
     let system = evicted(own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?);
     let own = env.separate_equal("amqp").map_err(start_error)?;
-    *running = Running::with_tls(settings::ssl_settings(config, ""));
     let mut listeners = Vec::new();
     for url in &urls {
         let (address, is_tls) = resolve_any(env, LISTENERS, url).await?;
@@ -106,10 +102,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         running.urls.push(url);
         running.also(own.spawn("amqp", server.clone().serve(listener, tls)));
     }
-    if let Some(view) = view {
-        let reported = server.clone();
-        view.add_metrics(move |text| reported.write_metrics(text));
-    }
+    let reported = server.clone();
+    view.add_metrics(move |text| reported.write_metrics(text));
     running.on_stop(move || async move {
         _ = own.spawn("amqp stop", server.stop()).await;
     });

@@ -14,6 +14,7 @@ use env::Env;
 use node::StartError;
 use node::schema_checks::{own_connector, own_credentials};
 use schema_client::SchemaRegistry;
+use service::{Access, Host, Running, Service, TenantInstances, start_error};
 use tokio::sync::OnceCell;
 use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
@@ -22,10 +23,6 @@ use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connect_tenants::ConnectTenants;
 use crate::services::connect_users::{Tenants, is_signed, with_login};
 use crate::services::connect_worker::catalogue;
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::Access;
-use crate::services::products::{Running, start_error};
-use crate::services::tenant_instances::TenantInstances;
 
 const LISTENERS: &str = "connect.listeners";
 const CLIENT_ID: &str = "connect";
@@ -48,10 +45,10 @@ const DEFAULTS: &[(&str, &str)] = &[
 ];
 
 pub(crate) const SERVICE: Service = Service {
-    name: "connect",
-    title: "Kafka Connect",
-    setting: LISTENERS,
-    listeners: |config| &config.products.connect_listeners,
+    declaration: &system_topics::CONNECT,
+    listeners: Some(LISTENERS),
+    needs: &[&system_topics::REGISTRY],
+    is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -85,9 +82,9 @@ pub(crate) struct Active {
 
 /// Serves Kafka Connect's REST API for a node.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
-    let Host { env, config, addresses, loggers, schemas, .. } = host;
-    let listeners: &[String] = &config.products.connect_listeners;
-    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let Host { env, config, listeners, loggers, .. } = host;
+    let schemas = host.needed(&system_topics::REGISTRY);
+    let access = Access::beside_broker(host, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?.evicted_with(config);
     let mut values: BTreeMap<String, String> =
         DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -126,10 +123,10 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
             active.herder.shut_down().await;
         }
     });
-    if let Some(view) = host.view.filter(|_| users.is_some()) {
+    if users.is_some() {
         let service =
             ConnectTenants { env: env.clone(), id, of_node: values, client, schema_registry };
-        _ = routed.set(TenantInstances::start(env, view, service, &mut running));
+        _ = routed.set(TenantInstances::start(env, host.view, service, &mut running));
     }
     *started = running;
     Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker::{LogLevel, Loggers};
 
-use crate::launch::logging::names::old_name;
+use crate::launch::logging::names::old_names;
 
 /// Names of Java's packages that people use with Kafka Connect, and what does their work here. Longer
 /// names come first.
@@ -60,7 +60,7 @@ impl connect::Loggers for ConnectLoggers {
         let levels = self.0.in_force();
         let root = (broker::ROOT_LOGGER.to_owned(), levels.root);
         let own = levels.own.into_iter().flat_map(|(name, level)| {
-            old_name(&name).into_iter().chain([name]).map(move |name| (name, level))
+            old_names(&name).into_iter().chain([name]).map(move |name| (name, level))
         });
         let all = own.chain([root]);
         all.map(|(name, level)| (name, level.name().to_owned())).collect()

@@ -9,10 +9,10 @@ use connect::{Catalogue, Tenancy, WorkerSettings};
 use env::{AllowedHosts, Env};
 use metadata::{Image, ResourceType};
 use schema_client::SchemaRegistry;
+use service::TenantService;
 use system_topics::for_tenant;
 
 use crate::services::connect_beside::{Beside, WorkerId};
-use crate::services::tenant_instances::TenantService;
 
 /// The settings of the node's worker that those of tenants have too. Others may name secrets.
 const INHERITED: &[&str] = &[

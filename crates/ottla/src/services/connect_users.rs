@@ -10,13 +10,11 @@ use client_core::{ClientConfig, Cluster, Error, UserLogin, UserLogins, Users, ch
 use connect::{Caller, TENANT_HEADER};
 use env::Env;
 use security::Operation;
+use service::{LoggedIn, REALM, TenantInstances};
 use web::{Answering, Handler, Method, Request, Response};
 use wire::messages::DescribeClusterRequest;
 
 use crate::services::connect_tenants::ConnectTenants;
-use crate::services::http_users::LoggedIn;
-use crate::services::products::REALM;
-use crate::services::tenant_instances::TenantInstances;
 
 /// The workers of tenants. They are there once the node listens.
 pub(crate) type Tenants = Arc<OnceLock<Arc<TenantInstances<ConnectTenants>>>>;

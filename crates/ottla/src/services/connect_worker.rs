@@ -13,11 +13,11 @@ use connect::{Api, Attached, ConnectorFile, Herder, Worker, WorkerSettings};
 use connector_exec::Programs;
 use env::{Env, OsOptions};
 use node::StartError;
+use service::{Running, start_error};
 
 use crate::launch::logging;
 use crate::launch::start::{environment, log_format_of, read, variable};
 use crate::services::connect_loggers::ConnectLoggers;
-use crate::services::products::{Running, start_error};
 
 /// The names of the programs.
 pub const NAMES: [&str; 2] = ["connect-distributed", "connect-standalone"];

@@ -14,16 +14,14 @@ use env::Env;
 use node::StartError;
 use node::http_address::address;
 use node::schema_checks::own_credentials;
+use service::{Access, BEARER, Host, LoggedIn, REALM, Running, Service, start_error};
 use web::client::Target;
 use web::{Authorization, Handler};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::{Access, BEARER};
-use crate::services::http_users::LoggedIn;
-use crate::services::products::{REALM, Running, run_alone, start_error};
 use crate::services::rest_proxy::{registry_at, schemas_here};
+use crate::services::standalone::run_alone;
 
 /// Where a broker has its console.
 const BESIDE_BROKER: &str = "console.listeners";
@@ -36,10 +34,10 @@ const CLIENT_ID: &str = "console";
 const REGISTRY_USER: &str = "schema.registry.basic.auth.user.info";
 
 pub(crate) const SERVICE: Service = Service {
-    name: "console",
-    title: "Console",
-    setting: BESIDE_BROKER,
-    listeners: |config| &config.products.console_listeners,
+    declaration: &system_topics::CONSOLE,
+    listeners: Some(BESIDE_BROKER),
+    needs: &[&system_topics::REGISTRY, &system_topics::CONNECT, &system_topics::SQL],
+    is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -183,13 +181,15 @@ fn own_address(host: Host<'_>, own: &Running, setting: &str) -> Option<(String, 
 
 /// Starts the console of a node, on a thread of its own.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
-    let Host { env, config, addresses, schemas, .. } = host;
-    let listeners: &[String] = &config.products.console_listeners;
-    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let Host { env, config, listeners, .. } = host;
+    let schemas = host.needed(&system_topics::REGISTRY);
+    let access = Access::beside_broker(host, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?;
     let own = env.separate("console").map_err(start_error)?;
-    let connect = address_of(host, host.connect, CONNECT, &config.products.console_connect_url)?;
-    let sql = address_of(host, host.sql, SQL, &config.products.console_sql_url)?;
+    let (own_connect, own_sql) =
+        (host.needed(&system_topics::CONNECT), host.needed(&system_topics::SQL));
+    let connect = address_of(host, own_connect, CONNECT, &config.products.console_connect_url)?;
+    let sql = address_of(host, own_sql, SQL, &config.products.console_sql_url)?;
     let name = &config.products.console_cluster_name;
     let products = &config.products;
     let key = products.console_assistant_api_key.as_ref().map_or("", Password::reveal);
@@ -224,8 +224,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         Access::Users { own: client, users, logins } => {
             let console = open(client, own_credentials(config));
             console.share_with_tenants(SharedWithTenants {
-                connect: own_address(host, host.connect, CONNECT).is_some(),
-                sql: own_address(host, host.sql, SQL).is_some(),
+                connect: own_address(host, own_connect, CONNECT).is_some(),
+                sql: own_address(host, own_sql, SQL).is_some(),
             });
             let shared = console.clone();
             let make = move |cluster: &Cluster, login: &UserLogin| {
@@ -236,7 +236,6 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         }
     };
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
-    *running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));
     Ok(())

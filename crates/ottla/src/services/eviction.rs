@@ -11,35 +11,36 @@ use std::time::Duration;
 
 use client_core::{Admin, Cluster, Error, check, node_of_member};
 use config::ServerConfig;
-use env::{Env, Task};
-use node::{BrokerView, Node};
+use env::Env;
+use node::{BrokerView, StartError};
+use service::{Host, Running, Service, own_client};
 use wire::Str;
 use wire::messages::ListGroupsRequest;
 use wire::messages::list_groups_response::ListedGroup;
-
-use crate::services::http_access::own_client;
 
 const CLIENT_ID: &str = "member-eviction";
 /// The pauses after each look at the groups, in milliseconds. Those that the fenced broker has
 /// coordinated appear only once they are loaded.
 const PAUSES_MS: [u64; 7] = [100, 100, 200, 400, 800, 1600, 0];
 
-/// Runs until it is dropped.
-pub(crate) struct Eviction(Task<()>);
+pub(crate) const SERVICE: Service = Service {
+    declaration: &system_topics::EVICTION,
+    listeners: None,
+    needs: &[],
+    is_required: true,
+    start: |host, running| Box::pin(start(host, running)),
+};
 
-impl Drop for Eviction {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-impl Eviction {
-    /// `None` if the node is not a broker.
-    pub(crate) fn start(env: &Env, config: &ServerConfig, node: &Node) -> Option<Self> {
-        let (view, addresses) = (node.broker_view()?, node.addresses());
-        let broker = Broker { env: env.clone(), config: config.clone(), addresses, view };
-        Some(Self(env.spawn("member eviction", Box::pin(broker.run()))))
-    }
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, view, .. } = host;
+    let broker = Broker {
+        env: env.clone(),
+        config: config.clone(),
+        addresses: addresses.to_vec(),
+        view: view.clone(),
+    };
+    running.also(env.spawn("member eviction", Box::pin(broker.run())));
+    Ok(())
 }
 
 struct Broker {

@@ -12,11 +12,11 @@ use connect::{Catalogue, ConnectorFile, Herder, Worker, WorkerSettings};
 use connector_mirror::{DedicatedWorker, dedicated_workers};
 use env::{Backoff, Env, OsOptions};
 use node::StartError;
+use service::start_error;
 use tokio::sync::mpsc;
 
 use crate::launch::logging;
 use crate::launch::start::{environment, log_format_of, read};
-use crate::services::products::start_error;
 
 pub const NAME: &str = "connect-mirror-maker";
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));

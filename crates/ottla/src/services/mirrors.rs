@@ -6,31 +6,29 @@ use std::time::Duration;
 
 use client_core::Cluster;
 use config::ServerConfig;
-use env::{Env, Task};
-use mirror::{Host, STATE_TOPIC, Service};
-use node::{BrokerView, Node};
+use env::Env;
+use mirror::STATE_TOPIC;
+use node::{BrokerView, StartError};
 use parking_lot::Mutex;
+use service::{Host, Running, Service, own_client};
 use system_topics::{Mirror, SystemTopic};
-
-use crate::services::http_access::own_client;
 
 const CLIENT_ID: &str = "ottla-mirror";
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// Dropping this stops the task.
-pub(crate) struct Mirrors(Task<()>);
+pub(crate) const SERVICE: Service = Service {
+    declaration: &system_topics::MIRROR,
+    listeners: None,
+    needs: &[],
+    is_required: true,
+    start: |host, running| Box::pin(start(host, running)),
+};
 
-impl Drop for Mirrors {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-impl Mirrors {
-    pub(crate) fn start(env: &Env, config: &ServerConfig, node: &Node) -> Option<Self> {
-        let follow = follow(env.clone(), config.clone(), node.broker_view()?, node.addresses());
-        Some(Mirrors(env.spawn("mirror links", follow)))
-    }
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, view, .. } = host;
+    let follow = follow(env.clone(), config.clone(), view.clone(), addresses.to_vec());
+    running.also(env.spawn("mirror links", follow));
+    Ok(())
 }
 
 /// Runs the service for as long as its topic exists, on a thread of its own.
@@ -40,7 +38,7 @@ async fn follow(
     mut view: BrokerView,
     addresses: Vec<(String, SocketAddr)>,
 ) {
-    let current = Arc::new(Mutex::new(Weak::<Service>::new()));
+    let current = Arc::new(Mutex::new(Weak::<mirror::Service>::new()));
     let reported = Arc::clone(&current);
     view.add_metrics(move |text| {
         if let Some(service) = reported.lock().upgrade() {
@@ -68,10 +66,11 @@ async fn follow(
                     continue;
                 }
             };
-            let service = Arc::new(Service::new(&cluster, host(&config, &view)));
+            let service = Arc::new(mirror::Service::new(&cluster, host(&config, &view)));
             *current.lock() = Arc::downgrade(&service);
-            let task = cluster.env().spawn("mirror links", async move { service.run().await });
-            running = Some((id, Mirrors(task)));
+            let mut links = Running::default();
+            links.also(cluster.env().spawn("mirror links", async move { service.run().await }));
+            running = Some((id, links));
         }
         if view.changes.changed().await.is_err() {
             return;
@@ -79,7 +78,7 @@ async fn follow(
     }
 }
 
-fn host(config: &ServerConfig, view: &BrokerView) -> Host {
+fn host(config: &ServerConfig, view: &BrokerView) -> mirror::Host {
     let (metadata, view) = (view.changes.clone(), view.clone());
     let secret = move || {
         let secret = view.config()?.products.mirror_secret_key.as_ref()?.reveal().to_owned();
@@ -90,7 +89,7 @@ fn host(config: &ServerConfig, view: &BrokerView) -> Host {
         configured.map_or(topic.name, str::trim).to_owned()
     };
     let in_use = system_topics::all().filter(|topic| topic.mirror == Mirror::UnlessInUse);
-    Host {
+    mirror::Host {
         node_id: config.node.node_id,
         metadata,
         secret: Box::new(secret),

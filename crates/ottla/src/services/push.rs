@@ -5,18 +5,20 @@ use std::sync::Arc;
 
 use client_core::{BoxFuture, Cluster};
 use config::ServerConfig;
-use env::{Env, Task};
+use env::Env;
 use metadata::Image;
-use node::{BrokerView, Node};
-use push::{Host, Scheduler};
+use node::{BrokerView, StartError};
+use push::Scheduler;
 use security::{Principal, Resource};
+use service::{Host, Running, Service, own_client};
 
-use crate::services::http_access::own_client;
-
-pub(crate) struct Push {
-    scheduler: Arc<Scheduler>,
-    task: Task<()>,
-}
+pub(crate) const SERVICE: Service = Service {
+    declaration: &system_topics::PUSH,
+    listeners: None,
+    needs: &[],
+    is_required: true,
+    start: |host, running| Box::pin(start(host, running)),
+};
 
 struct Broker {
     env: Env,
@@ -25,29 +27,30 @@ struct Broker {
     view: BrokerView,
 }
 
-impl Push {
-    /// `None` if the node is not a broker.
-    pub(crate) fn start(env: &Env, config: &ServerConfig, node: &Node) -> Option<Self> {
-        let (view, addresses) = (node.broker_view()?, node.addresses());
-        let host =
-            Broker { env: env.clone(), config: config.clone(), addresses, view: view.clone() };
-        let scheduler = Arc::new(Scheduler::new(env, Box::new(host)));
-        let [measured, reported, running] = [(); 3].map(|()| Arc::clone(&scheduler));
-        view.add_metrics(move |text| measured.write_metrics(text));
-        view.add_report(wire::extension::report::PUSH, move |group| reported.report(group));
-        let task = env.spawn("push subscriptions", async move { running.run(view.changes).await });
-        Some(Push { scheduler, task })
-    }
-
-    /// Lets open requests finish while the broker still takes their acknowledgements.
-    pub(crate) async fn stop(self) {
-        self.task.abort();
-        _ = self.task.await;
-        self.scheduler.stop().await;
-    }
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, view, .. } = host;
+    let broker = Broker {
+        env: env.clone(),
+        config: config.clone(),
+        addresses: addresses.to_vec(),
+        view: view.clone(),
+    };
+    let scheduler = Arc::new(Scheduler::new(env, Box::new(broker)));
+    let [measured, reported, scheduling] = [(); 3].map(|()| Arc::clone(&scheduler));
+    view.add_metrics(move |text| measured.write_metrics(text));
+    view.add_report(wire::extension::report::PUSH, move |group| reported.report(group));
+    let changes = view.changes.clone();
+    let task = env.spawn("push subscriptions", async move { scheduling.run(changes).await });
+    // Open requests finish while the broker still takes their acknowledgements.
+    running.on_stop(|| async move {
+        task.abort();
+        _ = task.await;
+        scheduler.stop().await;
+    });
+    Ok(())
 }
 
-impl Host for Broker {
+impl push::Host for Broker {
     fn state(&self) -> Option<(Arc<Image>, Arc<ServerConfig>)> {
         self.view.image().zip(self.view.config())
     }

@@ -13,12 +13,10 @@ use node::http_address::any_address;
 use node::schema_checks::own_connector;
 use rest::{Proxy, Settings};
 use schema_client::SchemaRegistry;
+use service::{Access, Host, LoggedIn, REALM, Running, Service, start_error};
 use web::{Credentials, Handler};
 
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::Access;
-use crate::services::http_users::LoggedIn;
-use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
+use crate::services::standalone::{ProductArguments, run_alone, tls_of};
 
 const CLIENT_ID: &str = "rest-proxy";
 /// Where a broker has its proxy.
@@ -27,10 +25,10 @@ const BESIDE_BROKER: &str = "rest.proxy.listeners";
 const SCHEMAS: u16 = 8081;
 
 pub(crate) const SERVICE: Service = Service {
-    name: "rest",
-    title: "REST Proxy",
-    setting: BESIDE_BROKER,
-    listeners: |config| &config.products.rest_listeners,
+    declaration: &system_topics::REST,
+    listeners: Some(BESIDE_BROKER),
+    needs: &[&system_topics::REGISTRY],
+    is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -152,13 +150,12 @@ pub(crate) fn is_here(host: &str) -> bool {
 
 /// Starts the proxy of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
-    let Host { env, config, addresses, schemas, .. } = host;
-    let listeners: &[String] = &config.products.rest_listeners;
-    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let Host { env, config, listeners, .. } = host;
+    let schemas = host.needed(&system_topics::REGISTRY);
+    let access = Access::beside_broker(host, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?;
     let own = env.separate("rest").map_err(start_error)?;
     let handler = open(&own, access, schemas_here(config, schemas), REALM);
-    *running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await
 }
 

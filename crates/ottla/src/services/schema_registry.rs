@@ -9,22 +9,20 @@ use env::Env;
 use node::StartError;
 use node::settings;
 use registry::{Registry, Settings};
+use service::{Access, Host, LoggedIn, REALM, Running, Service, start_error};
 use web::Handler;
 
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::Access;
-use crate::services::http_users::LoggedIn;
-use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
+use crate::services::standalone::{ProductArguments, run_alone, tls_of};
 
 const CLIENT_ID: &str = "schema-registry";
 /// Where a broker has its registry.
 const BESIDE_BROKER: &str = "schema.registry.listeners";
 
 pub(crate) const SERVICE: Service = Service {
-    name: "schemas",
-    title: "Schema Registry",
-    setting: BESIDE_BROKER,
-    listeners: |config| &config.products.registry_listeners,
+    declaration: &system_topics::REGISTRY,
+    listeners: Some(BESIDE_BROKER),
+    needs: &[],
+    is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -131,9 +129,8 @@ fn announce(registry: &Registry, running: &Running) {
 
 /// Starts the registry of a node, on a thread of its own. It connects with the first request.
 async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> {
-    let Host { env, config, addresses, .. } = host;
-    let listeners: &[String] = &config.products.registry_listeners;
-    let access = Access::beside_broker(env, config, addresses, CLIENT_ID, listeners);
+    let Host { env, config, listeners, .. } = host;
+    let access = Access::beside_broker(host, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?.evicted_with(config);
     let own = env.separate("schemas").map_err(start_error)?;
     let (defaults, _) = RegistryConfig::new(&StaticConfig::new())?;

@@ -12,17 +12,16 @@ use node::StartError;
 use node::http_address::{any_address, resolve_any};
 use node::schema_checks::{own_connector, own_credentials};
 use schema_client::Client;
+use service::{Access, Host, REALM, Running, Service, start_error};
 use sql_server::{Config, Endpoint, MakeRegistry, Options, SqlServer};
 use web::Handler;
 use web::client::Target;
 
 use crate::launch::start::read;
-use crate::services::embedded::{Host, Service};
-use crate::services::http_access::Access;
-use crate::services::products::{ProductArguments, REALM, Running, run_alone, start_error, tls_of};
 use crate::services::rest_proxy::{is_here, schemas_here};
 use crate::services::sql_authors::is_denied;
 use crate::services::sql_tenants::{self, SqlTenants};
+use crate::services::standalone::{ProductArguments, run_alone, tls_of};
 
 const CLIENT_ID: &str = "ksql";
 const BESIDE_BROKER: &str = "ksql.listeners";
@@ -35,10 +34,10 @@ const SMALL_FETCHES: [(&str, &str); 2] = [
 ];
 
 pub(crate) const SERVICE: Service = Service {
-    name: "sql",
-    title: "SQL (ksqlDB API)",
-    setting: BESIDE_BROKER,
-    listeners: |config| &config.products.sql_listeners,
+    declaration: &system_topics::SQL,
+    listeners: Some(BESIDE_BROKER),
+    needs: &[&system_topics::REGISTRY, &system_topics::CONNECT],
+    is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
 
@@ -298,8 +297,9 @@ fn attach(env: &Env, server: SqlServer, address: Option<(String, u16)>, running:
 
 /// Starts the server of a node, on a thread of its own with low priority.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
-    let Host { env, config: node, addresses, schemas, .. } = host;
-    let (listeners, statics): (&[String], _) = (&node.products.sql_listeners, node.static_config());
+    let Host { env, config: node, listeners, .. } = host;
+    let schemas = host.needed(&system_topics::REGISTRY);
+    let statics = node.static_config();
     let given = statics.iter().filter(|(name, _)| name.starts_with("ksql."));
     let config = read_config(SMALL_FETCHES.into_iter().chain(given))?;
     if config.queries_file().is_some() {
@@ -314,7 +314,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
              ottla ksql-server-start"
         )));
     }
-    let access = Access::beside_broker(env, node, addresses, CLIENT_ID, listeners).await;
+    let access = Access::beside_broker(host, CLIENT_ID, listeners).await;
     let (client, logins) = clients(access.map_err(start_error)?.evicted_with(node));
     let own = env.separate("sql").map_err(start_error)?;
     let connect = match config.connect_url() {
@@ -346,20 +346,20 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let of_brokers =
         node.listeners.advertised.iter().find(|it| it.listener == node.listeners.inter_broker);
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
-    *running = Running::in_node(host);
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let address = listen.start(&own, &server, running).await?;
     attach(&own, server.clone(), address.clone(), running);
-    if let (Some(options), Some(view)) = (of_tenants.transpose()?, host.view) {
+    if let Some(options) = of_tenants.transpose()? {
         let credentials = own_credentials(node);
         SqlTenants { env: own, of_node: server, options, credentials, address }
-            .start(view, running);
+            .start(host.view, running);
     }
     Ok(())
 }
 
 /// The Kafka Connect of this node, if it runs.
-fn connect_here(Host { config, connect, .. }: Host<'_>) -> Result<Option<Endpoint>, StartError> {
+fn connect_here(host: Host<'_>) -> Result<Option<Endpoint>, StartError> {
+    let (config, connect) = (host.config, host.needed(&system_topics::CONNECT));
     let found = connect.addresses.first().zip(connect.urls.first());
     let url = found.map(|(address, url)| {
         if address.ip().is_unspecified() {
@@ -378,7 +378,7 @@ fn options_of_tenants(host: Host<'_>, of_node: &Options) -> Result<Options, Star
         config: sql_tenants::config(given).map_err(start_error)?,
         logins: None,
         is_denied: None,
-        registry: registry_here(host.config, host.schemas),
+        registry: registry_here(host.config, host.needed(&system_topics::REGISTRY)),
         connect: connect_here(host)?,
         ..of_node.clone()
     })

@@ -8,10 +8,9 @@ use client_core::{AclRule, Admin, ClientConfig, Cluster, ResourcePattern};
 use env::Env;
 use metadata::Acl;
 use security::{AclRules, Asked, Groups, Principal, Resource, Role};
+use service::Host;
 use sql_server::IsDenied;
 use wire::Str;
-
-use crate::services::embedded::Host;
 
 /// The pattern type of a filter for every ACL that applies to a name.
 const MATCH: i8 = 2;

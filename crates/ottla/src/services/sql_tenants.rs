@@ -7,11 +7,9 @@ use client_core::impersonating;
 use env::{Env, Task};
 use metadata::Image;
 use node::BrokerView;
+use service::{Running, TenantInstances, TenantService};
 use sql_server::{Config, MakeRegistry, Options, SqlServer, TenantNames};
 use web::Authorization;
-
-use crate::services::products::Running;
-use crate::services::tenant_instances::{TenantInstances, TenantService};
 
 /// The beginnings of the node's settings that the servers of tenants have too: limits and tuning.
 /// Others name the node's files and servers.

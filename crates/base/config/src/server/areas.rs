@@ -51,8 +51,6 @@ typed! {
         /// 0: no limit.
         amqp_consumer_timeout_ms: i64 = "amqp.consumer.timeout.ms",
         amqp_definitions_file: String = "amqp.definitions.file",
-        /// As `amqp://host:port`.
-        amqp_listeners: Vec<String> = "amqp.listeners",
         amqp_max_connections: i32 = "amqp.max.connections",
         amqp_message_max_bytes: i32 = "amqp.message.max.bytes",
         amqp_temporary_max_bytes: i64 = "amqp.temporary.max.bytes",
@@ -72,15 +70,10 @@ typed! {
         console_assistant_url: String = "console.assistant.url",
         console_cluster_name: String = "console.cluster.name",
         console_connect_url: String = "console.connect.url",
-        /// As `http://host:port`.
-        console_listeners: Vec<String> = "console.listeners",
         console_sql_url: String = "console.sql.url",
-        connect_listeners: Vec<String> = "connect.listeners",
-        sql_listeners: Vec<String> = "ksql.listeners",
         push_allowed_urls: Vec<String> = "push.allowed.urls",
         push_max_subscriptions: i32 = "push.max.subscriptions",
         push_truststore_location: String = "push.ssl.truststore.location",
-        rest_listeners: Vec<String> = "rest.proxy.listeners",
         registry_listeners: Vec<String> = "schema.registry.listeners",
     }
 }

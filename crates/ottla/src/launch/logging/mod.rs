@@ -188,8 +188,8 @@ impl LogOutput for Output {
         names::resolve(name)
     }
 
-    fn old_name(&self, name: &str) -> Option<String> {
-        names::old_name(name)
+    fn old_names(&self, name: &str) -> Vec<String> {
+        names::old_names(name)
     }
 
     fn set_levels(&self, levels: &LogLevels) {

@@ -55,6 +55,7 @@ pub(super) const CRATES: &[&str] = &[
     "requests",
     "rest",
     "schema_client",
+    "service",
     "sql_client",
     "sql_server",
     "sql_shell",
@@ -83,14 +84,17 @@ const RENAMED: &[(&str, &str)] = &[
     ("ottla::follower", "node::metadata_listener"),
     ("ottla::foundation", "node::resources"),
     ("ottla::growth", "node::auto_join"),
-    ("ottla::http_users", "ottla::services::http_users"),
+    ("ottla::http_users", "service::users"),
     ("ottla::join", "node::join"),
     ("ottla::logging", "ottla::launch::logging"),
-    ("ottla::products", "ottla::services::products"),
+    ("ottla::products", "service::hosting"),
     ("ottla::rest_proxy", "ottla::services::rest_proxy"),
     ("ottla::running_broker", "node::running_broker"),
     ("ottla::schema_registry", "ottla::services::schema_registry"),
     ("ottla::secure", "ottla::launch::secure"),
+    ("ottla::services::http_users", "service::users"),
+    ("ottla::services::products", "service::hosting"),
+    ("ottla::services::tenant_instances", "service::tenant_instances"),
     ("ottla::settings", "node::settings"),
     ("ottla::start", "ottla::launch::start"),
     ("ottla::systemd", "ottla::launch::systemd"),
@@ -116,6 +120,8 @@ const SPLIT: &[(&str, &str)] = &[
     ("cli", "kafka_tools"),
     ("cli::commands", "cli::cluster"),
     ("ottla", "node"),
+    ("ottla", "service"),
+    ("ottla::services", "service"),
     ("rest", "schema_client"),
     ("sink_http", "connector_elasticsearch"),
     ("sink_http", "connector_starrocks"),
@@ -128,9 +134,11 @@ pub(crate) fn resolve(name: &str) -> Vec<String> {
     [current].into_iter().chain(split.map(|(_, part)| (*part).to_owned())).collect()
 }
 
-/// Returns the name that a current logger had before it moved.
-pub(crate) fn old_name(name: &str) -> Option<String> {
-    replace_prefix(name, RENAMED.iter().map(|(old, current)| (*current, *old)))
+/// Returns the names that a current logger had before it moved.
+pub(crate) fn old_names(name: &str) -> Vec<String> {
+    let old = |row: &(&str, &str)| replace_prefix(name, [(row.1, row.0)].into_iter());
+    let longest = RENAMED.iter().filter(|row| old(row).is_some()).map(|row| row.1.len()).max();
+    RENAMED.iter().filter(|row| Some(row.1.len()) == longest).filter_map(old).collect()
 }
 
 /// Does the same as [`resolve`] for the target of a filter directive, which may be any prefix of a
@@ -167,7 +175,7 @@ mod tests {
     #[test]
     fn old_names_resolve_to_current_loggers() {
         for (name, loggers) in [
-            ("ottla", "ottla node"),
+            ("ottla", "ottla node service"),
             ("ottla::follower", "node::metadata_listener"),
             ("ottla::start", "ottla::launch::start"),
             ("ottla::watch::bind", "node::monitoring::bind"),
@@ -182,7 +190,7 @@ mod tests {
             assert_eq!(resolve(name).join(" "), loggers, "{name}");
         }
         for (old, current) in RENAMED {
-            assert_eq!(old_name(current).as_deref(), Some(*old));
+            assert!(old_names(current).iter().any(|name| name == old), "{old}");
         }
     }
 

@@ -9,19 +9,21 @@ use env::Env;
 use node::http_address::resolve_any;
 use node::settings;
 
+use crate::Host;
+
 /// The mechanisms of logins with a name and a password, the best one first.
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"];
 /// `authentication.method` that lets users of the brokers log in.
 const BASIC: &str = "BASIC";
 /// `authentication.method` that also takes their bearer tokens.
-pub(crate) const BEARER: &str = "BEARER";
+pub const BEARER: &str = "BEARER";
 const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 /// `authentication.method` that turns authentication off. A node's default is the empty string.
 const NONE: &str = "NONE";
 
-/// The way to brokers.
+/// How a service connects to the brokers.
 #[expect(clippy::large_enum_variant, reason = "each service makes one, at its start")]
-pub(crate) enum Access {
+pub enum Access {
     /// Nobody logs in: whatever is asked for has the permissions of this client.
     Open(ClientConfig),
     /// Users of the brokers log in.
@@ -36,7 +38,7 @@ pub(crate) enum Access {
 
 impl Access {
     /// Has the service's own group members evicted when the node's broker is fenced.
-    pub(crate) fn evicted_with(mut self, config: &ServerConfig) -> Self {
+    pub fn evicted_with(mut self, config: &ServerConfig) -> Self {
         let (Self::Open(own) | Self::Users { own, .. }) = &mut self;
         own.node_id = Some(config.node.node_id);
         self
@@ -46,7 +48,7 @@ impl Access {
     ///
     /// # Errors
     /// They do not work together.
-    pub(crate) fn alone(
+    pub fn alone(
         settings: &StaticConfig,
         prefix: &str,
         (servers, client_id): (&[String], &str),
@@ -84,18 +86,16 @@ impl Access {
         Ok(Self::Users { own, users, logins })
     }
 
-    /// Of a program in the node of a broker that serves clients at `addresses`. The program
-    /// itself listens at the URLs `http_listeners`.
+    /// Of a service in a broker's process, which listens at the URLs `http_listeners`.
     ///
     /// # Errors
-    /// No listener of the broker is fit for it.
-    pub(crate) async fn beside_broker(
-        env: &Env,
-        config: &ServerConfig,
-        addresses: &[(String, SocketAddr)],
+    /// The service can use none of the broker's listeners.
+    pub async fn beside_broker(
+        host: Host<'_>,
         client_id: &str,
         http_listeners: &[String],
     ) -> Result<Self, String> {
+        let Host { env, config, addresses, .. } = host;
         let listeners = Listeners::of(env, config, addresses).await;
         let method = &*config.products.authentication_method;
         let plain = listeners.find(|protocol| protocol == SecurityProtocol::Plaintext);
@@ -130,7 +130,7 @@ impl Access {
 ///
 /// # Errors
 /// The node's settings for that listener cannot be used.
-pub(crate) async fn own_client(
+pub async fn own_client(
     env: &Env,
     config: &ServerConfig,
     addresses: &[(String, SocketAddr)],
@@ -315,7 +315,7 @@ impl<'a> Listeners<'a> {
 }
 
 /// Tells whether `ssl.client.auth` is `required` for a listener.
-pub(crate) fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
+pub fn requires_certificate(config: &ServerConfig, listener: &str) -> bool {
     let statics = config.static_config();
     let own = format!("listener.name.{}.ssl.client.auth", listener.to_lowercase());
     let mode = statics.get(&own).or_else(|| statics.get("ssl.client.auth"));

@@ -1,6 +1,8 @@
 //! What a node serves over HTTP, to users of its broker.
 
 mod bearer;
+mod declarations;
+mod hosting;
 mod permissions;
 mod tenant_services;
 mod tenants;
@@ -12,11 +14,12 @@ use node::Loggers;
 use node::Node;
 use node::NodeOptions;
 use rcgen::{CertificateParams, KeyPair};
+use service::Services;
 use web::client::{ClientRequest, ClientResponse, ask_over};
 use web::{Credentials, HeaderMap, Method, header};
 use wire::Str;
 
-use crate::services::embedded::Services;
+use super::SERVICES;
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      username=node password=\"of node\" user_node=\"of node\" \
@@ -32,6 +35,8 @@ const OF_USERS: [(&str, &str); 8] = [
     ("controller.quorum.bootstrap.servers", ""),
     ("controller.quorum.voters", "1@broker:9093"),
 ];
+const PLAINTEXT: (&str, &str) =
+    ("listener.security.protocol.map", "CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT");
 const LIMIT: std::time::Duration = std::time::Duration::from_secs(60);
 
 struct World {
@@ -43,6 +48,13 @@ struct World {
 
 /// A node with these settings, and what it serves over HTTP.
 async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> World {
+    let (config, node) = start_node(&env, more).await;
+    let services =
+        Services::start(SERVICES, &env, &config, &node, &Loggers::none()).await.expect("services");
+    World { env, node, services, tls }
+}
+
+async fn start_node(env: &Env, more: &[(&str, &str)]) -> (ServerConfig, Node) {
     let mut settings = StaticConfig::new();
     for (name, value) in [
         ("process.roles", "broker,controller"),
@@ -68,9 +80,7 @@ async fn start(env: Env, more: &[(&str, &str)], tls: Option<tls::Connector>) -> 
         data_threads: 1,
         loggers: Loggers::none(),
     };
-    let node = Node::start(&env, options).await.expect("the node starts");
-    let services = Services::start(&env, &config, &node, &Loggers::none()).await.expect("services");
-    World { env, node, services, tls }
+    (config, Node::start(env, options).await.expect("the node starts"))
 }
 
 impl World {

@@ -7,13 +7,13 @@ use client_core::{Admin, ClientConfig, Cluster, ScramChange, Security, UserLogin
 use env::{Env, Sim};
 use security::ScramHash;
 use serde_json::json;
+use service::LoggedIn;
 use web::{
     Answering, Body, BodyStream, Credentials, Handler, HeaderMap, Method, Request, Response,
 };
 use wire::Str;
 
 use super::{OF_USERS, allow, start};
-use crate::services::http_users::LoggedIn;
 
 const NODE: Option<&str> = Some("node:of node");
 const ALICE: Option<&str> = Some("alice:of alice");

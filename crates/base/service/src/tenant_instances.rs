@@ -12,7 +12,7 @@ use metadata::{Image, TenantState};
 use node::BrokerView;
 use parking_lot::Mutex;
 
-use crate::services::products::Running;
+use crate::Running;
 
 /// An instance without an internal topic is dropped after this time without a request.
 const IDLE_MAX: Duration = Duration::from_mins(10);
@@ -20,7 +20,7 @@ const IDLE_MAX: Duration = Duration::from_mins(10);
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A service that can run for a tenant.
-pub(crate) trait TenantService: Send + Sync + 'static {
+pub trait TenantService: Send + Sync + 'static {
     type Instance: Clone + Send + Sync;
     /// What it takes from the tenant's settings. The instance restarts when this changes.
     type Settings: PartialEq + Send + Sync;
@@ -59,7 +59,7 @@ struct Entry<S: TenantService> {
 /// Locked while its instance starts or stops, so that a tenant never has two.
 type Slot<S> = Arc<tokio::sync::Mutex<Option<Entry<S>>>>;
 
-pub(crate) struct TenantInstances<S: TenantService> {
+pub struct TenantInstances<S: TenantService> {
     env: Env,
     view: BrokerView,
     service: S,
@@ -69,12 +69,7 @@ pub(crate) struct TenantInstances<S: TenantService> {
 
 impl<S: TenantService> TenantInstances<S> {
     /// Follows the cluster's tenants until `running` stops.
-    pub(crate) fn start(
-        env: &Env,
-        view: &BrokerView,
-        service: S,
-        running: &mut Running,
-    ) -> Arc<Self> {
+    pub fn start(env: &Env, view: &BrokerView, service: S, running: &mut Running) -> Arc<Self> {
         let slots = Mutex::new(Some(BTreeMap::new()));
         let instances = Arc::new(Self { env: env.clone(), view: view.clone(), service, slots });
         let stopped = Arc::clone(&instances);
@@ -84,7 +79,7 @@ impl<S: TenantService> TenantInstances<S> {
     }
 
     /// Returns the instance of a tenant, for a request of one of its users.
-    pub(crate) async fn get(&self, tenant: &str) -> Result<S::Instance, String> {
+    pub async fn get(&self, tenant: &str) -> Result<S::Instance, String> {
         let slot = self.slot(tenant).ok_or("the node is shutting down")?;
         let mut slot = slot.lock().await;
         self.settle(tenant, &mut slot, true).await?;
@@ -93,7 +88,7 @@ impl<S: TenantService> TenantInstances<S> {
     }
 
     /// Returns an instance only if it exists: the request may come from anybody.
-    pub(crate) async fn existing(&self, tenant: &str) -> Option<S::Instance> {
+    pub async fn existing(&self, tenant: &str) -> Option<S::Instance> {
         let slot = self.with_slots(|slots| slots.get(tenant).cloned())??;
         slot.lock().await.as_ref().map(|entry| entry.instance.clone())
     }

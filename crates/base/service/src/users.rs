@@ -6,13 +6,13 @@ use client_core::{LoginError, Users};
 use web::{Answering, Body, BodyStream, Handler, Request, Response};
 
 /// Asks for a password or a token, and lets the user's own handler answer.
-pub(crate) struct LoggedIn<H> {
+pub struct LoggedIn<H> {
     users: Arc<Users<H>>,
     realm: Arc<str>,
 }
 
 impl<H: Handler + Clone> LoggedIn<H> {
-    pub(crate) fn new(users: Users<H>, realm: &str) -> Self {
+    pub fn new(users: Users<H>, realm: &str) -> Self {
         Self { users: Arc::new(users), realm: Arc::from(realm) }
     }
 }

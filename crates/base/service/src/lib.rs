@@ -1,0 +1,22 @@
+//! The contract for the services in a broker's process, and what hosts them.
+//!
+//! A service is a `system_topics::Declaration`, which says what it stores and does, and a [`Service`],
+//! which says how it starts. It reaches the broker's data only as a Kafka client.
+
+mod access;
+mod audit;
+mod contract;
+mod hosting;
+mod running;
+mod tenant_instances;
+mod users;
+
+pub use access::{Access, BEARER, own_client, requires_certificate};
+pub use contract::{Host, Service, start_error};
+pub use hosting::Services;
+pub use running::Running;
+pub use tenant_instances::{TenantInstances, TenantService};
+pub use users::LoggedIn;
+
+/// The realm of a node's HTTP Basic authentication.
+pub const REALM: &str = "ottla";

@@ -1,0 +1,154 @@
+//! The listeners and tasks of a service that has started.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use client_core::BoxFuture;
+use env::{Env, ListenOptions, Task};
+use node::http_address::resolve_any;
+use node::{StartError, settings};
+use web::{Guard, Handler, Limits, Options};
+
+use crate::Host;
+use crate::audit::{Audited, HttpAudit};
+
+/// Connections at a time: each producer and consumer may keep one.
+const CONNECTIONS_MAX: usize = 4_096;
+
+/// Dropping this closes the listeners and aborts the tasks.
+#[derive(Default)]
+pub struct Running {
+    pub addresses: Vec<SocketAddr>,
+    /// The same with `http` or `https` before them.
+    pub urls: Vec<String>,
+    /// The settings `ssl.*` for listeners with `https`.
+    tls: tls::Settings,
+    /// Made of them for the first such listener.
+    acceptor: Option<Arc<tls::Acceptor>>,
+    /// See [`Options::streaming`].
+    pub streaming: bool,
+    audit: HttpAudit,
+    tasks: Vec<Task<()>>,
+    on_stop: Vec<OnStop>,
+}
+
+type OnStop = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send + Sync>;
+
+impl Running {
+    /// Nothing yet; listeners with `https` will have keys and certificates as `tls` says.
+    pub fn with_tls(tls: tls::Settings) -> Self {
+        let mut running = Self::default();
+        running.tls = tls;
+        running
+    }
+
+    /// The same for a service of a node, with the node's certificate and audit log.
+    pub fn in_node(host: Host<'_>) -> Self {
+        let mut running = Self::with_tls(settings::ssl_settings(host.config, ""));
+        running.audit =
+            HttpAudit { service: host.service.declaration.name, log: host.identity.audit.clone() };
+        running
+    }
+
+    /// Listens where each of `listeners` says, which are values of `setting`.
+    pub async fn listen_at(
+        &mut self,
+        env: &Env,
+        (setting, listeners): (&str, &[String]),
+        (hosts, origins): (&[String], &[String]),
+        handler: &Arc<dyn Handler>,
+    ) -> Result<(), StartError> {
+        for listener in listeners {
+            let (address, is_tls) = resolve_any(env, setting, listener).await?;
+            let tls = if is_tls { Some(self.acceptor(env, setting)?) } else { None };
+            let streaming = self.streaming;
+            let options = |address| Options {
+                limits: Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() },
+                guard: Some(Guard::new(address, hosts, origins)),
+                tls,
+                streaming,
+            };
+            let listening = self.listen(env, address, options, handler).await;
+            listening.map_err(|error| StartError::Unsupported(format!("{setting}: {error}")))?;
+            let scheme = if is_tls { "https" } else { "http" };
+            self.urls.extend(self.addresses.last().map(|address| format!("{scheme}://{address}")));
+        }
+        Ok(())
+    }
+
+    /// The TLS of the `https` listeners, if there are any.
+    pub fn tls_in_use(&self) -> Option<Arc<tls::Acceptor>> {
+        self.acceptor.clone()
+    }
+
+    /// Has a task end with the listeners.
+    pub fn also(&mut self, task: Task<()>) {
+        self.tasks.push(task);
+    }
+
+    /// Adds to what [`stop`](Self::stop) does after the listeners are closed.
+    pub fn on_stop<F>(&mut self, finish: impl FnOnce() -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.on_stop.push(Box::new(|| Box::pin(finish())));
+    }
+
+    /// Closes the listeners, then lets the service finish its work.
+    pub async fn stop(mut self) {
+        let on_stop = std::mem::take(&mut self.on_stop);
+        drop(self);
+        for finish in on_stop {
+            finish().await;
+        }
+    }
+
+    /// Returns the TLS for a listener of `setting`.
+    pub fn acceptor(&mut self, env: &Env, setting: &str) -> Result<Arc<tls::Acceptor>, StartError> {
+        if let Some(acceptor) = &self.acceptor {
+            return Ok(Arc::clone(acceptor));
+        }
+        let acceptor = settings::acceptor(env, self.tls.clone(), setting)?;
+        self.acceptor = Some(Arc::clone(&acceptor));
+        Ok(acceptor)
+    }
+
+    async fn listen(
+        &mut self,
+        env: &Env,
+        address: SocketAddr,
+        options: impl FnOnce(SocketAddr) -> Options,
+        handler: &Arc<dyn Handler>,
+    ) -> Result<(), env::ListenError> {
+        let listen = ListenOptions { backlog: 1_024, ..ListenOptions::default() };
+        let port = env.network().bind(address, &listen)?;
+        let address = port.address();
+        let options = options(address);
+        let handler = Audited { audit: self.audit.clone(), handler: Arc::clone(handler) };
+        let (serving, handler) = (env.clone(), Arc::new(handler));
+        let (told, listening) = tokio::sync::oneshot::channel();
+        // It has to listen on the thread that serves.
+        self.tasks.push(env.spawn("http", async move {
+            let listener = match port.listen() {
+                Ok(listener) => listener,
+                Err(error) => {
+                    _ = told.send(Err(error));
+                    return;
+                }
+            };
+            _ = told.send(Ok(()));
+            web::serve(serving, listener, options, handler).await;
+        }));
+        if let Ok(result) = listening.await {
+            result?;
+        }
+        self.addresses.push(address);
+        Ok(())
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(Task::abort);
+    }
+}

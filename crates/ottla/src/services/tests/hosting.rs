@@ -1,0 +1,114 @@
+//! A toy service, written by the recipe "Add a service".
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use client_core::{Admin, ClientConfig, Cluster, StateTopic};
+use env::Sim;
+use node::{Loggers, StartError};
+use service::{Host, Running, Service, Services, own_client, start_error};
+use system_topics::{BROKER, DECLARATIONS, Declaration, REGISTRY, SystemTopic};
+use web::{Answering, Handler, Method, Request, Response};
+use wire::extension::report;
+
+use super::{LIMIT, PLAINTEXT, World, start_node};
+use crate::services::{SERVICES, schema_registry};
+
+const TOPIC: &str = "_ottla_visits";
+/// A test cannot add a setting, so the toy borrows one.
+const LISTENERS: &str = "rest.proxy.listeners";
+
+const VISITS: Declaration = Declaration {
+    topics: &[SystemTopic::new(TOPIC, "The number of requests")],
+    ..Declaration::stateless("visits", "Visit counter")
+};
+
+const SERVICE: Service = Service {
+    declaration: &VISITS,
+    listeners: Some(LISTENERS),
+    needs: &[&REGISTRY],
+    is_required: false,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+struct Counter(Arc<AtomicU64>);
+
+impl Handler for Counter {
+    fn answer(&self, _: Request) -> Answering {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Box::pin(async { Response::error(418, "counted") })
+    }
+}
+
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, listeners, view, .. } = host;
+    let count = Arc::new(AtomicU64::new(0));
+    let handler: Arc<dyn Handler> = Arc::new(Counter(Arc::clone(&count)));
+    running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
+    let text = move || count.load(Ordering::Relaxed).to_string();
+    let reported = text.clone();
+    view.add_report(report::SERVICES, move |_| vec![("visits.count".to_owned(), reported())]);
+
+    let client = own_client(env, config, addresses, "visits").await.map_err(start_error)?;
+    let topic = StateTopic::new(&Cluster::new(env, client), TOPIC.into());
+    let (env, registry) = (env.clone(), host.needed(&REGISTRY).addresses[0]);
+    running.on_stop(move || async move {
+        topic.ensure_compacted(1).await.unwrap();
+        topic.append("count".into(), Some(text().into()), LIMIT).await.unwrap();
+        env.network().connect(registry).await.expect("the registry stops later");
+    });
+    Ok(())
+}
+
+#[test]
+fn a_service_runs_within_the_life_of_those_that_it_needs() {
+    const LIST: &[Service] = &[SERVICE, schema_registry::SERVICE];
+    let sim = Sim::new(1);
+    let env = sim.node("broker").start();
+    sim.block_on(async {
+        let (config, node) = start_node(&env, &[PLAINTEXT]).await;
+        let services = Services::start(LIST, &env, &config, &node, &Loggers::none()).await.unwrap();
+        assert_eq!(Vec::from_iter(services.urls().map(|(it, _)| it.name)), ["visits", "schemas"]);
+        let cluster = Cluster::new(&env, ClientConfig::new("broker:9092", "test").unwrap());
+        let world = World { env, node, services, tls: None };
+        assert_eq!(world.ask(world.port("visits"), None, (Method::GET, "/"), "").await.0, 418);
+        let status = Admin::new(&cluster).report(1, report::SERVICES).await.unwrap();
+        assert_eq!(status, [("visits.count".into(), "1".into())]);
+        world.services.stop().await;
+        let stored = StateTopic::new(&cluster, TOPIC.into()).replay().next(1).await.unwrap();
+        assert_eq!(stored.unwrap()[0].value, Some("1".into()));
+    });
+}
+
+#[test]
+fn only_a_required_service_or_an_inconsistent_list_fails_the_node() {
+    const BROKEN: Service =
+        Service { needs: &[], start: |_, _| Box::pin(async { Err(start_error("no")) }), ..SERVICE };
+    const CASES: [(&[Service], Option<&str>); 5] = [
+        (&[BROKEN], None),
+        (&[Service { is_required: true, ..BROKEN }], Some("no")),
+        (&[Service { is_required: true, listeners: Some("amqp.listeners"), ..BROKEN }], None),
+        (&[SERVICE], Some("the needs of Visit counter are unlisted or form a cycle")),
+        (
+            &[Service { listeners: Some("typo"), ..BROKEN }],
+            Some("the listeners of Visit counter are not a list setting"),
+        ),
+    ];
+    let sim = Sim::new(1);
+    let env = sim.node("broker").start();
+    sim.block_on(async {
+        let (config, node) = start_node(&env, &[PLAINTEXT]).await;
+        for (list, expected) in CASES {
+            let started = Services::start(list, &env, &config, &node, &Loggers::none()).await;
+            assert_eq!(started.err().map(|error| error.to_string()).as_deref(), expected);
+        }
+    });
+}
+
+#[test]
+fn the_hosted_services_are_the_declared_ones() {
+    let hosted = SERVICES.iter().map(|it| it.declaration.name).chain([BROKER.name]);
+    let mut lists = [Vec::from_iter(hosted), DECLARATIONS.iter().map(|it| it.name).collect()];
+    lists.iter_mut().for_each(|names| names.sort_unstable());
+    assert_eq!(lists[0], lists[1]);
+}
