@@ -10,12 +10,15 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use node::StartError;
 use ottla::commands::completions::{self, CompletionArguments};
+#[cfg(feature = "connectors")]
 use ottla::commands::connector::{self, ConnectorArguments};
+#[cfg(feature = "connectors")]
 use ottla::commands::demo::{self, DemoArguments};
 use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
 use ottla::commands::recover_quorum::{self, RecoverArguments};
+use ottla::features;
 use ottla::launch::container;
 use ottla::launch::server_start;
 use ottla::launch::start::{self, StartArguments};
@@ -23,7 +26,9 @@ use ottla::services::console::{self, ConsoleArguments};
 use ottla::services::mcp::{self, McpArguments};
 use ottla::services::rest_proxy::{self, RestArguments};
 use ottla::services::schema_registry::{self, RegistryArguments};
+#[cfg(feature = "sql")]
 use ottla::services::sql::{self, SqlServerArguments};
+#[cfg(feature = "connectors")]
 use ottla::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 #[global_allocator]
@@ -72,15 +77,19 @@ Run `ottla --help` for all commands, or `ottla COMMAND --help` for one.
 #[derive(Debug, Subcommand)]
 enum Command {
     Start(StartArguments),
+    #[cfg(feature = "connectors")]
     Demo(DemoArguments),
     Doctor(DoctorArguments),
     RecoverQuorum(RecoverArguments),
     Registry(RegistryArguments),
     Rest(RestArguments),
+    #[cfg(feature = "sql")]
     KsqlServerStart(SqlServerArguments),
     Console(ConsoleArguments),
     Mcp(McpArguments),
+    #[cfg(feature = "sql")]
     Sql(sql_shell::Arguments),
+    #[cfg(feature = "connectors")]
     Connector(ConnectorArguments),
     InstallTools(InstallArguments),
     Completions(CompletionArguments),
@@ -100,30 +109,36 @@ fn tools() -> String {
 
 /// The names of all tools.
 fn all_tools() -> impl Iterator<Item = &'static str> {
-    kafka_tools::tools()
-        .chain([server_start::NAME, mirror_maker::NAME, sql_shell::TOOL_NAME])
-        .chain(connect_worker::NAMES)
-        .chain([connect_internal_topics::NAME])
+    kafka_tools::tools().chain([
+        server_start::NAME,
+        #[cfg(feature = "connectors")]
+        mirror_maker::NAME,
+        #[cfg(feature = "sql")]
+        sql_shell::TOOL_NAME,
+        #[cfg(feature = "connectors")]
+        connect_worker::NAMES[0],
+        #[cfg(feature = "connectors")]
+        connect_worker::NAMES[1],
+        #[cfg(feature = "connectors")]
+        connect_internal_topics::NAME,
+    ])
 }
 
 /// Runs a tool, if there is one of this name.
 fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
-    if name == server_start::NAME {
-        return Some(server_start::run(words));
-    }
-    if connect_worker::NAMES.contains(&name) {
-        return Some(connect_worker::run(name, words));
-    }
-    if name == connect_internal_topics::NAME {
-        return Some(connect_internal_topics::run(words));
-    }
-    if name == mirror_maker::NAME {
-        return Some(mirror_maker::run(words));
-    }
-    if name == sql_shell::TOOL_NAME {
-        return Some(sql_shell::run_tool(words));
-    }
-    kafka_tools::is_tool(name).then(|| kafka_tools::run(name, words))
+    Some(match name {
+        server_start::NAME => server_start::run(words),
+        #[cfg(feature = "connectors")]
+        _ if connect_worker::NAMES.contains(&name) => connect_worker::run(name, words),
+        #[cfg(feature = "connectors")]
+        connect_internal_topics::NAME => connect_internal_topics::run(words),
+        #[cfg(feature = "connectors")]
+        mirror_maker::NAME => mirror_maker::run(words),
+        #[cfg(feature = "sql")]
+        sql_shell::TOOL_NAME => sql_shell::run_tool(words),
+        _ if kafka_tools::is_tool(name) => kafka_tools::run(name, words),
+        _ => ended(Err(features::check_command(name).err()?)),
+    })
 }
 
 fn main() -> ExitCode {
@@ -149,17 +164,25 @@ fn main() -> ExitCode {
         let _ = std::io::stdout().write_all(FRONT_PAGE.as_bytes());
         return ExitCode::SUCCESS;
     };
+    run(command)
+}
+
+fn run(command: Command) -> ExitCode {
     match command {
         Command::Start(arguments) => ended(start::run(&arguments)),
+        #[cfg(feature = "connectors")]
         Command::Demo(arguments) => ended(demo::run(&arguments)),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::RecoverQuorum(arguments) => ended(recover_quorum::run(&arguments)),
         Command::Registry(arguments) => ended(schema_registry::run(&arguments)),
         Command::Rest(arguments) => ended(rest_proxy::run(&arguments)),
+        #[cfg(feature = "sql")]
         Command::KsqlServerStart(arguments) => ended(sql::run(&arguments)),
         Command::Console(arguments) => ended(console::run(&arguments)),
         Command::Mcp(arguments) => ended(mcp::run(&arguments)),
+        #[cfg(feature = "sql")]
         Command::Sql(arguments) => sql_shell::run(&arguments),
+        #[cfg(feature = "connectors")]
         Command::Connector(arguments) => connector::run(arguments),
         Command::InstallTools(arguments) => match install_tools::run(&arguments, all_tools()) {
             Ok(count) => {
@@ -210,9 +233,11 @@ fn run_container(path: &Path, words: &[String]) -> Result<(), StartError> {
     match () {
         () if schema_registry::is_asked_for() => schema_registry::run_container(),
         () if rest_proxy::is_asked_for() => rest_proxy::run_container(),
-        () if sql::is_asked_for() => sql::run_container(),
-        () if connect_worker::is_asked_for() => connect_worker::run_container(),
-        () => start::run_container(path, words),
+        #[cfg(feature = "sql")]
+        () if features::SQL.is_asked_for() => sql::run_container(),
+        #[cfg(feature = "connectors")]
+        () if features::CONNECTORS.is_asked_for() => connect_worker::run_container(),
+        () => features::check_container().and_then(|()| start::run_container(path, words)),
     }
 }
 

@@ -1,7 +1,9 @@
 //! Commands that need more than a Kafka client.
 
 pub mod completions;
+#[cfg(feature = "connectors")]
 pub mod connector;
+#[cfg(feature = "connectors")]
 pub mod demo;
 pub mod doctor;
 pub mod install_tools;

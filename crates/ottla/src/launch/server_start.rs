@@ -10,6 +10,7 @@ use std::process::{Command, ExitCode, Stdio};
 use clap::Arg;
 
 use crate::launch::start::{self, StartArguments};
+#[cfg(feature = "connectors")]
 use crate::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 /// The tool's name.
@@ -32,9 +33,12 @@ pub(crate) fn with_other_tools() -> Vec<clap::Command> {
                 .help("Override a property of the file."),
         ]);
     let mut all = kafka_tools::definitions();
-    all.extend([own, mirror_maker::definition()]);
-    all.extend(connect_worker::definitions());
-    all.push(connect_internal_topics::definition());
+    all.push(own);
+    #[cfg(feature = "connectors")]
+    {
+        all.extend([mirror_maker::definition(), connect_internal_topics::definition()]);
+        all.extend(connect_worker::definitions());
+    }
     all.sort_by(|a, b| a.get_name().cmp(b.get_name()));
     all
 }

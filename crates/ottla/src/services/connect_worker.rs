@@ -64,11 +64,6 @@ pub fn run(name: &str, words: &[String]) -> ExitCode {
     }
 }
 
-/// Tells whether the environment is that of a container with Kafka Connect.
-pub fn is_asked_for() -> bool {
-    std::env::var_os("CONNECT_BOOTSTRAP_SERVERS").is_some()
-}
-
 /// Runs the worker of a container, whose settings are `CONNECT_…`. There a port is nobody's until it
 /// is published.
 ///

@@ -3,36 +3,67 @@
 
 pub(crate) mod amqp;
 pub(crate) mod backups;
+#[cfg(feature = "connectors")]
 pub(crate) mod connect_beside;
+#[cfg(feature = "connectors")]
 pub mod connect_internal_topics;
+#[cfg(feature = "connectors")]
 pub(crate) mod connect_loggers;
+#[cfg(feature = "connectors")]
 pub(crate) mod connect_tenants;
+#[cfg(feature = "connectors")]
 pub(crate) mod connect_users;
+#[cfg(feature = "connectors")]
 pub mod connect_worker;
 pub mod console;
 mod eviction;
 pub mod mcp;
+#[cfg(feature = "connectors")]
 pub mod mirror_maker;
 pub(crate) mod mirrors;
 pub(crate) mod push;
 pub mod rest_proxy;
 pub mod schema_registry;
+#[cfg(feature = "sql")]
 pub mod sql;
+#[cfg(feature = "sql")]
 pub(crate) mod sql_authors;
+#[cfg(feature = "sql")]
 pub(crate) mod sql_tenants;
 mod standalone;
 #[cfg(test)]
+#[cfg(all(feature = "connectors", feature = "sql"))]
 mod tests;
 
 use service::Service;
+
+/// Stands in for a service that this build lacks. Its start fails, and names the feature.
+#[cfg(not(all(feature = "connectors", feature = "sql")))]
+macro_rules! left_out {
+    ($service:ident, $listeners:literal, $feature:ident) => {
+        Service {
+            declaration: &system_topics::$service,
+            listeners: Some($listeners),
+            needs: &[],
+            is_required: false,
+            start: |_, _| Box::pin(async { crate::features::$feature.require($listeners) }),
+        }
+    };
+}
 
 /// The services of a broker. The start line has their URLs in this order.
 pub(crate) const SERVICES: &[Service] = &[
     schema_registry::SERVICE,
     rest_proxy::SERVICE,
     console::SERVICE,
+    #[cfg(feature = "connectors")]
     connect_beside::SERVICE,
+    #[cfg(not(feature = "connectors"))]
+    left_out!(CONNECT, "connect.listeners", CONNECTORS),
+    #[cfg(feature = "sql")]
     sql::SERVICE,
+    #[cfg(not(feature = "sql"))]
+    left_out!(SQL, "ksql.listeners", SQL),
     amqp::SERVICE,
     eviction::SERVICE,
     push::SERVICE,

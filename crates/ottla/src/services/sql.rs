@@ -56,11 +56,6 @@ pub struct SqlServerArguments {
     pub queries_file: Option<String>,
 }
 
-/// Tells whether the environment is that of a container with ksqlDB's server.
-pub fn is_asked_for() -> bool {
-    std::env::var_os("KSQL_BOOTSTRAP_SERVERS").is_some()
-}
-
 /// Runs the server of a container. There a port is nobody's until it is published.
 ///
 /// # Errors
