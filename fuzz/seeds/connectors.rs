@@ -7,7 +7,8 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
     let folder = root.join("corpus/connector_protocols");
     fs::create_dir_all(&folder)?;
-    let messages = fs::read_to_string(root.join("../crates/connect/connectors/syslog/src/messages.txt"))?;
+    let messages =
+        fs::read_to_string(root.join("../crates/connect/connectors/syslog/src/messages.txt"))?;
     for (at, line) in messages.lines().filter(|line| line.contains('<')).enumerate() {
         fs::write(folder.join(format!("seed-syslog-{at}")), format!("\0{line}\n"))?;
     }

@@ -66,7 +66,8 @@ pub(crate) fn crates() -> Result<Vec<Crate>, Box<dyn Error>> {
     let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
     let metadata: Value = serde_json::from_str(&metadata)?;
     let root = Path::new(metadata["workspace_root"].as_str().unwrap_or_default());
-    let mut crates: Vec<Crate> = list(&metadata["packages"]).map(|it| read_crate(it, root)).collect();
+    let mut crates: Vec<Crate> =
+        list(&metadata["packages"]).map(|it| read_crate(it, root)).collect();
     crates.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(crates)
 }

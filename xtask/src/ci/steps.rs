@@ -157,6 +157,8 @@ pub(super) const STEPS: &[Step] = &[
         "clippy-fuzz",
         "clippy --quiet --manifest-path fuzz/Cargo.toml -- -D warnings",
     ).takes(3),
+    // Every other step has the simulator, which the release build lacks.
+    cargo(Tier::Default, "clippy-env", "clippy --quiet --package ottla-env -- -D warnings"),
     cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").takes(22),
     // From here on, steps use the binary that the tests built.
     xtask(Tier::Quick, "reference", "docs --check"),
@@ -191,6 +193,8 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim-canaries", "sim --canaries").takes(20).tests("sim xtask/src/sim"),
     suite("clients-live", "broker/test_clients.py -k live", "node").takes(12),
     suite("clients-4.3", "broker/test_clients.py -k live", "node").takes(12).with_previous_kafka(),
+    cargo(Tier::Full, "clippy-release", "clippy --quiet --package ottla -- -D warnings").tests("ottla").takes(6),
+    suite("small-build", "broker/test_small_build.py", "service crates/ottla/").takes(4),
     suite("guide", "broker/test_guide.py", "node docs/guide/clients.md").takes(3),
     suite("tools", "broker/test_tools.py", "kafka-tools crates/ottla/tests/tools/").takes(11),
     suite("tools-4.3", "broker/test_tools.py -k storage_files", "kafka-tools").with_previous_kafka(),

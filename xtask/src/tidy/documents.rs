@@ -52,7 +52,10 @@ mod tests {
 
     #[test]
     fn paths_are_told_from_other_code() {
-        assert_eq!(named_paths("see `crates/base/wire/messages` and `a/b`"), ["crates/base/wire/messages"]);
+        assert_eq!(
+            named_paths("see `crates/base/wire/messages` and `a/b`"),
+            ["crates/base/wire/messages"]
+        );
         assert_eq!(named_paths("[`a.md`](docs/a.md) and `b.md`"), ["b.md"]);
         assert_eq!(named_paths("`layers.txt`, `crates/<name>`, `fuzz/corpus/x`"), ["layers.txt"]);
         assert!(named_paths("`server.properties` `.md` `docs/*.md`").is_empty());

@@ -362,7 +362,7 @@ impl Env {
     }
 
     /// Waits for a request to end the process: SIGTERM, SIGINT, or the simulation's
-    /// [`terminate`](crate::SimNode::terminate). Before the first call these signals kill the
+    /// `SimNode::terminate`. Before the first call these signals kill the
     /// process at once, as usual.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use std::panic::resume_unwind;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use tokio::task::{AbortHandle, JoinError, JoinHandle};
+use tokio::task::{JoinError, JoinHandle};
 
 /// A running task. Await it to get its result. Dropping the handle does not stop the task.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl<T> Task<T> {
     }
 
     #[cfg(feature = "sim")]
-    pub(crate) fn abort_handle(&self) -> AbortHandle {
+    pub(crate) fn abort_handle(&self) -> tokio::task::AbortHandle {
         self.handle.abort_handle()
     }
 }

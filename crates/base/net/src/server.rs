@@ -13,7 +13,7 @@ use crate::log_gate::LogGate;
 use crate::memory::{ReplyMemory, RequestMemory};
 use crate::open_connections::Shard;
 use crate::times::RequestTimes;
-use crate::unauthenticated::Strangers;
+use crate::unauthenticated::Unauthenticated;
 use crate::{Counts, Handler, Limits, ListenerLimits, ListenerSpec, SecurityProtocol, StartError};
 
 /// What all connections of a server share.
@@ -28,7 +28,7 @@ pub(crate) struct Shared {
     pub(crate) admission: Arc<Admission>,
     pub(crate) requests: Arc<RequestMemory>,
     pub(crate) replies: ReplyMemory,
-    pub(crate) strangers: Strangers,
+    pub(crate) strangers: Unauthenticated,
     /// Notified when the memory of either kind is exceeded.
     pub(crate) short_of_memory: Arc<Notify>,
     pub(crate) gate: LogGate,
@@ -334,7 +334,7 @@ impl BoundServer {
             admission,
             requests: Arc::new(requests),
             replies: ReplyMemory::new(limits.replies_memory_bytes, Arc::clone(&short)),
-            strangers: Strangers::default(),
+            strangers: Unauthenticated::default(),
             short_of_memory: short,
             gate: LogGate::default(),
             refused: Arc::default(),

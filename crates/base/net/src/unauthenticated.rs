@@ -11,16 +11,16 @@ use crate::open_connections::Member;
 
 /// Unauthenticated connections by ID, and so oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct Strangers(Mutex<BTreeMap<u64, Arc<Member>>>);
+pub(crate) struct Unauthenticated(Mutex<BTreeMap<u64, Arc<Member>>>);
 
 /// Counts a connection as unauthenticated until dropped.
 #[derive(Debug)]
 pub(crate) struct Slot<'a> {
-    strangers: &'a Strangers,
+    strangers: &'a Unauthenticated,
     id: u64,
 }
 
-impl Strangers {
+impl Unauthenticated {
     /// Adds a connection. If there are more than `max`, closes the oldest and returns true.
     pub(crate) fn enter(&self, id: u64, member: &Arc<Member>, max: usize) -> (Slot<'_>, bool) {
         let mut waiting = self.lock();

@@ -68,12 +68,15 @@ impl Names {
         is_compacted: bool,
         partitions: usize,
     ) -> Option<&'static SystemTopic> {
-        // Kafka Connect creates its config topic so, and Apache Kafka's workers accept no other.
-        let may_be_configs = is_compacted && partitions == 1 && is_usual(name, "config");
+        // Workers create a config topic with this shape, but Ottla's also accept an existing one with another.
+        let has_shape = is_compacted && partitions == 1;
+        let has_word = |words: [&str; 2]| name.split(['-', '_', '.']).any(|it| words.contains(&it));
+        let has_words = has_word(["connect", "mm2"]) && has_word(["config", "configs"]);
+        let may_be_configs = is_usual(name, "config") && (has_shape || has_words);
         // A tenant's own servers and MirrorMaker put a prefix before the default names.
         let is_commands = |at: usize| find(&name[at..]).is_some_and(|row| row.name == SQL_COMMANDS);
         match self.known(name) {
-            None if may_be_configs || name.ends_with(CONNECT_CONFIGS) => find(CONNECT_CONFIGS),
+            None if may_be_configs => find(CONNECT_CONFIGS),
             None if name.find(SQL_PREFIX).is_some_and(is_commands) => find(SQL_COMMANDS),
             known => known,
         }
@@ -139,7 +142,8 @@ mod tests {
         for (name, is_compacted, partitions, holds_secrets) in [
             ("pipelines", true, 1, true),
             ("mm2-configs.a.internal", true, 1, true),
-            ("connect-cluster-configs", true, 1, true),
+            ("connect-cluster-configs", false, 3, true),
+            ("kafkaconnect-configs", true, 1, true),
             ("docker-connect-configs", false, 1, true),
             ("acme._confluent-ksql-x_command_topic", false, 1, true),
             ("device-connection-config", false, 1, false),

@@ -29,6 +29,7 @@ pub const BROKER: Declaration = Declaration {
         },
     ],
     group_settings: &["queue.*", "errors.deadletterqueue.*"],
+    effects: Some("Expires the records of queues, and writes to tiered storage"),
     tenants: Tenants::Shared,
     ..Declaration::stateless("broker", "Broker")
 };
@@ -163,6 +164,7 @@ pub const MIRROR_LINKS: &str = "_ottla_mirrors";
 
 pub const MIRROR: Declaration = Declaration {
     topics: &[SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")],
+    effects: Some("Copies another cluster"),
     ..Declaration::stateless("mirror", "Mirror links")
 };
 

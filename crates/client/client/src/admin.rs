@@ -14,6 +14,10 @@ use crate::offsets::{self, Offsets, TopicPartition};
 #[derive(Debug, Clone)]
 pub struct Admin(client_core::Admin);
 
+// These traits are part of the API, and the locks inside do not implement them.
+impl std::panic::UnwindSafe for Admin {}
+impl std::panic::RefUnwindSafe for Admin {}
+
 /// A topic to create. What is not set has the broker's default.
 #[derive(Debug, Clone)]
 pub struct NewTopic(client_core::NewTopic);

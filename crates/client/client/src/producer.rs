@@ -14,6 +14,10 @@ use crate::record::ProducerRecord;
 /// Dropping it gives up the records that still wait: call [`close`](Self::close).
 pub struct Producer(client_core::Producer);
 
+// These traits are part of the API, and the locks inside do not implement them.
+impl std::panic::UnwindSafe for Producer {}
+impl std::panic::RefUnwindSafe for Producer {}
+
 /// Where a record was stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]

@@ -145,8 +145,7 @@ impl coordinator::Shard for Shard {
             Request::TxnCommitOffsets(request) => txn_commit(state, request.0, &mut ctx),
             Request::DeleteOffsets(request) => delete_offsets(state, request, &mut ctx),
             Request::FetchOffsets(request) => {
-                let is_allowed = state.validate_fetch(&request);
-                let topics = is_allowed.map(|()| state.fetch_offsets(&request));
+                let topics = state.validate_fetch(&request).map(|()| state.fetch_offsets(&request));
                 let topics = Response::FetchOffsets(topics);
                 if request.require_stable {
                     ctx.out.answer_committed(topics)

@@ -53,6 +53,7 @@ macro_rules! left_out {
 
 /// The services of a broker. The start line has their URLs in this order.
 pub(crate) const SERVICES: &[Service] = &[
+    eviction::SERVICE,
     schema_registry::SERVICE,
     rest_proxy::SERVICE,
     console::SERVICE,
@@ -65,8 +66,7 @@ pub(crate) const SERVICES: &[Service] = &[
     #[cfg(not(feature = "sql"))]
     left_out!(SQL, "ksql.listeners", SQL),
     amqp::SERVICE,
-    eviction::SERVICE,
+    backups::SERVICE,
     push::SERVICE,
     mirrors::SERVICE,
-    backups::SERVICE,
 ];

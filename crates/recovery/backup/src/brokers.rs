@@ -1,14 +1,12 @@
 //! What the operations ask of a cluster: its layout, offsets, and Ottla's extensions.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{Admin, BoxFuture, Cluster, ClusterSnapshot, Partitions, check};
+use client_core::{Admin, BoxFuture, Cluster, ClusterSnapshot, Partitions};
 use env::{Backoff, Env};
 use wire::extension::{Extension, ExtensionRequest};
 use wire::messages::AlterReplicaLogDirsRequest;
-use wire::messages::metadata_response::MetadataResponsePartition;
-use wire::{ErrorCode, Str, TaggedFields, Uuid};
+use wire::{Str, TaggedFields};
 
 use crate::Error;
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{Admin, Cluster, ClusterSnapshot, Partitions};
-use wire::messages::metadata_response::MetadataResponsePartition;
-use wire::{Str, Uuid};
+use client_core::{Admin, Cluster, ClusterSnapshot};
+use wire::Str;
 
 use crate::Error;
 use crate::error::During as _;

@@ -1,7 +1,7 @@
 //! The hash by which a registry knows a schema wherever it is registered.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{self, Write};
+use std::fmt;
 
 use md5::{Digest, Md5};
 

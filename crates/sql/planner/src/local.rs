@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use sql_syntax::{Query, SelectItem, SourceKind};
 use sql_types::{SqlType, Value};
 use streams_core::{
@@ -99,10 +99,6 @@ impl Results {
     }
 }
 
-fn lock(results: &Mutex<Results>) -> MutexGuard<'_, Results> {
-    results.lock()
-}
-
 impl LocalPlan {
     pub(crate) fn new(
         context: &Context<'_>,
@@ -176,7 +172,7 @@ impl LocalPlan {
             self.is_whole,
             move |key: Option<&Key>, row: Option<&Row>| {
                 if let Some(key) = key.filter(|_| keeps_last_rows) {
-                    return lock(&results).update_group(key, row);
+                    return results.lock().update_group(key, row);
                 }
                 let row = match (row, &tombstone) {
                     (Some(row), _) => ResultRow { values: row.clone(), tombstone: false },
@@ -185,7 +181,7 @@ impl LocalPlan {
                     }
                     (None, None) => return,
                 };
-                lock(&results).rows.push(row);
+                results.lock().rows.push(row);
             },
         )
     }
@@ -293,7 +289,7 @@ impl LocalQuery {
         let result = self.driver.pipe_from(&record.topic, record.partition, raw);
         result.map_err(|error| self.failure(error))?;
         self.drain(out);
-        if self.driver.state_bytes() + lock(&self.results).group_bytes > self.state_bytes_max {
+        if self.driver.state_bytes() + self.results.lock().group_bytes > self.state_bytes_max {
             return Err(RunError(format!(
                 "The state of the query exceeds {} ({} bytes). Use CREATE TABLE AS SELECT or CREATE STREAM AS \
                  SELECT, which keep their state on disk.",
@@ -339,7 +335,7 @@ impl LocalQuery {
                 "None of the {skipped} records could be read. Check the stream's formats and columns. The first error: {first}"
             )));
         }
-        let groups = std::mem::take(&mut *lock(&self.results)).groups;
+        let groups = std::mem::take(&mut *self.results.lock()).groups;
         groups.into_iter().flatten().for_each(|row| self.merger.push(row, out));
         self.merger.finish(out);
         Ok(())
@@ -350,6 +346,6 @@ impl LocalQuery {
     }
 
     fn drain(&mut self, out: &mut Vec<ResultRow>) {
-        lock(&self.results).rows.drain(..).for_each(|row| self.merger.push_row(row, out));
+        self.results.lock().rows.drain(..).for_each(|row| self.merger.push_row(row, out));
     }
 }

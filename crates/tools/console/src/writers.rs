@@ -10,8 +10,6 @@ use env::Instant;
 use tokio::sync::Mutex;
 use wire::Str;
 use wire::extension::report::WRITERS;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 /// An answer of this age will do.
 const AGE_MAX: Duration = Duration::from_millis(900);

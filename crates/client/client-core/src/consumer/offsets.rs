@@ -10,7 +10,6 @@ use wire::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use wire::messages::{ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest};
-use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{ApiKey, ErrorCode, Str};
 
 use super::config::Isolation;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::JsonObject;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -201,13 +201,13 @@ impl ConfigStore {
         let applied = Arc::clone(&state);
         let (sender, changed) = watch::channel(());
         let log = open(Box::new(move |entry| {
-            lock(&applied).apply(&entry);
+            applied.lock().apply(&entry);
             sender.send_replace(());
         }))
         .await?;
         // What was asked for before this worker started is done, or nobody waits for it any more.
         {
-            let mut state = lock(&state);
+            let mut state = state.lock();
             state.restarts.clear();
             state.levels.clear();
         }
@@ -215,7 +215,7 @@ impl ConfigStore {
     }
 
     pub(crate) fn state(&self) -> ConfigState {
-        lock(&self.state).clone()
+        self.state.lock().clone()
     }
 
     /// Hears of each change.
@@ -271,7 +271,7 @@ impl ConfigStore {
 
     /// Returns the restarts that were asked for since the last call.
     pub(crate) fn take_restarts(&self) -> Vec<(String, Restart)> {
-        std::mem::take(&mut lock(&self.state).restarts)
+        std::mem::take(&mut self.state.lock().restarts)
     }
 
     /// Tells all workers to restart a connector.
@@ -297,7 +297,7 @@ impl ConfigStore {
 
     /// Returns the levels of loggers that were asked for since the last call.
     pub(crate) fn take_levels(&self) -> Vec<(String, String)> {
-        std::mem::take(&mut lock(&self.state).levels)
+        std::mem::take(&mut self.state.lock().levels)
     }
 
     /// Tells all workers to change the level of a logger.
@@ -325,8 +325,4 @@ fn target_record(name: &str, target: Target) -> (Bytes, Option<Bytes>) {
     let state = if target == Target::Started { target } else { Target::Paused };
     let value = json(&TargetState { state, newer: Some(target) });
     (format!("target-state-{name}").into(), Some(value))
-}
-
-fn lock(state: &Mutex<ConfigState>) -> MutexGuard<'_, ConfigState> {
-    state.lock()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{Apply, Entry, Log, TaskId};
@@ -73,27 +73,27 @@ impl StatusStore {
     {
         let table = Arc::new(Mutex::new(Table::default()));
         let applied = Arc::clone(&table);
-        let log = open(Box::new(move |entry| lock(&applied).apply(&entry))).await?;
+        let log = open(Box::new(move |entry| applied.lock().apply(&entry))).await?;
         Ok(StatusStore { table, log: Arc::new(log) })
     }
 
     pub(crate) fn connector(&self, name: &str) -> Option<Status> {
-        lock(&self.table).connectors.get(name).cloned()
+        self.table.lock().connectors.get(name).cloned()
     }
 
     pub(crate) fn task(&self, id: &TaskId) -> Option<Status> {
-        lock(&self.table).tasks.get(id).cloned()
+        self.table.lock().tasks.get(id).cloned()
     }
 
     /// The states of a connector's tasks, in order.
     pub(crate) fn tasks(&self, connector: &str) -> Vec<(u32, Status)> {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         let tasks = table.tasks.iter().filter(|(id, _)| id.connector == connector);
         tasks.map(|(id, status)| (id.task, status.clone())).collect()
     }
 
     pub(crate) fn topics(&self, connector: &str) -> Vec<String> {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         table.topics.get(connector).into_iter().flatten().cloned().collect()
     }
 
@@ -112,7 +112,7 @@ impl StatusStore {
         topic: &str,
         now: i64,
     ) -> Result<(), ApiError> {
-        if lock(&self.table).topics.get(&id.connector).is_some_and(|all| all.contains(topic)) {
+        if self.table.lock().topics.get(&id.connector).is_some_and(|all| all.contains(topic)) {
             return Ok(());
         }
         let topic = TopicUse {
@@ -210,8 +210,4 @@ fn topic_key(topic: &str, connector: &str) -> String {
 /// Such a struct always has a form in JSON.
 pub(super) fn json(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).unwrap_or_default().into()
-}
-
-fn lock(table: &Mutex<Table>) -> MutexGuard<'_, Table> {
-    table.lock()
 }

@@ -118,7 +118,7 @@ impl<M: AsRef<Table>> Window<M> {
         let mut random = [0; 8];
         env.random().fill(&mut random);
         Window {
-            name: hex::encode(&random),
+            name: hex::encode(random),
             is_open: false,
             mapped: Arc::new(mapped),
             rows: Vec::new(),

@@ -127,7 +127,7 @@ impl Hash {
             serialize(text, &mut input)
         }
         let mut hash = match self.algorithm {
-            Algorithm::Md5 => hex::encode(&Md5::digest(&input)),
+            Algorithm::Md5 => hex::encode(Md5::digest(&input)),
             Algorithm::Sha(algorithm) => hex::encode(digest::digest(algorithm, &input).as_ref()),
         };
         hash.truncate(self.length);

@@ -254,6 +254,6 @@ pub(crate) fn new_id(env: &Env) -> String {
     id[..6].copy_from_slice(&now.to_be_bytes()[2..]);
     id[6] = id[6] & 0x0f | 0x70;
     id[8] = id[8] & 0x3f | 0x80;
-    let text = hex::encode(&id);
+    let text = hex::encode(id);
     [&text[..8], &text[8..12], &text[12..16], &text[16..20], &text[20..]].join("-")
 }

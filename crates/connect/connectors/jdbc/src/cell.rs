@@ -187,7 +187,7 @@ fn of_geometry(geometry: &Geometry, class: &ColumnClass, dialect: Dialect) -> Re
             Cell::Bytes(geometry.mysql_bytes().into())
         }
         (ColumnClass::Bytes, _) => Cell::Bytes(geometry.extended_wkb().into()),
-        _ => Cell::Text(hex::encode(&geometry.extended_wkb()).into()),
+        _ => Cell::Text(hex::encode(geometry.extended_wkb()).into()),
     })
 }
 

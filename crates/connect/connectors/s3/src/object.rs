@@ -205,7 +205,7 @@ impl Object {
         let (name, body) = (&self.name, &self.unsent);
         let mode = match head {
             Head::Found { e_tag: Some(tag), .. }
-                if tag.trim_matches('"') == hex::encode(&Md5::digest(body)) =>
+                if tag.trim_matches('"') == hex::encode(Md5::digest(body)) =>
             {
                 return Ok(());
             }
@@ -296,5 +296,5 @@ fn tag_of_parts(parts: &[PartId]) -> String {
         let bytes = digits.chunks_exact(2).map(|pair| digit(pair[0]) << 4 | digit(pair[1]));
         hash.update(bytes.collect::<Vec<u8>>());
     }
-    format!("{}-{}", hex::encode(&hash.finalize()), parts.len())
+    format!("{}-{}", hex::encode(hash.finalize()), parts.len())
 }

@@ -80,6 +80,11 @@ pub(crate) fn report(request: &Request, resource: &DescribeConfigsResource) -> O
     if !row.is_open_to_tenants && request.access.tenant().is_some() {
         return None;
     }
+    // The caller rejects a request for another broker, which must not start a count of writers.
+    if kind == ResourceType::Broker && resource.resource_name.parse() != Ok(request.broker.node_id)
+    {
+        return Some(Entries::new());
+    }
     let mut entries = (row.entries)(request, &resource.resource_name, argument)?;
     entries.extend(request.broker.services.report(key, &resource.resource_name));
     Some(entries)

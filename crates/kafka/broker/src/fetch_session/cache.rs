@@ -10,7 +10,7 @@ use wire::ErrorCode;
 
 use super::{
     Answer, FINAL_EPOCH, FetchAsk, FetchContext, FetchKey, INITIAL_EPOCH, Interest, NO_SESSION,
-    Session, lock,
+    Session,
 };
 
 /// Any new session may evict a session that has been idle for this many milliseconds.
@@ -110,7 +110,7 @@ impl FetchSessions {
         let id = ask.session_id;
         let slot = slots.by_id.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let shared = Arc::clone(&slot.session);
-        let mut session = lock(&shared);
+        let mut session = shared.lock();
         if session.epoch() != ask.session_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }

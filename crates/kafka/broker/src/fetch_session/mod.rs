@@ -70,7 +70,7 @@ impl FetchContext {
     pub(crate) fn interests(&self) -> Vec<(FetchKey, Interest)> {
         match self {
             Self::Sessionless { interests } | Self::Full { interests, .. } => interests.clone(),
-            Self::Incremental { session, .. } => lock(session).interests(),
+            Self::Incremental { session, .. } => session.lock().interests(),
         }
     }
 
@@ -79,7 +79,7 @@ impl FetchContext {
     pub(crate) fn changes(&self) -> Option<Arc<Changes>> {
         match self {
             Self::Sessionless { .. } | Self::Full { .. } => None,
-            Self::Incremental { session, .. } => lock(session).changes(),
+            Self::Incremental { session, .. } => session.lock().changes(),
         }
     }
 
@@ -89,7 +89,7 @@ impl FetchContext {
         partitions: impl Iterator<Item = (&'a FetchKey, Option<&'a Arc<Partition>>)>,
     ) {
         if let Self::Incremental { session, .. } = self {
-            let mut session = lock(session);
+            let mut session = session.lock();
             partitions.for_each(|(key, partition)| session.watch(key, partition));
         }
     }
@@ -99,7 +99,7 @@ impl FetchContext {
         match self {
             Self::Sessionless { .. } | Self::Full { .. } => Ok(NO_SESSION),
             Self::Incremental { session, epoch } => {
-                let session = lock(session);
+                let session = session.lock();
                 if session.epoch() == *epoch {
                     Ok(session.id())
                 } else {
@@ -127,7 +127,7 @@ impl FetchContext {
                 Ok((id, vec![true; answers.len()]))
             }
             Self::Incremental { session, epoch } => {
-                let mut session = lock(session);
+                let mut session = session.lock();
                 if session.epoch() != *epoch {
                     return Err(ErrorCode::InvalidFetchSessionEpoch);
                 }
@@ -135,11 +135,6 @@ impl FetchContext {
             }
         }
     }
-}
-
-/// Locks a session. A session stays valid if a thread that holds it panics.
-fn lock(session: &Mutex<Session>) -> parking_lot::MutexGuard<'_, Session> {
-    session.lock()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use records::BatchView;
 
 use crate::segment::Segment;
@@ -24,7 +24,7 @@ pub(crate) struct Rot(OnceLock<Box<Mutex<Vec<Stretch>>>>);
 impl Rot {
     /// The first stretch that ends above `position`.
     pub(crate) fn from(&self, position: u32) -> Option<Stretch> {
-        let known = lock(self.0.get()?);
+        let known = self.0.get()?.lock();
         known.iter().find(|stretch| stretch.end > position).copied()
     }
 
@@ -34,19 +34,19 @@ impl Rot {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.get().is_none_or(|known| lock(known).is_empty())
+        self.0.get().is_none_or(|known| known.lock().is_empty())
     }
 
     /// A stretch is again what was written.
     pub(crate) fn remove(&self, mended: Stretch) {
         if let Some(known) = self.0.get() {
-            lock(known).retain(|stretch| *stretch != mended);
+            known.lock().retain(|stretch| *stretch != mended);
         }
     }
 
     /// Takes note of a stretch; whether it was not known.
     fn add(&self, stretch: Stretch) -> bool {
-        let mut known = lock(self.0.get_or_init(Box::default));
+        let mut known = self.0.get_or_init(Box::default).lock();
         let is_new = !known.contains(&stretch);
         if is_new {
             known.push(stretch);
@@ -59,16 +59,12 @@ impl Rot {
 impl Clone for Rot {
     fn clone(&self) -> Self {
         let copy = Self::default();
-        let known = self.0.get().map(|known| lock(known).clone());
+        let known = self.0.get().map(|known| known.lock().clone());
         known.into_iter().flatten().for_each(|stretch| {
             copy.add(stretch);
         });
         copy
     }
-}
-
-fn lock(known: &Mutex<Vec<Stretch>>) -> MutexGuard<'_, Vec<Stretch>> {
-    known.lock()
 }
 
 /// A batch that was found to be rotten.

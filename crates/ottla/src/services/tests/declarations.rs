@@ -174,6 +174,41 @@ fn a_backup_protects_secrets_and_restores_all_state_that_is_not_local() {
             assert_eq!(has_offset, is_copied, "the offset of {name}");
         }
         assert!(new.has_group_settings().await);
+        let secrets = Vec::from_iter(cases().into_iter().filter(|it| it.row.holds_secrets));
+        for name in [
+            "_ottla_schema_exporters",
+            "_ottla_alerts",
+            "cipot.egarots.gifnoc.tcennoc",
+            "_connect-configs.tenant.acme",
+            "_confluent-ksql-x_command_topic",
+            "_sql-commands.tenant.acme",
+        ] {
+            assert!(secrets.iter().any(|case| case.name == name), "{name} must stay a secret");
+        }
+    });
+}
+
+#[test]
+fn schemas_follow_a_new_registrys_tombstones_and_survive_a_restore_to_an_earlier_time() {
+    let sim = Sim::new(1);
+    sim.block_on(async {
+        let (old, new) = (Site::start(&sim, "old", &[]).await, Site::start(&sim, "new", &[]).await);
+        let at_ms = old.env.clock().wall_ms();
+        old.env.sleep(Duration::from_secs(1)).await;
+        old.fill().await;
+        let (store, progress) = (SimStore::new().store(&old.env), Progress::default());
+        backup::create(&old.cluster, &store, &CreateOptions::default(), &progress).await.unwrap();
+        let schemas = ["_schemas", "_schemas.tenant.acme"];
+        for name in schemas {
+            let topic = StateTopic::new(&new.cluster, name.into());
+            topic.ensure_compacted(1).await.unwrap();
+            topic.append("noop".into(), None, LIMIT).await.unwrap();
+        }
+        let options = RestoreOptions { at_ms: Some(at_ms), ..RestoreOptions::default() };
+        Plan::new(&new.cluster, &store, &options).await.unwrap().execute(&progress).await.unwrap();
+        for case in cases() {
+            assert_eq!(new.has(&case).await, schemas.contains(&&*case.name), "{}", case.name);
+        }
     });
 }
 
@@ -224,7 +259,8 @@ fn a_tenants_topics_have_its_key_and_are_deleted_with_it() {
             let key = site.setting(client_core::TOPIC_RESOURCE, name, "encryption.key").await;
             assert_eq!(key.as_deref(), Some(expected), "{name}");
             let segment = site.env.files().read(format!("/data/{name}-0/{:020}.log", 0)).unwrap();
-            assert!(site.has(&case).await && !case.is_in(&segment), "{name}");
+            assert!(site.has(&case).await && segment.len() > case.value().len(), "{name}");
+            assert!(!case.is_in(&segment), "{name}");
         }
         site.ottla("tenant delete acme --with-topics").await;
         for case in cases() {

@@ -80,7 +80,7 @@ async fn start_node(env: &Env, more: &[(&str, &str)]) -> (ServerConfig, Node) {
         data_threads: 1,
         loggers: Loggers::none(),
     };
-    (config, Node::start(env, options).await.expect("the node starts"))
+    (config, Box::pin(Node::start(env, options)).await.expect("the node starts"))
 }
 
 impl World {

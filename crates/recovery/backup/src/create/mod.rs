@@ -161,7 +161,8 @@ async fn describe(
     for (name, settings) in TopicSettings::of(cluster, &names).await? {
         let Some(layout) = cut.layout.topics.get(&name) else { continue };
         let policy = settings.get("cleanup.policy");
-        let row = system.classify(&name, policy.contains("compact"), layout.partitions.len());
+        let (is_compacted, expires) = (policy.contains("compact"), policy.contains("delete"));
+        let row = system.classify(&name, is_compacted, layout.partitions.len());
         let is_secret = row.is_some_and(|row| row.holds_secrets)
             || options.secret_topics.iter().any(|it| **it == *name);
         if gate::mark_of(&settings).is_some() {
@@ -177,12 +178,8 @@ async fn describe(
                 // A reassignment adds replicas for a while.
                 replication_factor: replicas.min().unwrap_or(1),
                 configs: settings.own(true),
-                is_compacted: policy.contains("compact"),
-                retention_ms: if policy.contains("delete") {
-                    settings.number("retention.ms")
-                } else {
-                    -1
-                },
+                is_compacted,
+                retention_ms: if expires { settings.number("retention.ms") } else { -1 },
                 delete_retention_ms: settings.number("delete.retention.ms"),
                 is_secret,
                 data_key: None,

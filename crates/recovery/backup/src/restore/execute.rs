@@ -4,7 +4,6 @@ use bytes::Bytes;
 use client_core::{Admin, BoxFuture, ClusterSnapshot, NewTopic};
 use futures_util::{StreamExt as _, stream};
 use records::EndTxnMarker;
-use system_topics::Names;
 use wire::Str;
 use wire::offset_spec::LATEST;
 
@@ -59,7 +58,12 @@ impl Plan {
     async fn attempt(&self, progress: &Progress) -> Result<Vec<String>, Error> {
         self.check()?;
         let (cluster, mut warnings) = (&self.cluster, Vec::new());
-        let names = if self.is_whole { topics::names(cluster).await? } else { Names::default() };
+        let names = if self.is_whole {
+            retrying(cluster.env(), &|| Box::pin(topics::names(cluster))).await?
+        } else {
+            // A restore of single topics needs no permission to describe the brokers.
+            topics::names(cluster).await.unwrap_or_default()
+        };
         // Access rules come before the records that they protect.
         if self.is_whole {
             // Without their tenants, users would be users of the whole cluster.
@@ -76,10 +80,12 @@ impl Plan {
         progress.begin(data.iter().chain(&services).map(|topic| topic.bytes).sum());
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
-        warnings.append(&mut self.commit_offsets(&data).await?);
-        warnings.append(&mut self.restore_configs(Stage::AfterOffsets).await?);
+        warnings.append(&mut self.commit_offsets(&data, self.is_whole).await?);
         self.close_gates(&services).await?;
-        warnings.append(&mut self.commit_offsets(&services).await?);
+        // If an interrupted restore has opened the other topics, their consumers may run already.
+        let is_strict = self.is_whole && !data.is_empty();
+        warnings.append(&mut self.commit_offsets(&services, is_strict).await?);
+        warnings.append(&mut self.restore_configs(Stage::AfterOffsets).await?);
         self.open_gates(&data).await?;
         self.fill(&services, progress).await?;
         self.open_gates(&services).await?;
@@ -159,7 +165,11 @@ impl Plan {
     }
 
     /// For single topics in a cluster that is in use, a group that cannot be changed is a warning.
-    async fn commit_offsets(&self, topics: &[&TopicPlan]) -> Result<Vec<String>, Error> {
+    async fn commit_offsets(
+        &self,
+        topics: &[&TopicPlan],
+        is_strict: bool,
+    ) -> Result<Vec<String>, Error> {
         let names: std::collections::BTreeSet<&str> =
             topics.iter().map(|topic| &*topic.name).collect();
         let mut warnings = Vec::new();
@@ -172,7 +182,7 @@ impl Plan {
             match retrying(self.cluster.env(), &|| Box::pin(groups::restore(&self.cluster, &group)))
                 .await
             {
-                Err(Error::Rejected(reason)) if !self.is_whole => warnings.push(reason),
+                Err(Error::Rejected(reason)) if !is_strict => warnings.push(reason),
                 Err(Error::Rejected(reason)) => {
                     return Err(Error::Rejected(format!("{reason}; stop them first")));
                 }

@@ -28,7 +28,7 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
     ("int_from_bytes", &["(bytes BYTES, order STRING?) -> INT"], "Reads 4 bytes, 'BIG_ENDIAN' (the default) or 'LITTLE_ENDIAN'.",
         Strict(|a| Ok(Value::Integer(i32::from_be_bytes(big_endian(a)?))))),
     ("md5", &["(text STRING) -> STRING"], "The MD5 digest of the text in UTF-8, in hexadecimal.",
-        Strict(|a| Ok(Value::string(hex::encode(&Md5::digest(a[0].bytes())))))),
+        Strict(|a| Ok(Value::string(hex::encode(Md5::digest(a[0].bytes())))))),
     ("to_bytes", &["(text STRING, encoding STRING) -> BYTES"], "Reads bytes from 'hex', 'utf8', 'ascii' or 'base64'.",
         Strict(|a| Ok(Value::Bytes(encoding(&a[1])?.read(a[0].text())?.into())))),
     ("uuid", &["() -> STRING", "(bytes BYTES) -> STRING"], "A random UUID of version 4, or the UUID of 16 bytes.", Build(uuid)),

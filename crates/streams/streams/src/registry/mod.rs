@@ -67,6 +67,10 @@ pub struct RegistryError(String);
 #[derive(Clone)]
 pub struct SchemaRegistry(Arc<Schemas>);
 
+// These traits are part of the API, and the locks inside do not implement them.
+impl std::panic::UnwindSafe for SchemaRegistry {}
+impl std::panic::RefUnwindSafe for SchemaRegistry {}
+
 impl SchemaRegistry {
     /// Uses the registries at these URLs, separated by commas. Sends no request yet.
     ///

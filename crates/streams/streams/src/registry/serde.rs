@@ -30,6 +30,10 @@ pub struct RegistrySerde {
     topics: Arc<RwLock<HashMap<String, TopicSchemas>>>,
 }
 
+// These traits are part of the API, and the locks inside do not implement them.
+impl std::panic::UnwindSafe for RegistrySerde {}
+impl std::panic::RefUnwindSafe for RegistrySerde {}
+
 /// The schemas of one topic. Ids differ between the contexts of a registry.
 #[derive(Default)]
 struct TopicSchemas {

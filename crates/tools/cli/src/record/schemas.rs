@@ -8,8 +8,6 @@ use kafka_tools::error::Error;
 use schema_client::{Client, Decoder, ParsedSchema, Part, Registry, Style};
 use wire::Str;
 use wire::extension::report::TRAFFIC;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use crate::Context;
 

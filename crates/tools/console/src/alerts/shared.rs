@@ -3,7 +3,6 @@
 //!
 //! Each node takes settings. The one that leads the topic tells people, or the next that is alive.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;

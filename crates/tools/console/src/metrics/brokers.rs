@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, HashMap};
 use client_core::{Admin, Cluster};
 use wire::Str;
 use wire::extension::report::TRAFFIC;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 /// A broker's counters since its start.
 #[derive(Debug, Default)]

@@ -2,7 +2,7 @@
 //! contain the text form of Java objects.
 
 use std::collections::BTreeMap;
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 
 use metadata::{
     BrokerRegistration, ControllerRegistration, Endpoint, Image, LeaderRecoveryState, LevelRange,

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use client_core::{ConsumedRecord, TopicPartition};
 use env::Instant;
-use parking_lot::Mutex as StdMutex;
 use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -43,16 +42,12 @@ type Entries = HashMap<(String, String), Entry>;
 
 /// All consumers, by group and name.
 #[derive(Default)]
-pub(crate) struct Consumers(Arc<StdMutex<Entries>>);
-
-fn lock(entries: &StdMutex<Entries>) -> parking_lot::MutexGuard<'_, Entries> {
-    entries.lock()
-}
+pub(crate) struct Consumers(Arc<parking_lot::Mutex<Entries>>);
 
 impl Consumers {
     fn find(&self, call: &Call) -> Result<Arc<Mutex<Option<Instance>>>, Error> {
         let key = (call.argument(0).to_owned(), call.argument(1).to_owned());
-        let mut entries = lock(&self.0);
+        let mut entries = self.0.lock();
         let entry = entries.get_mut(&key).ok_or_else(missing)?;
         entry.used = call.proxy.cluster().env().now();
         Ok(Arc::clone(&entry.instance))
@@ -64,7 +59,7 @@ impl Consumers {
         key: (String, String),
         instance: Instance,
     ) -> Result<(), Error> {
-        let mut entries = lock(&self.0);
+        let mut entries = self.0.lock();
         if entries.contains_key(&key) {
             let what = "Consumer with specified consumer ID already exists in the specified \
                         consumer group.";
@@ -86,14 +81,14 @@ impl Consumers {
 }
 
 /// Runs while there are consumers.
-async fn end_idle(env: env::Env, entries: Arc<StdMutex<Entries>>) {
+async fn end_idle(env: env::Env, entries: Arc<parking_lot::Mutex<Entries>>) {
     loop {
         env.sleep(IDLE_CHECK).await;
         // The proxy of a user who has lost access is gone, and no request reaches its consumers.
         let is_orphaned = Arc::strong_count(&entries) == 1;
         let now = env.now();
         let idle: Vec<Entry> = {
-            let mut entries = lock(&entries);
+            let mut entries = entries.lock();
             let is_idle =
                 |entry: &Entry| is_orphaned || now.saturating_duration_since(entry.used) > IDLE_MAX;
             let mut keys: Vec<_> = entries
@@ -109,7 +104,7 @@ async fn end_idle(env: env::Env, entries: Arc<StdMutex<Entries>>) {
                 instance.close().await;
             }
         }
-        if lock(&entries).is_empty() {
+        if entries.lock().is_empty() {
             return;
         }
     }
@@ -138,7 +133,7 @@ pub(super) async fn create(mut call: Call) -> Result<Response, Error> {
 
 pub(super) async fn delete(call: Call) -> Result<Response, Error> {
     let key = (call.argument(0).to_owned(), call.argument(1).to_owned());
-    let entry = lock(&call.proxy.consumers().0).remove(&key).ok_or_else(missing)?;
+    let entry = call.proxy.consumers().0.lock().remove(&key).ok_or_else(missing)?;
     if let Some(instance) = entry.instance.lock().await.take() {
         instance.close().await;
     }

@@ -266,7 +266,7 @@ fn fixed_binary(form: &ColumnFormat, stored: &[u8]) -> Option<String> {
         ColumnFormat::Inet4 => Ipv4Addr::new(bytes[0], bytes[1], bytes[2], bytes[3]).to_string(),
         ColumnFormat::Inet6 => inet6(Ipv6Addr::from(bytes)),
         _ => {
-            let hex = hex::encode(&bytes);
+            let hex = hex::encode(bytes);
             [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
         }
     })

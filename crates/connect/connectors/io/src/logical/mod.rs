@@ -101,7 +101,7 @@ impl fmt::Display for Logical {
             Logical::Infinity { negative: true } => "-infinity".to_owned(),
             Logical::Infinity { negative: false } => "infinity".to_owned(),
             Logical::Bits(bits) => bits.digits(),
-            Logical::Geometry(geometry) => hex::encode(&geometry.extended_wkb()),
+            Logical::Geometry(geometry) => hex::encode(geometry.extended_wkb()),
             Logical::SparseVector(text) => text.clone(),
         })
     }

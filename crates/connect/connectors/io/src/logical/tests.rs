@@ -58,11 +58,11 @@ fn a_geometry_keeps_its_srid_in_both_formats() {
     let plain = point(Value::Null, Value::Int32(4326));
     assert_eq!(plain.point(), Some((1.0, 2.0)));
     assert_eq!(
-        hex::encode(&plain.extended_wkb()),
+        hex::encode(plain.extended_wkb()),
         "0101000020e6100000000000000000f03f0000000000000040"
     );
     assert_eq!(
-        hex::encode(&plain.mysql_bytes()),
+        hex::encode(plain.mysql_bytes()),
         "e61000000101000000000000000000f03f0000000000000040"
     );
     assert_eq!(point(Value::Bytes(plain.extended_wkb().into()), Value::Null), plain);

@@ -1,7 +1,5 @@
 //! The deserializers that a request can choose for keys and values.
 
-use std::fmt::Write;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use client_core::ConsumedRecord;
@@ -84,7 +82,7 @@ impl Format {
             Self::Float => format!("{:?}", f32::from_be_bytes(exactly(bytes)?)),
             Self::Double => format!("{:?}", f64::from_be_bytes(exactly(bytes)?)),
             Self::Uuid => {
-                let digits = hex::encode(&exactly::<16>(bytes)?);
+                let digits = hex::encode(exactly::<16>(bytes)?);
                 [0..8, 8..12, 12..16, 16..20, 20..32].map(|group| &digits[group]).join("-")
             }
             Self::Hex => hex::encode(bytes),

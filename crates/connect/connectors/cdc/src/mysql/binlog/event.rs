@@ -132,7 +132,7 @@ impl<'a> Logged<'a> {
 }
 
 fn gtid(event: &GtidEvent) -> Logged<'static> {
-    let hex = hex::encode(&event.sid());
+    let hex = hex::encode(event.sid());
     let server = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-");
     let id = match event.tag() {
         Some(tag) => format!("{server}:{tag}:{}", event.gno()),
