@@ -1,8 +1,10 @@
 """Programs that a suite needs besides the binary under test. Cargo builds each, unless a variable names a build."""
 
+import contextlib
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 from harness import install
@@ -15,9 +17,9 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 SHARED_FEATURES = ("--package", "ottla-workspace-features")
 
 
-def build(source: Path, output: Path, *options: str, **variables: str) -> None:
+def cargo(source: Path, output: Path, subcommand: str, *options: str, **variables: str) -> None:
     """Builds into `output`, so the binary under test stays as it is, with the crates that `cargo test` has compiled."""
-    command = ["cargo", "build", "--quiet", *SHARED_FEATURES, "--target-dir", str(output)]
+    command = ["cargo", subcommand, "--quiet", *SHARED_FEATURES, "--target-dir", str(output)]
     env = {**os.environ, "CARGO_BUILD_BUILD_DIR": str(TARGET), **variables}
     subprocess.run([*command, *options], cwd=source, env=env, check=True)
 
@@ -26,22 +28,28 @@ def built(variable: str, path: str, *options: str) -> Path:
     """Returns the path in the variable, or else `path` below a target directory after `cargo build OPTIONS`."""
     if variable in os.environ:
         return (ROOT / os.environ[variable]).resolve()
-    build(ROOT, CACHE / "builds", *options)
+    cargo(ROOT, CACHE / "builds", "build", *options)
     return CACHE / "builds" / path
+
+
+@contextlib.contextmanager
+def previous_source(directory: Path) -> Iterator[tuple[Path, dict[str, str]]]:
+    """Yields the tree of `PREVIOUS` below a directory, and the variables for building it."""
+    source = directory / "source"
+    source.mkdir(parents=True)
+    archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True, check=True).stdout
+    subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+    # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
+    yield source, {"RUSTC_WORKSPACE_WRAPPER": str(install.script(directory / "wrapper", 'exec "$@"'))}
+    shutil.rmtree(source)
 
 
 def previous_release() -> Path:
     """The binary of `PREVIOUS`: the variable OTTLA_PREVIOUS, or a development build from the repository's history."""
 
     def from_history(directory: Path) -> None:
-        source = directory / "source"
-        source.mkdir(parents=True)
-        archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True, check=True).stdout
-        subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
-        # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
-        wrapper = install.script(directory / "wrapper", 'exec "$@"')
-        build(source, directory, "--package", "ottla", RUSTC_WORKSPACE_WRAPPER=str(wrapper))
-        shutil.rmtree(source)
+        with previous_source(directory) as (source, variables):
+            cargo(source, directory, "build", "--package", "ottla", **variables)
 
     given = os.environ.get("OTTLA_PREVIOUS")
     return Path(given) if given else install.installed(f"release-{PREVIOUS}", from_history) / "debug" / "ottla"

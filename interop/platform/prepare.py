@@ -17,6 +17,6 @@ def word_count() -> Path:
 if __name__ == "__main__":
     Minio.program()
     if "OTTLA_WORD_COUNT" not in os.environ:
-        builds.build(ROOT, builds.TARGET, "--package", "ottla-streams", "--example", "word_count")
+        builds.cargo(ROOT, builds.TARGET, "build", "--package", "ottla-streams", "--example", "word_count")
     if any("test_upgrade" in argument or argument.rstrip("/") == "platform" for argument in sys.argv[1:]):
         builds.previous_release()
