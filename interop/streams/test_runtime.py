@@ -1,7 +1,7 @@
 """The runtime of ottla-streams as real processes, on loopback. conftest.py has the options.
 
-STREAMS_PROGRAM may name a build of crates/streams/streams/tests/programs/interop.rs, and STREAMS_SIMULATION_TESTS one of
-the test `simulation` in crates/streams/streams.
+STREAMS_PROGRAM may name a build of crates/streams/streams/tests/programs/interop.rs, and STREAMS_SIMULATION_TESTS
+one of the test `simulation` in crates/streams/streams.
 """
 
 import argparse
