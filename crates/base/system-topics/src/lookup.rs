@@ -99,7 +99,8 @@ impl Names {
 
 /// Workers outside the nodes name their topics freely; these are the usual names.
 fn is_usual(name: &str, kind: &str) -> bool {
-    (name.contains("connect") || name.starts_with("mm2-")) && name.contains(kind)
+    (name.contains("connect") || name.split('.').any(|part| part.starts_with("mm2-")))
+        && name.contains(kind)
 }
 
 #[cfg(test)]
@@ -142,6 +143,7 @@ mod tests {
         for (name, is_compacted, partitions, holds_secrets) in [
             ("pipelines", true, 1, true),
             ("mm2-configs.a.internal", true, 1, true),
+            ("acme.mm2-configs.a.internal", true, 1, true),
             ("connect-cluster-configs", false, 3, true),
             ("kafkaconnect-configs", true, 1, true),
             ("docker-connect-configs", false, 1, true),

@@ -157,7 +157,15 @@ fn a_backup_protects_secrets_and_restores_all_state_that_is_not_local() {
         assert!(
             plan.topics.iter().all(|it| !BROKER.topics.iter().any(|row| row.matches(&it.name)))
         );
-        plan.execute(&progress).await.unwrap();
+        assert_eq!(plan.execute(&progress).await.unwrap(), [""; 0]);
+
+        let other = Site::start(&sim, "other", &[("connect.config.storage.topic", "jobs")]).await;
+        let mut plan = Plan::new(&other.cluster, &store, &options).await.unwrap();
+        let warnings = plan.execute(&progress).await.unwrap();
+        assert!(
+            matches!(&*warnings, [it] if it.contains("no service of this cluster")),
+            "{warnings:?}"
+        );
 
         let stored =
             Vec::from_iter(bucket.keys().iter().filter_map(|it| bucket.object(it))).concat();

@@ -77,6 +77,13 @@ impl Plan {
             let row = names.classify(&it.name, self.source(it).is_compacted, it.ends.len());
             row.is_some_and(|row| row.defines_jobs)
         });
+        for topic in data.iter().filter(|topic| self.is_whole && self.source(topic).is_secret) {
+            warnings.push(format!(
+                "topic {} was backed up as a secret, but no service of this cluster uses that name; \
+                 new backups store it unencrypted unless a setting or --secret-topic names it",
+                topic.name
+            ));
+        }
         progress.begin(data.iter().chain(&services).map(|topic| topic.bytes).sum());
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
