@@ -129,6 +129,7 @@ impl Network {
     /// an address that others can reach; else its address on the way to others; else `localhost`.
     pub async fn own_name(&self) -> String {
         let unknown = "localhost".to_owned();
+        #[cfg(feature = "sim")]
         let Kind::Os = &self.0 else { return unknown };
         let name = os::host_name();
         let found = self.resolve(&name, 0).await.unwrap_or_default();
