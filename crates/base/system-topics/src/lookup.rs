@@ -76,7 +76,7 @@ impl Names {
         // A tenant's own servers and MirrorMaker put a prefix before the default names.
         let is_commands = |at: usize| find(&name[at..]).is_some_and(|row| row.name == SQL_COMMANDS);
         match self.known(name) {
-            None if may_be_configs => find(CONNECT_CONFIGS),
+            None if may_be_configs || name.ends_with(CONNECT_CONFIGS) => find(CONNECT_CONFIGS),
             None if name.find(SQL_PREFIX).is_some_and(is_commands) => find(SQL_COMMANDS),
             known => known,
         }
@@ -145,7 +145,9 @@ mod tests {
             ("mm2-configs.a.internal", true, 1, true),
             ("acme.mm2-configs.a.internal", true, 1, true),
             ("connect-cluster-configs", false, 3, true),
+            ("kafkaconnect-config", true, 1, true),
             ("kafkaconnect-configs", true, 1, true),
+            ("myconnect-configs", false, 3, true),
             ("docker-connect-configs", false, 1, true),
             ("acme._confluent-ksql-x_command_topic", false, 1, true),
             ("device-connection-config", false, 1, false),
