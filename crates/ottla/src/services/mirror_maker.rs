@@ -20,6 +20,9 @@ use crate::launch::start::{environment, log_format_of, read};
 
 pub const NAME: &str = "connect-mirror-maker";
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Its failure stops no replication. It is usual where the source is read-only for MirrorMaker.
+const HEARTBEAT_CONNECTOR: &str = "MirrorHeartbeatConnector";
 
 pub(crate) fn definition() -> clap::Command {
     clap::Command::new(NAME)
@@ -36,7 +39,7 @@ pub(crate) fn definition() -> clap::Command {
         )
 }
 
-/// Runs until it is asked to stop.
+/// Runs until it is asked to stop, or a task fails.
 pub fn run(words: &[String]) -> ExitCode {
     match start(&definition().no_binary_name(true).bin_name(NAME).get_matches_from(words)) {
         Ok(()) => ExitCode::SUCCESS,
@@ -77,7 +80,13 @@ async fn serve(env: &Env, workers: Vec<DedicatedWorker>) -> Result<(), StartErro
             settings.map_err(|error| start_error(format!("{}: {error}", worker.name)))?;
         let (own, sender) = (env.clone(), sender.clone());
         drop(env.spawn("mirror maker", async move {
-            let _ = sender.send(open(&own, worker, settings).await).await;
+            let (name, opened) = (worker.name.clone(), open(&own, worker, settings).await);
+            let herder = opened.as_ref().ok().cloned();
+            // The receiver is gone only when the process ends.
+            let _ = sender.send(opened).await;
+            if let Some(herder) = herder {
+                let _ = sender.send(Err(failure(&own, &name, &herder).await)).await;
+            }
         }));
     }
     let (mut herders, mut termination) = (Vec::new(), std::pin::pin!(env.termination()));
@@ -97,6 +106,18 @@ async fn serve(env: &Env, workers: Vec<DedicatedWorker>) -> Result<(), StartErro
         herder.shut_down().await;
     }
     result
+}
+
+/// Waits until a task has failed. Without a REST API, only the process's exit can show that, and
+/// only its restart can restart the task.
+async fn failure(env: &Env, flow: &str, herder: &Herder) -> StartError {
+    loop {
+        env.sleep(CHECK_INTERVAL).await;
+        let mut failures = herder.failures().await.into_iter();
+        if let Some((connector, error)) = failures.find(|it| it.0 != HEARTBEAT_CONNECTOR) {
+            return StartError::Failed(format!("{flow}: a task of {connector} failed: {error}"));
+        }
+    }
 }
 
 /// All workers of a direction have one ID and no listener, so each stores its changes itself.

@@ -9,6 +9,8 @@ use crate::settings::{OF_CHECKPOINT, OF_HEARTBEAT, OF_SOURCE};
 use crate::{checkpoint, heartbeat, source};
 
 pub(crate) const BYTES_CONVERTER: &str = "org.apache.kafka.connect.converters.ByteArrayConverter";
+/// The producer's whole buffer, so that the target topic's `max.message.bytes` is the limit.
+const REQUEST_BYTES_MAX: usize = 32 << 20;
 const CLIENTS: [&str; 3] = ["admin", "consumer", "producer"];
 /// Prefixes of the settings without an alias that go to every worker.
 const OF_WORKERS: [&str; 9] = [
@@ -149,6 +151,7 @@ fn worker(file: &Settings, (source, target): (&str, &str), flow: &Settings) -> D
             ("offset.storage.topic", format!("mm2-offsets.{source}.internal")),
             ("status.storage.topic", format!("mm2-status.{source}.internal")),
             ("config.storage.topic", format!("mm2-configs.{source}.internal")),
+            ("producer.max.request.size", REQUEST_BYTES_MAX.to_string()),
             ("key.converter", BYTES_CONVERTER.to_owned()),
             ("value.converter", BYTES_CONVERTER.to_owned()),
             ("header.converter", BYTES_CONVERTER.to_owned()),

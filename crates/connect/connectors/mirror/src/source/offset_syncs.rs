@@ -1,6 +1,6 @@
 //! Decides which offset pairs are worth recording, and writes them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use client_core::{
@@ -14,30 +14,53 @@ use crate::formats::OffsetSync;
 use crate::policy::Policy;
 use crate::settings::{EMIT_SYNCS, LAG_MAX, SYNCS_FACTOR};
 
+/// How many syncs of a partition can wait to be sent.
+const DUE_MAX: usize = 64;
+
 /// The syncs of one partition.
 #[derive(Debug, Default)]
 struct Spacing {
     last_record: Option<OffsetSync>,
     last_chosen: Option<OffsetSync>,
-    /// Chosen, and not sent yet. Only the newest is kept, so a slow cluster costs no memory.
-    due: Option<OffsetSync>,
+    /// Chosen and not sent yet, oldest first.
+    due: VecDeque<OffsetSync>,
 }
 
 impl Spacing {
-    /// A sync is due for the first record, after `lag_max` records, and after a gap on either side.
+    /// A sync is due for the first record, after `lag_max` records, and after a gap.
     fn add(&mut self, record: OffsetSync, lag_max: i64) {
-        let follows = self.last_record.replace(record).is_some_and(|last| {
-            record.upstream == last.upstream + 1 && record.downstream >= last.downstream
+        let last = self.last_record.replace(record);
+        let has_restarted = last.is_some_and(|last| {
+            record.upstream <= last.upstream || record.downstream < last.downstream
         });
+        if has_restarted {
+            self.due.clear();
+        }
         let is_near = |chosen: OffsetSync| record.downstream - (chosen.downstream + 1) < lag_max;
-        if !follows || !self.last_chosen.is_some_and(is_near) {
+        if has_restarted || !self.last_chosen.is_some_and(is_near) {
+            self.choose_last();
+        } else if last.is_some_and(|last| record.upstream != last.upstream + 1) {
+            // A compacted or transactional topic can have a gap after every record.
+            if self.due.iter().nth_back(1).copied().is_some_and(is_near) {
+                self.due.pop_back();
+            }
             self.choose_last();
         }
     }
 
     fn choose_last(&mut self) {
-        if self.last_chosen != self.last_record {
-            (self.last_chosen, self.due) = (self.last_record, self.last_record);
+        if self.last_chosen == self.last_record {
+            return;
+        }
+        self.last_chosen = self.last_record;
+        self.due.extend(self.last_record);
+        if self.due.len() > DUE_MAX {
+            // The sync whose neighbors are closest goes. The oldest stays, since no offset before
+            // the first sync can be translated.
+            let span = |at: &usize| self.due[at + 1].downstream - self.due[at - 1].downstream;
+            if let Some(at) = (1..DUE_MAX).min_by_key(span) {
+                self.due.remove(at);
+            }
         }
     }
 }
@@ -93,15 +116,15 @@ impl OffsetSyncs {
         }
         self.in_flight = None;
         for (partition, spacing) in &mut self.partitions {
-            let Some((key, value)) = spacing.due.map(|sync| sync.encode(partition)) else {
-                continue;
-            };
-            let (topic, key, value) = (self.topic.clone(), Some(key), Some(value));
-            let record =
-                ProducerRecord { topic, partition: Some(0), key, value, ..Default::default() };
-            match self.producer.send(record).await {
-                Ok(delivery) => (self.in_flight, spacing.due) = (Some(delivery), None),
-                Err(error) => return tracing::warn!("cannot write to {}: {error}", self.topic),
+            while let Some((key, value)) = spacing.due.front().map(|sync| sync.encode(partition)) {
+                let (topic, key, value) = (self.topic.clone(), Some(key), Some(value));
+                let record =
+                    ProducerRecord { topic, partition: Some(0), key, value, ..Default::default() };
+                match self.producer.send(record).await {
+                    Ok(delivery) => self.in_flight = Some(delivery),
+                    Err(error) => return tracing::warn!("cannot write to {}: {error}", self.topic),
+                }
+                spacing.due.pop_front();
             }
         }
     }
@@ -127,12 +150,30 @@ mod tests {
         let records = (0..6).chain(8..10).zip(100..);
         let due = records.filter_map(|(upstream, downstream)| {
             spacing.add(OffsetSync { upstream, downstream }, 3);
-            spacing.due.take().map(|sync| sync.upstream)
+            spacing.due.pop_front().map(|sync| sync.upstream)
         });
         assert_eq!(due.collect::<Vec<_>>(), [0, 4, 8]);
         spacing.choose_last();
-        assert_eq!(spacing.due.take(), Some(OffsetSync { upstream: 9, downstream: 107 }));
+        assert_eq!(spacing.due.pop_front(), Some(OffsetSync { upstream: 9, downstream: 107 }));
         spacing.choose_last();
-        assert_eq!(spacing.due, None);
+        assert!(spacing.due.is_empty());
+    }
+
+    fn due_after(upstreams: impl Iterator<Item = i64>) -> Vec<i64> {
+        let mut spacing = Spacing::default();
+        for (upstream, downstream) in upstreams.zip(0..) {
+            spacing.add(OffsetSync { upstream, downstream }, 100);
+        }
+        spacing.due.iter().map(|sync| sync.upstream).collect()
+    }
+
+    #[test]
+    fn a_burst_keeps_its_first_sync_and_spreads_the_others() {
+        assert_eq!(due_after(0..500), [0, 101, 202, 303, 404]);
+        assert_eq!(due_after((0..500).step_by(2)), [0, 200, 400, 498]);
+        assert_eq!(due_after((0..500).chain(7..9)), [7]);
+        let due = due_after(0..100_000);
+        assert_eq!((due.len(), due[0], due[DUE_MAX - 1]), (DUE_MAX, 0, 99_990));
+        assert!(due.windows(2).all(|pair| pair[1] - pair[0] < 4_000), "{due:?}");
     }
 }

@@ -27,11 +27,26 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the last record of each partition gets an offset sync.
 const SYNC_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The field of a source offset that says which topic of that name it is about. Apache Kafka's
+/// connector ignores it.
+const TOPIC_ID: &str = "topic_id";
+
 /// A partition that is consumed, or was.
 struct Partition {
-    topic_id: Uuid,
+    /// `None` if the source has no topic IDs.
+    topic_id: Option<String>,
     remote_name: Arc<str>,
     source_partition: Arc<JsonObject>,
+}
+
+impl Partition {
+    fn source_offset(&self, offset: i64) -> Arc<JsonObject> {
+        let mut fields = formats::source_offset(offset);
+        if let Some(id) = &self.topic_id {
+            Arc::make_mut(&mut fields).insert(TOPIC_ID.to_owned(), id.as_str().into());
+        }
+        fields
+    }
 }
 
 pub(super) struct Task {
@@ -42,6 +57,8 @@ pub(super) struct Task {
     partitions: BTreeMap<TopicPartition, Partition>,
     /// Where partitions that are not assigned continue.
     positions: BTreeMap<TopicPartition, i64>,
+    /// The topic IDs of the stored offsets, until their partitions are assigned.
+    stored_ids: BTreeMap<TopicPartition, String>,
     syncs: Option<OffsetSyncs>,
     /// The partition of the last delivery, which is usually that of the next.
     last_delivered: Option<(Arc<JsonObject>, TopicPartition)>,
@@ -56,7 +73,7 @@ impl Task {
         offsets: &SourceOffsets,
     ) -> Result<Self, Error> {
         let (policy, topics) = (Policy::new(settings)?, Topics::new(env, settings)?);
-        let mut positions = BTreeMap::new();
+        let (mut positions, mut stored_ids) = (BTreeMap::new(), BTreeMap::new());
         for (partition, offset) in offsets.iter() {
             if partition.get("cluster").and_then(|it| it.as_str()) != Some(&policy.source) {
                 continue;
@@ -65,6 +82,8 @@ impl Task {
                 let (partition, offset) = (json!(partition), json!(offset));
                 return Err(Error::Failed(format!("invalid offset {offset} of {partition}")));
             };
+            let topic_id = offset.get(TOPIC_ID).and_then(|it| it.as_str());
+            stored_ids.extend(topic_id.map(|id| (key.clone(), id.to_owned())));
             positions.extend((last >= 0).then(|| (key, last.saturating_add(1))));
         }
         let source = Cluster::new(env, Side::Source.client(settings, "consumer")?);
@@ -76,6 +95,7 @@ impl Task {
             assignments: Background::start(env, "mirror topics", |results| topics.run(results)),
             partitions: BTreeMap::new(),
             positions,
+            stored_ids,
             last_delivered: None,
             sync_due: env.now() + SYNC_INTERVAL,
             schema: Schema::new(Kind::Bytes).optional().into(),
@@ -93,7 +113,7 @@ impl Task {
         for (key, topic_id) in assignment {
             let (topic, index) = (key.0.as_str(), key.1);
             let partition = self.partitions.entry(key.clone()).or_insert_with(|| Partition {
-                topic_id,
+                topic_id: self.stored_ids.remove(&key),
                 remote_name: self.policy.remote_name(topic).into(),
                 source_partition: formats::object(
                     json!({"cluster": self.policy.source, "partition": index, "topic": topic}),
@@ -101,8 +121,9 @@ impl Task {
             });
             let position = self.positions.remove(&key);
             // A broker without topic IDs can get them in an upgrade.
-            let known = std::mem::replace(&mut partition.topic_id, topic_id);
-            if known != topic_id && known != Uuid::ZERO && topic_id != Uuid::ZERO {
+            let known =
+                (topic_id != Uuid::ZERO).then(|| partition.topic_id.replace(topic_id.to_string()));
+            if known.is_some_and(|known| known.is_some() && known != partition.topic_id) {
                 tracing::warn!("{topic}-{index} was re-created; it is replicated from its start");
                 self.consumer.seek_partition_to(&key, OffsetReset::Earliest);
             } else if let Some(offset) = position {
@@ -134,7 +155,7 @@ impl Task {
                         timestamp,
                     },
                     source_partition: Arc::clone(&partition.source_partition),
-                    source_offset: formats::source_offset(it.offset),
+                    source_offset: partition.source_offset(it.offset),
                     happened_at: timestamp,
                 }
             }));
