@@ -114,6 +114,11 @@ fn urls_are_checked_and_instance_credentials_are_never_a_default() {
         ("s3://?endpoint=http://127.0.0.1:1", KEYS, "bucket name"),
         ("s3://id:hidden@b", KEYS, "environment variables"),
         ("s3://b/../p", KEYS, "not a valid object key"),
+        ("s3://b?endpoint=http://x&storage_class=DEEP_ARCHIVE", KEYS, "use one of STANDARD"),
+        ("s3://b?sse_kms_key_id=", KEYS, "is empty"),
+        ("s3://b?external_id=x", KEYS, "needs role_arn"),
+        ("s3://b?role_arn=x&credentials=anonymous", KEYS, "needs credentials"),
+        ("az://b?account=a", &[("AZURE_CLIENT_SECRET", "hidden")], "AZURE_TENANT_ID"),
         ("s3://b?regoin=x", KEYS, "no option \"regoin\""),
         ("s3://b?endpoint=ftp://x", KEYS, "http://"),
         ("s3://b c?endpoint=http://127.0.0.1:1", KEYS, "bucket name"),
@@ -146,7 +151,9 @@ fn settings_of_aivens_plug_in_work_or_are_rejected_by_name() {
     };
     assert_eq!(open(&[("storage.s3.storage.class", "STANDARD")]).unwrap(), "s3://b");
     let error = open(&[("storage.s3.storage.class", "GLACIER")]).unwrap_err();
-    assert_eq!(error, "storage.s3.storage.class is not supported");
+    assert!(error.starts_with("the storage class \"GLACIER\" is not supported"), "{error}");
+    let error = open(&[("storage.aws.certificate.check.enabled", "false")]).unwrap_err();
+    assert_eq!(error, "storage.aws.certificate.check.enabled is not supported");
     assert_eq!(
         open(&[("storage.s3.bucket.name", "")]).unwrap_err(),
         "storage.s3.bucket.name is required"
@@ -185,4 +192,84 @@ fn no_error_of_s3_passes_for_a_complete_upload() {
             assert_eq!(upload().await, Ok(3), "{code}");
         });
     }
+}
+
+#[test]
+fn every_new_object_has_the_storage_class_and_the_kms_key_and_is_signed_by_the_role() {
+    let body = "<R><UploadId>u</UploadId><ETag>2</ETag><AccessKeyId>role</AccessKeyId>\
+                <SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>\
+                <Expiration>2999-01-01T00:00:00Z</Expiration></R>";
+    let server = connector_testkit::Server::new(|_| (200, body.to_owned()));
+    server.run(async |env| {
+        let url = "s3://lake?endpoint=http://server&storage_class=standard_ia\
+                   &sse_kms_key_id=alias%2Fk&role_arn=arn:r&external_id=e";
+        let variables = [KEYS, &[("AWS_ENDPOINT_URL_STS", "http://server")]].concat();
+        let store = open(&env, url, &variables).unwrap();
+        store.put("small", Bytes::new()).await.unwrap();
+        let mut upload = store.upload("large").with_part_bytes(2);
+        upload.write(b"abc").await.unwrap();
+        upload.finish().await.unwrap();
+    });
+    let seen = server.seen();
+    assert!(seen[0].body.contains("RoleArn=arn%3Ar") && seen[0].body.ends_with("ExternalId=e"));
+    for request in &seen[1..3] {
+        assert_eq!(request.headers["x-amz-storage-class"], "STANDARD_IA");
+        assert_eq!(request.headers["x-amz-server-side-encryption-aws-kms-key-id"], "alias/k");
+        assert!(request.headers["authorization"].contains("Credential=role/"));
+    }
+}
+
+#[test]
+fn aivens_session_token_is_sent_and_its_credentials_file_is_reloaded() {
+    let server = connector_testkit::Server::new(|_| (200, String::new()));
+    server.run(async |env| {
+        let open = |more: &[(&str, &str)]| {
+            let settings = [
+                ("backend.class", "io.aiven.kafka.tieredstorage.storage.s3.S3Storage"),
+                ("s3.bucket.name", "b"),
+                ("s3.endpoint.url", "http://server"),
+            ];
+            let all = settings.iter().chain(more);
+            let all = all.map(|it| (format!("storage.{}", it.0), it.1.to_owned()));
+            Store::from_aiven(&env, &all.collect(), &|_| None).unwrap()
+        };
+        let token = async |store: &Store| {
+            store.put("a", Bytes::new()).await.unwrap();
+            server.seen()[0].headers["x-amz-security-token"].clone()
+        };
+        let write = |text: &str| env.files().write_atomically("/keys", text.as_bytes()).unwrap();
+        let keys = [
+            ("aws.access.key.id", "i"),
+            ("aws.secret.access.key", "s"),
+            ("aws.session.token", "1"),
+        ];
+        assert_eq!(token(&open(&keys)).await, "1");
+        let text = keys.map(|(name, value)| format!("{name}={value}\n")).concat();
+        write(&text);
+        let store = open(&[("aws.credentials.file", "/keys")]);
+        write("");
+        assert_eq!(token(&store).await, "1");
+        write(&format!("rsm.config.storage.aws.session.token: 2\n{text}"));
+        assert_eq!(token(&store).await, "2");
+    });
+}
+
+#[test]
+fn an_azure_service_principal_gets_a_token() {
+    let token = r#"{"access_token":"t","expires_in":3600}"#;
+    let server = connector_testkit::Server::new(|_| (200, token.to_owned()));
+    server.run(async |env| {
+        let variables = [
+            ("AZURE_TENANT_ID", "shop"),
+            ("AZURE_CLIENT_ID", "app"),
+            ("AZURE_CLIENT_SECRET", "hidden"),
+            ("AZURE_AUTHORITY_HOST", "http://server/"),
+        ];
+        let store = open(&env, "az://c?account=a&endpoint=http://server", &variables).unwrap();
+        store.put("a", Bytes::new()).await.unwrap();
+    });
+    let seen = server.seen();
+    assert_eq!(seen[0].line, "POST /shop/oauth2/v2.0/token");
+    assert!(seen[0].body.contains("client_secret=hidden"));
+    assert_eq!(seen[1].headers["authorization"], "Bearer t");
 }

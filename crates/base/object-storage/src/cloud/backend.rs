@@ -5,10 +5,10 @@ use std::ops::Range;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use object_store::GetOptions;
 use object_store::list::PaginatedListOptions;
 use object_store::multipart::PartId;
 use object_store::path::Path;
-use object_store::{Attributes, GetOptions};
 
 use super::{Bucket, Failure};
 use crate::{Backend, Error, ErrorKind, Object, Page, PutMode};
@@ -48,7 +48,7 @@ impl Backend for Bucket {
             PutMode::Overwrite => object_store::PutMode::Overwrite,
             PutMode::Create => object_store::PutMode::Create,
         };
-        Bucket::put(self, key, &Attributes::new(), body, mode).await.map_err(|it| self.error(&it))
+        Bucket::put(self, key, &self.attributes, body, mode).await.map_err(|it| self.error(&it))
     }
 
     async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, Error> {
@@ -90,7 +90,7 @@ impl Backend for Bucket {
     }
 
     async fn begin(&self, key: &str) -> Result<String, Error> {
-        Bucket::begin(self, key, &Attributes::new()).await.map_err(|it| self.error(&it))
+        Bucket::begin(self, key, &self.attributes).await.map_err(|it| self.error(&it))
     }
 
     async fn part(

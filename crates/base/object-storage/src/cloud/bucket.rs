@@ -6,7 +6,7 @@ use bytes::Bytes;
 use env::Env;
 use object_store::multipart::PartId;
 use object_store::path::Path;
-use object_store::{Attributes, GetOptions, PutMode, PutMultipartOptions, PutOptions};
+use object_store::{Attribute, Attributes, GetOptions, PutMode, PutMultipartOptions, PutOptions};
 use web::client::{Target, Unreachable};
 
 use super::location::Backends;
@@ -18,6 +18,8 @@ pub struct Bucket {
     location: Location,
     transport: Transport,
     pub(super) backends: Backends,
+    /// Of the objects that a [`Store`](crate::Store) writes.
+    pub(super) attributes: Attributes,
 }
 
 /// What a store has under a key.
@@ -48,7 +50,16 @@ impl Bucket {
         let transport = location.transport(env, timeout)?;
         let backends = location.build(env, &transport);
         let backends = backends.map_err(|error| error.to_string())?;
-        Ok(Bucket { location: location.clone(), transport, backends })
+        Ok(Bucket {
+            location: location.clone(),
+            transport,
+            backends,
+            attributes: Attributes::new(),
+        })
+    }
+
+    pub(crate) fn set_storage_class(&mut self, class: &'static str) {
+        self.attributes.insert(Attribute::StorageClass, class.into());
     }
 
     pub fn location(&self) -> &Location {

@@ -12,6 +12,7 @@ use object_store::aws::{
 };
 use object_store::{CredentialProvider, StaticCredentialProvider};
 
+use super::KeyFile;
 use super::location::NO_RETRIES;
 use super::transport::Transport;
 
@@ -28,6 +29,7 @@ pub enum Source {
     Anonymous,
     Keys(Arc<AwsCredential>),
     Profile(Profile),
+    File(Arc<KeyFile>),
     /// A provider of `object_store`, which renews them: its name and its options.
     Service(&'static str, Vec<(Key, String)>),
 }
@@ -85,6 +87,7 @@ impl Source {
             Source::Anonymous => return None,
             Source::Keys(keys) => format!("access key {}", keys.key_id),
             Source::Profile(it) => format!("profile {} of {}", it.name, it.path.display()),
+            Source::File(file) => format!("the keys in {}", file.path),
             Source::Service(name, _) => (*name).to_owned(),
         })
     }
@@ -101,6 +104,7 @@ impl Source {
                 token: keys.token.clone(),
             })),
             Source::Profile(profile) => Arc::new(profile.clone()),
+            Source::File(file) => Arc::<KeyFile>::clone(file),
             Source::Service(_, options) => {
                 // The providers are private, so a store is built for the sake of its provider.
                 let mut builder = AmazonS3Builder::new().with_bucket_name("unused");

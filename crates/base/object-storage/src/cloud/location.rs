@@ -84,6 +84,8 @@ pub enum AzureSecret {
     SharedAccessSignature(String),
     /// From the instance metadata service.
     ManagedIdentity,
+    /// The options of `object_store` for a client secret or a federated token.
+    ServicePrincipal(Vec<(AzureConfigKey, String)>),
 }
 
 pub(super) trait Backend: ObjectStore + MultipartStore + PaginatedListStore {}
@@ -214,6 +216,9 @@ impl Location {
                 builder.with_config(AzureConfigKey::SasKey, token)
             }
             AzureSecret::ManagedIdentity => builder,
+            AzureSecret::ServicePrincipal(options) => options
+                .iter()
+                .fold(builder, |builder, (key, value)| builder.with_config(*key, value)),
         };
         Ok(Arc::new(builder.build()?))
     }

@@ -1,12 +1,14 @@
 //! Reads the `storage.*` settings of Aiven's tiered storage plug-in.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use object_store::aws::AwsCredential;
 
 use super::{AzureOptions, S3Options, Variables, boolean};
-use crate::cloud::{AzureSecret, GcsCredentials, Host};
+use crate::cloud::{AzureSecret, GcsCredentials, Host, KeyFile, Source};
 use crate::{Error, Store};
 
 const PREFIX: &str = "storage.";
@@ -26,8 +28,7 @@ const HARMLESS: &[&str] = &[
 ];
 
 /// Settings that are supported only with their default value.
-const DEFAULTS: &[(&str, &str)] =
-    &[("aws.certificate.check.enabled", "true"), ("s3.storage.class", "STANDARD")];
+const DEFAULTS: &[(&str, &str)] = &[("aws.certificate.check.enabled", "true")];
 
 /// The settings that have not been read yet, without their prefix.
 struct Unread<'a>(BTreeMap<&'a str, &'a str>);
@@ -88,25 +89,40 @@ impl Store {
     }
 }
 
-fn s3(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Error> {
-    let keys = match unread.take("aws.access.key.id") {
-        Some(id) => Some((id, unread.required("aws.secret.access.key")?)),
-        None if unread.take("aws.secret.access.key").is_some() => {
-            return Err(Error::invalid(format!("{PREFIX}aws.access.key.id is required")));
+fn aws_keys(host: Host<'_>, unread: &mut Unread<'_>) -> Result<Option<Source>, Error> {
+    let token = unread.take("aws.session.token");
+    match (unread.take("aws.access.key.id"), unread.take("aws.credentials.file")) {
+        (Some(_), Some(_)) => Err(Error::invalid(format!(
+            "set only one of {PREFIX}aws.access.key.id and {PREFIX}aws.credentials.file"
+        ))),
+        (Some(key_id), None) => {
+            let secret_key = unread.required("aws.secret.access.key")?;
+            Ok(Some(Source::Keys(Arc::new(AwsCredential { key_id, secret_key, token }))))
         }
-        None => None,
-    };
+        (None, _) if token.is_some() || unread.take("aws.secret.access.key").is_some() => {
+            Err(Error::invalid(format!("{PREFIX}aws.access.key.id is required")))
+        }
+        (None, Some(path)) => match KeyFile::open(host.files, path) {
+            Ok(file) => Ok(Some(Source::File(Arc::new(file)))),
+            Err(reason) => Err(Error::invalid(format!("{PREFIX}aws.credentials.file={reason}"))),
+        },
+        (None, None) => Ok(None),
+    }
+}
+
+fn s3(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Error> {
     let options = S3Options {
         endpoint: unread.take("s3.endpoint.url"),
         region: unread.take("s3.region"),
         path_style: unread.boolean("s3.path.style.access.enabled")?,
-        keys,
+        keys: aws_keys(host, unread)?,
         provider: unread.take("aws.credentials.provider.class").unwrap_or_default(),
+        ..S3Options::default()
     };
     let hint = "storage.aws.credentials.provider.class=\
                 software.amazon.awssdk.auth.credentials.InstanceProfileCredentialsProvider";
     let location = super::s3(host, &unread.required("s3.bucket.name")?, options, hint)?;
-    let store = super::connect(env, &location)?;
+    let store = super::connect(env, &location, unread.take("s3.storage.class"))?;
     match unread.take("s3.api.call.attempt.timeout").map(|text| text.parse()) {
         None => Ok(store),
         Some(Ok(ms @ 1..)) => {
@@ -130,7 +146,7 @@ fn gcs(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Erro
     };
     let (bucket, endpoint) = (unread.required("gcs.bucket.name")?, unread.take("gcs.endpoint.url"));
     let hint = "storage.gcs.credentials.default=true";
-    super::connect(env, &super::gcs(host, &bucket, endpoint, credentials, hint)?)
+    super::connect(env, &super::gcs(host, &bucket, endpoint, credentials, hint)?, None)
 }
 
 fn azure(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Error> {
@@ -142,5 +158,9 @@ fn azure(env: &Env, host: Host<'_>, unread: &mut Unread<'_>) -> Result<Store, Er
         secret: key.or(token),
         connection_string: unread.take("azure.connection.string"),
     };
-    super::connect(env, &super::azure(host, &unread.required("azure.container.name")?, options)?)
+    super::connect(
+        env,
+        &super::azure(host, &unread.required("azure.container.name")?, options)?,
+        None,
+    )
 }

@@ -11,18 +11,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
-use object_store::aws::AwsCredential;
+use object_store::azure::AzureConfigKey;
 use web::client::Target;
 
 use crate::cloud::{
-    self, AzureConnection, AzureSecret, Bucket, Encryption, GcsCredentials, Host, Location, S3,
-    Service, Source,
+    self, AzureConnection, AzureSecret, Bucket, Encryption, GcsCredentials, Host, Location, Role,
+    S3, Service, Source,
 };
 use crate::directory::Directory;
 use crate::{Error, Store};
 
 /// Of the HTTP client. The store's own deadline usually comes first.
 const TIMEOUT_MAX: Duration = Duration::from_secs(600);
+
+/// The longest session that STS grants to a role that is assumed by another role.
+const ROLE_SECONDS: i64 = 3_600;
+/// The storage classes whose objects can be read without a restore request.
+const S3_CLASSES: &[&str] = &[
+    "STANDARD",
+    "STANDARD_IA",
+    "ONEZONE_IA",
+    "INTELLIGENT_TIERING",
+    "GLACIER_IR",
+    "REDUCED_REDUNDANCY",
+];
+const GCS_CLASSES: &[&str] = &["STANDARD", "NEARLINE", "COLDLINE", "ARCHIVE"];
 
 /// Looks up an environment variable.
 pub type Variables<'a> = &'a (dyn Fn(&str) -> Option<String> + Sync);
@@ -38,7 +51,10 @@ struct S3Options {
     endpoint: Option<String>,
     region: Option<String>,
     path_style: Option<bool>,
-    keys: Option<(String, String)>,
+    keys: Option<Source>,
+    kms_key_id: Option<String>,
+    /// The ARN of a role to assume, and its external ID.
+    role: Option<(String, Option<String>)>,
     /// The class name of a credentials provider; empty for the default chain.
     provider: String,
 }
@@ -74,9 +90,7 @@ fn s3(host: Host<'_>, bucket: &str, options: S3Options, hint: &str) -> Result<Lo
     };
     let sts = host.get("AWS_ENDPOINT_URL_STS").unwrap_or_else(|| cloud::amazon("sts", &region));
     let credentials = match options.keys {
-        Some((key_id, secret_key)) => {
-            Source::Keys(Arc::new(AwsCredential { key_id, secret_key, token: None }))
-        }
+        Some(keys) => keys,
         None => Source::of_class(&options.provider, host, &self::endpoint(&sts, None)?)
             .map_err(Error::invalid)?,
     };
@@ -86,8 +100,23 @@ fn s3(host: Host<'_>, bucket: &str, options: S3Options, hint: &str) -> Result<Lo
              AWS_SECRET_ACCESS_KEY, or for the EC2 instance profile {hint}"
         )));
     }
-    let encryption = Encryption::BucketDefault;
-    let s3 = S3 { region, credentials, role: None, encryption, acl: None };
+    let role = match options.role {
+        Some(_) if matches!(credentials, Source::Anonymous) => {
+            return Err(Error::invalid("role_arn needs credentials that may assume the role"));
+        }
+        Some((arn, external_id)) => Some(Role {
+            arn,
+            session_name: host.get("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "ottla".to_owned()),
+            external_id,
+            duration_seconds: ROLE_SECONDS,
+            endpoint: self::endpoint(&sts, None)?,
+            region: region.clone(),
+        }),
+        None => None,
+    };
+    let with_key = |id| Encryption::Managed("aws:kms", Some(id));
+    let encryption = options.kms_key_id.map_or(Encryption::BucketDefault, with_key);
+    let s3 = S3 { region, credentials, role, encryption, acl: None };
     Ok(location(host, endpoint, bucket, Service::S3(Box::new(s3))))
 }
 
@@ -121,12 +150,14 @@ fn azure(host: Host<'_>, container: &str, options: AzureOptions) -> Result<Locat
             (it.account.to_owned(), it.secret, endpoint(&it.server, it.subdomain)?)
         }
         (None, account) => {
-            let (Some(account), Some(secret)) = (account, options.secret) else {
+            let secret = options.secret.or_else(|| service_principal(host));
+            let (Some(account), Some(secret)) = (account, secret) else {
                 return Err(Error::invalid(format!(
                     "found no Azure credentials for container {container}: it needs a connection \
                      string (AZURE_STORAGE_CONNECTION_STRING), or an account \
-                     (AZURE_STORAGE_ACCOUNT) with a key (AZURE_STORAGE_KEY) or a SAS token \
-                     (AZURE_STORAGE_SAS_TOKEN)"
+                     (AZURE_STORAGE_ACCOUNT) with a key (AZURE_STORAGE_KEY), a SAS token \
+                     (AZURE_STORAGE_SAS_TOKEN) or a service principal (AZURE_TENANT_ID, \
+                     AZURE_CLIENT_ID and AZURE_CLIENT_SECRET)"
                 )));
             };
             let endpoint = match &options.endpoint {
@@ -140,6 +171,20 @@ fn azure(host: Host<'_>, container: &str, options: AzureOptions) -> Result<Locat
     Ok(location(host, endpoint, container, Service::Azure { account, secret }))
 }
 
+/// The service principal in the variables of Azure's SDKs.
+fn service_principal(host: Host<'_>) -> Option<AzureSecret> {
+    let option = |key, name| host.get(name).map(|value| (key, value));
+    let mut options = vec![
+        option(AzureConfigKey::AuthorityId, "AZURE_TENANT_ID")?,
+        option(AzureConfigKey::ClientId, "AZURE_CLIENT_ID")?,
+        option(AzureConfigKey::ClientSecret, "AZURE_CLIENT_SECRET")
+            .or_else(|| option(AzureConfigKey::FederatedTokenFile, "AZURE_FEDERATED_TOKEN_FILE"))?,
+    ];
+    let authority = option(AzureConfigKey::AuthorityHost, "AZURE_AUTHORITY_HOST");
+    options.extend(authority.map(|(key, url)| (key, url.trim_end_matches('/').to_owned())));
+    Some(AzureSecret::ServicePrincipal(options))
+}
+
 fn location(host: Host<'_>, endpoint: String, bucket: &str, service: Service) -> Location {
     let bundle = host.get("AWS_CA_BUNDLE").filter(|_| matches!(service, Service::S3(_)));
     let tls = tls::Settings::new(|name| match name {
@@ -150,14 +195,23 @@ fn location(host: Host<'_>, endpoint: String, bucket: &str, service: Service) ->
     Location { endpoint, bucket: bucket.to_owned(), service, tls, proxy: None }
 }
 
-fn connect(env: &Env, location: &Location) -> Result<Store, Error> {
+fn connect(env: &Env, location: &Location, storage_class: Option<String>) -> Result<Store, Error> {
     check_name("bucket name", &location.bucket)?;
-    let scheme = match location.service {
-        Service::S3(_) => "s3",
-        Service::Gcs(_) => "gs",
-        Service::Azure { .. } => "az",
+    let (scheme, classes) = match location.service {
+        Service::S3(_) => ("s3", S3_CLASSES),
+        Service::Gcs(_) => ("gs", GCS_CLASSES),
+        Service::Azure { .. } => ("az", &[][..]),
     };
-    let bucket = Bucket::new(env, location, TIMEOUT_MAX).map_err(Error::invalid)?;
+    let mut bucket = Bucket::new(env, location, TIMEOUT_MAX).map_err(Error::invalid)?;
+    if let Some(class) = storage_class {
+        let Some(known) = classes.iter().find(|it| it.eq_ignore_ascii_case(&class)) else {
+            let classes = classes.join(", ");
+            return Err(Error::invalid(format!(
+                "the storage class {class:?} is not supported; use one of {classes}"
+            )));
+        };
+        bucket.set_storage_class(known);
+    }
     Ok(Store::new(env, &format!("{scheme}://{}", location.bucket), Arc::new(bucket)))
 }
 

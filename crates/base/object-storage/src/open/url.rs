@@ -23,7 +23,8 @@ impl Store {
     /// `file:///directory`, with the credentials that the usual `variables` name.
     ///
     /// The query may have `endpoint` and `credentials` (`instance` or `anonymous`); for S3 also
-    /// `region` and `path_style`, and for Azure `account`.
+    /// `region`, `path_style`, `storage_class`, `sse_kms_key_id`, `role_arn` and `external_id`; for
+    /// GCS `storage_class`; and for Azure `account`.
     ///
     /// # Errors
     /// The URL is not valid, or there are no credentials.
@@ -77,10 +78,11 @@ impl Store {
             "az" => super::azure(host, bucket, azure(host, &mut take, credentials)),
             _ => return Err(unknown()),
         };
+        let storage_class = if scheme == "az" { None } else { take("storage_class") };
         if let Some(name) = query.keys().next() {
             return Err(Error::invalid(format!("{scheme}:// URLs have no option {name:?}")));
         }
-        Ok(super::connect(env, &location?)?.child(prefix))
+        Ok(super::connect(env, &location?, storage_class)?.child(prefix))
     }
 }
 
@@ -92,13 +94,28 @@ fn s3(take: Take<'_>, credentials: Credentials) -> Result<S3Options, Error> {
         Credentials::Instance => "InstanceProfileCredentialsProvider",
         Credentials::Anonymous => "AnonymousCredentialsProvider",
     };
+    let role = match (decoded(take, "role_arn")?, decoded(take, "external_id")?) {
+        (None, Some(_)) => return Err(Error::invalid("external_id needs role_arn")),
+        (arn, external_id) => arn.map(|arn| (arn, external_id)),
+    };
     Ok(S3Options {
+        role,
+        kms_key_id: decoded(take, "sse_kms_key_id")?,
         endpoint: take("endpoint"),
         region: take("region"),
         path_style: take("path_style").map(|text| boolean("path_style", &text)).transpose()?,
         keys: None,
         provider: provider.to_owned(),
     })
+}
+
+/// An option that may be percent-encoded, such as an ARN.
+fn decoded(take: Take<'_>, name: &str) -> Result<Option<String>, Error> {
+    let Some(text) = take(name) else { return Ok(None) };
+    match web::url::decode(&text).filter(|value| !value.is_empty()) {
+        Some(value) => Ok(Some(value.into_owned())),
+        None => Err(Error::invalid(format!("{name} is empty or has invalid percent-encoding"))),
+    }
 }
 
 fn azure(host: Host<'_>, take: Take<'_>, credentials: Credentials) -> AzureOptions {
