@@ -195,6 +195,27 @@ def start_up(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -
     return figures | runs.repeated([f"the same after {segments:,} more segments were uploaded and deleted, s"], restart)
 
 
+def long_history(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -> Figures:
+    """The broker's CPU per upload, for the first and the last segments of one partition."""
+    url, step = (folder / "store").as_uri(), 250
+    node = nodes.Ottla(folder / "node", {**NO_HTTP, **tiered.FAST, "remote.log.storage.url": url})
+    stack.callback(node.start().stop)
+    node.wait_ready()
+    paced.create(node, "long", internal_segment_bytes=1024, **TOPIC)
+    producer = Producer({"bootstrap.servers": node.bootstrap, "batch.num.messages": 1, "log_level": 0})
+
+    def upload() -> float:
+        cpu = node.cpu_seconds()
+        for _ in range(step):
+            producer.produce("long", bytes(600), partition=0)
+        producer.flush(120)
+        wait(lambda: len(list((folder / "node" / "data" / "long-0").glob("*.log"))) == 1)
+        return float((node.cpu_seconds() - cpu) * 1e3 / step)
+
+    costs = [upload() for _ in range(segments // step + 1)]
+    return {"CPU per upload, ms": costs[1], f"the same with {segments:,} remote segments, ms": costs[-1]}
+
+
 def measure(node_class: type, quick: bool) -> Figures:
     count, folder = 400_000 if quick else 1_000_000, nodes.fresh(nodes.CACHE / "bench-tiered")
     with contextlib.ExitStack() as stack:
@@ -204,5 +225,7 @@ def measure(node_class: type, quick: bool) -> Figures:
             figures |= on_minio(nodes.fresh(folder), count, stack)
         with contextlib.ExitStack() as stack:
             figures |= start_up(nodes.fresh(folder), 1_000 if quick else 5_000, stack)
+        with contextlib.ExitStack() as stack:
+            figures |= long_history(nodes.fresh(folder), 2_000 if quick else 20_000, stack)
     nodes.fresh(folder)
     return figures

@@ -2,7 +2,8 @@
 //!
 //! - [`STORAGE`]: Ottla's version.
 //! - `remote.NAME`, for each tiered topic with partitions led here: `BYTES LAG_BYTES LAG_MS`.
-//! - `tiering.error`, while this broker does not use its store.
+//! - `damaged.NAME:PARTITION:START`, for each range known to be unreadable: `END IS_REBUILDABLE REASON`.
+//! - `tiering.error`, while this broker does not use its store, for all partitions or for one.
 
 use wire::Str;
 use wire::extension::report::STORAGE;
@@ -14,17 +15,24 @@ use crate::state::Broker;
 pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, String)> {
     let mut entries = vec![(STORAGE.to_owned(), env!("CARGO_PKG_VERSION").to_owned())];
     let mut remote = std::collections::BTreeMap::<Str, [u64; 3]>::new();
+    let mut refusal = broker.replicas.tiering().and_then(|tiering| tiering.refusal());
     for partition in broker.replicas.online() {
         if let Some(it) = partition.remote_figures().filter(|_| partition.is_leader()) {
             let sum = remote.entry(partition.topic().clone()).or_default();
             *sum = [sum[0] + it.size, sum[1] + it.copy_lag_bytes, sum[2].max(it.copy_lag_ms)];
+            let Some(topic) = visible(partition.topic()) else { continue };
+            for it in partition.remote_damage() {
+                let name = format!("damaged.{topic}:{}:{}", partition.index(), it.start_offset);
+                entries
+                    .push((name, format!("{} {} {}", it.end_offset, it.is_rebuildable, it.reason)));
+            }
+            refusal = refusal.or_else(|| partition.remote_refusal());
         }
     }
     for (topic, [bytes, lag_bytes, lag_ms]) in remote {
         let Some(topic) = visible(&topic) else { continue };
         entries.push((format!("remote.{topic}"), format!("{bytes} {lag_bytes} {lag_ms}")));
     }
-    let refusal = broker.replicas.tiering().and_then(|tiering| tiering.refusal());
     entries.extend(refusal.map(|refusal| ("tiering.error".to_owned(), refusal)));
     entries
 }

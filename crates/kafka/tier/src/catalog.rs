@@ -10,7 +10,7 @@ use wire::{EncodeError, Reader, Uuid, Writer};
 
 use crate::event::{encode_add, encode_claim};
 use crate::owner::Claim;
-use crate::{Error, Event, PartitionId, RemoteSegment, SegmentState, Update};
+use crate::{Error, Event, PartitionId, Segments};
 
 /// Version 1 had a time for each partition, and no claim.
 const SNAPSHOT_VERSION: i16 = 2;
@@ -22,46 +22,6 @@ pub struct Position {
     pub offset: i64,
     /// The leader epoch of the last record, -1 if there was none.
     pub epoch: i32,
-}
-
-/// The segments of one partition that are not deleted yet.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Segments {
-    by_id: BTreeMap<Uuid, Arc<RemoteSegment>>,
-    /// The partition of the metadata topic.
-    source: i32,
-}
-
-impl Segments {
-    pub fn get(&self, id: Uuid) -> Option<&Arc<RemoteSegment>> {
-        self.by_id.get(&id)
-    }
-
-    /// In any state, ordered by ID.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = &Arc<RemoteSegment>> {
-        self.by_id.values()
-    }
-
-    pub fn finished(&self) -> impl Iterator<Item = &Arc<RemoteSegment>> {
-        self.iter().filter(|segment| segment.is_finished())
-    }
-
-    /// Ignores repeated and invalid transitions, which retries and deposed leaders write.
-    fn update(&mut self, update: Update) {
-        use SegmentState::{CopyFinished, CopyStarted, DeleteFinished, DeleteStarted};
-        let Some(segment) = self.by_id.get_mut(&update.id) else { return };
-        match (segment.state, update.state) {
-            (CopyFinished, DeleteStarted) if update.unless_finished => {}
-            (CopyStarted, CopyFinished | DeleteStarted) | (CopyFinished, DeleteStarted) => {
-                let segment = Arc::make_mut(segment);
-                segment.state = update.state;
-                segment.custom_metadata =
-                    update.custom_metadata.or_else(|| segment.custom_metadata.take());
-            }
-            (DeleteStarted, DeleteFinished) => drop(self.by_id.remove(&update.id)),
-            _ => {}
-        }
-    }
 }
 
 /// The state of the metadata topic. Its size follows the live segments, not their history.
@@ -121,14 +81,14 @@ impl Catalog {
             Event::Add(segment) => {
                 let segments = Arc::make_mut(self.partitions.entry(segment.partition).or_default());
                 segments.source = source;
-                segments.by_id.entry(segment.id).or_insert_with(|| Arc::new(segment));
+                segments.add(Arc::new(segment));
             }
             Event::Update(update) => {
                 let Entry::Occupied(mut entry) = self.partitions.entry(update.partition) else {
                     return;
                 };
                 Arc::make_mut(entry.get_mut()).update(update);
-                if entry.get().by_id.is_empty() {
+                if entry.get().count() == 0 {
                     entry.remove();
                 }
             }
@@ -156,7 +116,7 @@ impl Catalog {
             writer.uuid(*topic_id);
             writer.i32(*index);
             writer.i32(segments.source);
-            writer.u32(segments.by_id.len() as u32);
+            writer.u32(segments.count() as u32);
             for segment in segments.iter() {
                 writer.bytes(&encode_add(segment)?, true)?;
             }

@@ -52,8 +52,8 @@ pub fn plan(
             rules.min_compaction_lag_ms > 0 && age_ms(piece) < rules.min_compaction_lag_ms;
         piece.offsets.end <= last_stable_offset && !(is_dirty(piece) && is_young)
     };
-    let all = remote.contiguous_from(log_start);
-    let cleanable = &all[..all.iter().take_while(is_cleanable).count()];
+    let cleanable: Vec<_> =
+        remote.contiguous_from(log_start).take_while(is_cleanable).cloned().collect();
     let pieces = &cleanable[..=cleanable.iter().rposition(Piece::has_snapshot)?];
     let dirty = &pieces[pieces.iter().position(is_dirty)?..];
     let bytes = |pieces: &[Piece]| pieces.iter().map(Piece::size).sum::<u64>() as f64;

@@ -21,6 +21,8 @@ pub const METADATA_TOPIC: &str = system_topics::REMOTE_LOG_METADATA;
 const IMAGE_OFFSET: u32 = 10_000;
 const CLEANED: u32 = 10_001;
 const UNLESS_FINISHED: u32 = 10_000;
+const LOG_START: u32 = 10_001;
+const KEY_VERSION: u32 = 10_002;
 const LOCATION: u32 = 10_000;
 const IS_ADOPTION: u32 = 10_001;
 
@@ -49,6 +51,10 @@ pub struct Update {
     /// Has no effect on a finished segment. A leader abandons the uploads of its predecessor this
     /// way, because replicas may already rely on one that has just finished.
     pub unless_finished: bool,
+    /// In a deletion, the leader's log start offset. Apache Kafka does not write it.
+    pub log_start: Option<i64>,
+    /// Repeating `CopyFinished` with a key version records that the data key was rewrapped.
+    pub key_version: Option<u32>,
 }
 
 impl Event {
@@ -69,7 +75,18 @@ impl Event {
             custom_metadata: segment.custom_metadata.clone(),
             unless_finished: state == SegmentState::DeleteStarted
                 && segment.state == SegmentState::CopyStarted,
+            log_start: None,
+            key_version: segment.key_version,
         })
+    }
+
+    /// Sets [`Update::log_start`].
+    #[must_use]
+    pub fn with_log_start(self, log_start: Option<i64>) -> Self {
+        match self {
+            Self::Update(update) => Self::Update(Update { log_start, ..update }),
+            other => other,
+        }
     }
 
     /// Returns the value of its record.
@@ -87,6 +104,7 @@ impl Event {
             RemoteLogRecord::RemoteLogSegmentMetadata(record) => Self::Add(decode_add(&record)?),
             RemoteLogRecord::RemoteLogSegmentMetadataUpdate(record) => {
                 let place = &record.remote_log_segment_id.topic_id_partition;
+                let tags = &record.unknown_tagged_fields;
                 Self::Update(Update {
                     topic: place.name.clone(),
                     partition: (place.id, place.partition),
@@ -95,7 +113,9 @@ impl Event {
                     broker_id: record.broker_id,
                     event_timestamp_ms: record.event_timestamp_ms,
                     custom_metadata: record.custom_metadata.as_deref().map(Bytes::copy_from_slice),
-                    unless_finished: tag(&record.unknown_tagged_fields, UNLESS_FINISHED).is_some(),
+                    unless_finished: tag(tags, UNLESS_FINISHED).is_some(),
+                    log_start: tag(tags, LOG_START).map(|mut field| field.i64()).transpose()?,
+                    key_version: tag(tags, KEY_VERSION).map(|mut field| field.u32()).transpose()?,
                 })
             }
             RemoteLogRecord::RemotePartitionDeleteMetadata(record)
@@ -148,6 +168,12 @@ fn encode_update(event: &Update) -> Result<Bytes, EncodeError> {
     if event.unless_finished {
         tags.push(UNLESS_FINISHED, Bytes::from_static(&[1]));
     }
+    if let Some(offset) = event.log_start {
+        tags.push(LOG_START, Bytes::copy_from_slice(&offset.to_be_bytes()));
+    }
+    if let Some(version) = event.key_version {
+        tags.push(KEY_VERSION, Bytes::copy_from_slice(&version.to_be_bytes()));
+    }
     let record = RemoteLogSegmentMetadataUpdateRecord {
         remote_log_segment_id: update::RemoteLogSegmentIdEntry {
             topic_id_partition: update::TopicIdPartitionEntry {
@@ -179,6 +205,9 @@ pub(crate) fn encode_add(segment: &RemoteSegment) -> Result<Bytes, EncodeError> 
         writer.i32(cleaned.generation);
         writer.i64(cleaned.clean_offset);
         tags.push(CLEANED, writer.into_bytes());
+    }
+    if let Some(version) = segment.key_version {
+        tags.push(KEY_VERSION, Bytes::copy_from_slice(&version.to_be_bytes()));
     }
     let epochs = segment.epochs.iter().map(|entry| add::SegmentLeaderEpochEntry {
         leader_epoch: entry.epoch,
@@ -244,6 +273,7 @@ fn decode_add(record: &RemoteLogSegmentMetadataRecord) -> Result<RemoteSegment, 
         state: state(record.remote_log_segment_state)?,
         image_offset: tag(tags, IMAGE_OFFSET).map(|mut field| field.i64()).transpose()?,
         cleaned: tag(tags, CLEANED).map(cleaned).transpose()?,
+        key_version: tag(tags, KEY_VERSION).map(|mut field| field.u32()).transpose()?,
     })
 }
 

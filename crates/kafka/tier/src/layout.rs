@@ -87,6 +87,19 @@ impl Layout {
         }
     }
 
+    /// The directory with the objects of a partition.
+    pub fn partition_directory(&self, topic: &str, (topic_id, index): PartitionId) -> String {
+        match self {
+            Self::Aiven { prefix } => format!("{prefix}{topic}-{topic_id}/{index}"),
+            Self::Apache => format!("{APACHE_ROOT}/{topic}-{index}-{topic_id}"),
+        }
+    }
+
+    /// The start offset in a key that [`parse`](Self::parse) accepts.
+    pub fn start_offset(key: &str) -> Option<i64> {
+        key.rsplit_once('/')?.1.get(..20)?.parse().ok()
+    }
+
     /// What all keys of segments begin with.
     pub fn prefix(&self) -> &str {
         match self {

@@ -3,7 +3,7 @@
 //! - [`Catalog`] replays `__remote_log_metadata` ([`Event`]) into the [`Segments`] of each partition.
 //! - [`RemoteLog`] is what of those belongs to one replica's leader epoch history.
 //! - [`retention`] and [`compaction`] decide what to delete and what to rewrite.
-//! - [`owner`] decides whether a store is this cluster's.
+//! - [`owner`] decides whether a store is this cluster's, and [`recovery`] what is lost or deleted.
 //! - [`Layout`] names the objects, [`Manifest`] and [`Indexes`] are their formats, and
 //!   [`ChunkIndex`] divides a segment into chunks of whole batches that are verified one by one.
 //!
@@ -13,26 +13,32 @@
 mod catalog;
 mod chunks;
 pub mod compaction;
+mod epochs;
 mod event;
 mod indexes;
 mod layout;
 mod manifest;
 pub mod owner;
 pub mod read_failure;
+pub mod recovery;
 mod remote_log;
 pub mod retention;
 mod segment;
+mod segments;
+mod shared_map;
 #[cfg(test)]
 mod tests;
 
-pub use catalog::{Catalog, Position, Segments};
+pub use catalog::{Catalog, Position};
 pub use chunks::{BatchTable, ChunkIndex};
+pub use epochs::{epochs_between, restore_epochs};
 pub use event::{Event, METADATA_TOPIC, Update, metadata_partition};
 pub use indexes::{ChunkChecksums, IndexWriter, Indexes, ObjectEncryption};
 pub use layout::{Layout, ObjectKind};
 pub use manifest::{CompressedChunks, Manifest};
-pub use remote_log::{Piece, RemoteLog, epochs_between, restore_epochs};
+pub use remote_log::{Piece, RemoteLog};
 pub use segment::{Cleaned, PartitionId, RemoteSegment, SegmentState};
+pub use segments::Segments;
 
 /// Why stored bytes cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

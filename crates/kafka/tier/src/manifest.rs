@@ -10,10 +10,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use records::crc32c;
+use replica::EpochEntry;
 use serde_json::{Map, Value, json};
 
 use crate::indexes::ChunkChecksums;
-use crate::{Error, Indexes, ObjectEncryption, RemoteSegment};
+use crate::{Cleaned, Error, Indexes, ObjectEncryption, RemoteSegment, SegmentState};
 
 /// The indexes in the order of the object.
 const SECTIONS: [&str; 5] =
@@ -28,7 +29,7 @@ const CHUNK_LIST_BYTES_MAX: usize = 10 << 20;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     sections: [Range<usize>; 5],
-    encryption: Option<ObjectEncryption>,
+    pub encryption: Option<ObjectEncryption>,
     /// `None` if the `.log` object is the segment file.
     pub compressed: Option<CompressedChunks>,
 }
@@ -84,6 +85,10 @@ impl Manifest {
                 "segmentLeaderEpochs": epochs,
             },
         });
+        if let Some(Cleaned { leader_epoch, generation, clean_offset }) = segment.cleaned {
+            manifest["remoteLogSegmentMetadata"]["ottlaCleaned"] =
+                json!([leader_epoch, generation, clean_offset]);
+        }
         if let Some(ObjectEncryption { key, data_key, salt }) = &indexes.encryption {
             manifest["encryption"] = json!({
                 "format": ENCRYPTION_FORMAT,
@@ -121,6 +126,55 @@ impl Manifest {
             None => return Err(invalid("compression")),
         };
         Ok(Self { sections, encryption, compressed })
+    }
+
+    /// Returns the finished segment that a manifest describes. `named` has what its key says.
+    pub fn segment(bytes: &[u8], named: RemoteSegment) -> Result<RemoteSegment, Error> {
+        let decoded = Self::decode(bytes)?;
+        let manifest: Value = serde_json::from_slice(bytes).map_err(Error::corrupt)?;
+        let metadata = &manifest["remoteLogSegmentMetadata"];
+        let long = |name| metadata[name].as_i64().ok_or_else(|| invalid(name));
+        if metadata["remoteLogSegmentId"]["id"] != named.id.to_string()
+            || long("startOffset")? != named.start_offset
+        {
+            return Err(Error::corrupt("the manifest does not describe this segment"));
+        }
+        let next_offset = long("endOffset")?.checked_add(1).filter(|it| *it > named.start_offset);
+        let epochs = metadata["segmentLeaderEpochs"].as_object().into_iter().flatten();
+        let epochs = epochs.map(|(epoch, offset)| {
+            Some(EpochEntry { epoch: epoch.parse().ok()?, start_offset: offset.as_i64()? })
+        });
+        let epochs = epochs.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty());
+        let mut epochs = epochs.ok_or_else(|| invalid("segmentLeaderEpochs"))?;
+        epochs.sort_by_key(|entry| entry.epoch);
+        let cleaned: Option<(i32, i32, i64)> =
+            serde_json::from_value(metadata["ottlaCleaned"].clone()).map_err(Error::corrupt)?;
+        Ok(RemoteSegment {
+            next_offset: next_offset.ok_or_else(|| invalid("endOffset"))?,
+            max_timestamp_ms: long("maxTimestampMs")?,
+            size: number(&manifest["chunkIndex"], "originalFileSize")?,
+            epochs,
+            txn_index_empty: decoded.sections[4].is_empty(),
+            broker_id: number(metadata, "brokerId")? as i32,
+            event_timestamp_ms: long("eventTimestampMs")?,
+            state: SegmentState::CopyFinished,
+            // It also says that the log object is not compressed.
+            image_offset: named.image_offset.filter(|_| decoded.compressed.is_none()),
+            cleaned: cleaned.map(|(leader_epoch, generation, clean_offset)| Cleaned {
+                leader_epoch,
+                generation,
+                clean_offset,
+            }),
+            ..named
+        })
+    }
+
+    /// Returns a manifest with another wrapping of its data key.
+    pub fn with_data_key(bytes: &[u8], data_key: &str) -> Result<Bytes, Error> {
+        let mut manifest: Value = serde_json::from_slice(bytes).map_err(Error::corrupt)?;
+        let field = manifest.pointer_mut("/encryption/wrappedDataKey");
+        *field.ok_or_else(|| invalid("wrappedDataKey"))? = data_key.into();
+        Ok(manifest.to_string().into())
     }
 
     /// Splits and verifies the `.indexes` object.

@@ -1,6 +1,6 @@
 //! Retention over both tiers, and retention of the local one.
 
-use crate::{Piece, RemoteLog};
+use crate::RemoteLog;
 
 /// Limits by size and by age; a negative one is no limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,15 +23,23 @@ pub struct Span {
     pub timestamp_ms: i64,
 }
 
-/// How many of `spans`, from the front, are beyond the limits.
-fn breaching(spans: &[Span], limits: Limits, now_ms: i64) -> usize {
-    let total: u64 = spans.iter().map(|span| span.size).sum();
+fn size(spans: &[Span]) -> u64 {
+    spans.iter().map(|span| span.size).sum()
+}
+
+/// The first of `spans` that are beyond the limits. All of them have `total` bytes.
+fn breaching(
+    spans: impl Iterator<Item = Span>,
+    total: u64,
+    limits: Limits,
+    now_ms: i64,
+) -> impl Iterator<Item = Span> {
     let mut excess = u64::try_from(limits.bytes).ok().and_then(|limit| total.checked_sub(limit));
-    let breaches = |span: &&Span| {
+    let breaches = move |span: &Span| {
         excess = excess.and_then(|excess| excess.checked_sub(span.size));
         excess.is_some() || limits.ms >= 0 && now_ms.saturating_sub(span.timestamp_ms) > limits.ms
     };
-    spans.iter().take_while(breaches).count()
+    spans.take_while(breaches)
 }
 
 /// The offsets of a replica.
@@ -44,6 +52,7 @@ pub struct Bounds {
 
 /// The log start offset that `retention.bytes` and `retention.ms` give. Each record counts once,
 /// however many copies there are, and local segments expire whether or not they were copied.
+/// Offsets in no segment have an unknown age, so only the size limit passes them.
 pub fn log_start(
     remote: &RemoteLog,
     local: &[Span],
@@ -51,17 +60,21 @@ pub fn log_start(
     limits: Limits,
     now_ms: i64,
 ) -> i64 {
-    let start = remote.first_available(bounds.log_start, bounds.local_start);
-    let pieces = remote.pieces_in(start..bounds.local_start).iter().map(|piece| {
-        let end_offset = piece.offsets.end.min(bounds.local_start);
-        let only_remote = Piece { offsets: piece.offsets.start..end_offset, ..piece.clone() };
-        Span { end_offset, size: only_remote.size(), timestamp_ms: piece.segment.max_timestamp_ms }
+    let Bounds { log_start, local_start, high_watermark } = bounds;
+    let known_end = remote.first_uncopied(log_start);
+    let pieces = remote.pieces_in(log_start..local_start).map(|piece| Span {
+        end_offset: piece.offsets.end.min(local_start),
+        size: piece.size_below(local_start),
+        timestamp_ms: piece.segment.max_timestamp_ms,
     });
-    let local = local.iter().filter(|span| span.end_offset > start).copied();
-    let spans: Vec<Span> = pieces.chain(local).collect();
-    let mut expired = spans[..breaching(&spans, limits, now_ms)].iter();
-    let last = expired.rfind(|span| span.end_offset <= bounds.high_watermark);
-    last.map_or(start, |span| span.end_offset)
+    let local = &local[local.partition_point(|span| span.end_offset <= log_start)..];
+    let spans = pieces.chain(local.iter().copied()).map(|span| {
+        let follows_gap = known_end < local_start.min(span.end_offset);
+        if follows_gap { Span { timestamp_ms: i64::MAX, ..span } } else { span }
+    });
+    let total = remote.size_in(log_start..local_start) + size(local);
+    let ends = breaching(spans, total, limits, now_ms).map(|span| span.end_offset);
+    ends.filter(|end| *end <= high_watermark).last().unwrap_or(log_start)
 }
 
 /// What local retention does with a log.
@@ -85,7 +98,8 @@ pub fn local(
 ) -> LocalPlan {
     let Some((active, closed)) = segments.split_last() else { return LocalPlan::default() };
     let outdated = closed.partition_point(|span| span.end_offset <= outdated_end);
-    let due = breaching(segments, limits, now_ms).max(outdated);
+    let due =
+        breaching(segments.iter().copied(), size(segments), limits, now_ms).count().max(outdated);
     let count = due.min(closed.partition_point(|span| span.end_offset <= deletable_end));
     LocalPlan {
         delete_below: closed[..count].last().map(|span| span.end_offset),
@@ -99,7 +113,6 @@ pub fn local(
 pub fn is_copy_due(segments: &[Span], lag: Limits, now_ms: i64) -> bool {
     let Some((segment, newer)) = segments.split_first() else { return false };
     let age_ms = now_ms.saturating_sub(segment.timestamp_ms);
-    let newer_bytes: u64 = newer.iter().map(|span| span.size).sum();
     lag.ms >= 0 && !(0..lag.ms).contains(&age_ms)
-        || u64::try_from(lag.bytes).is_ok_and(|bytes| newer_bytes >= bytes)
+        || u64::try_from(lag.bytes).is_ok_and(|bytes| size(newer) >= bytes)
 }

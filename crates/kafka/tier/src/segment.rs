@@ -1,5 +1,7 @@
 //! The metadata of one remote segment.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use replica::EpochEntry;
 use wire::{Str, Uuid};
@@ -53,9 +55,20 @@ pub struct RemoteSegment {
     /// The offset of the cluster metadata that the uploader had. Apache Kafka does not write it.
     pub image_offset: Option<i64>,
     pub cleaned: Option<Cleaned>,
+    /// The version of the key that wraps the data key in its manifest. `None` if the segment is not
+    /// encrypted, or an earlier release has uploaded it.
+    pub key_version: Option<u32>,
 }
 
 impl RemoteSegment {
+    pub fn offsets(&self) -> Range<i64> {
+        self.start_offset..self.next_offset
+    }
+
+    pub fn overlaps(&self, offsets: &Range<i64>) -> bool {
+        self.start_offset < offsets.end && offsets.start < self.next_offset
+    }
+
     pub fn is_finished(&self) -> bool {
         self.state == SegmentState::CopyFinished
     }

@@ -126,6 +126,24 @@ impl Keyring {
         Ok(key)
     }
 
+    /// Returns a data key in the newest wrapping. The store is not asked if one with at least
+    /// `version` is in memory.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn rewrap(&self, wrapped: WrappedKey, version: u32) -> Result<WrappedKey, KeyError> {
+        let key = self.fetch(&Wanted::Wrapped(wrapped)).await?;
+        let (known, store) = (key.newest(), self.store.as_ref().ok_or(KeyError::NoStore)?);
+        if known.wrapped().version() < Some(version)
+            && let Some(next) =
+                self.noted(&known.wrapped().name, Box::pin(store.rewrap(known)).await)?
+            && known.succeed(&next)
+        {
+            self.insert(next);
+        }
+        Ok(key.newest().wrapped().clone())
+    }
+
     /// Fetches data keys until the store does not answer. Returns whether any is in memory now.
     pub async fn fetch_all(&self, wanted: &BTreeSet<Wanted>) -> bool {
         for wanted in wanted {

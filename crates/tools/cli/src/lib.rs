@@ -18,6 +18,7 @@ mod record;
 mod role;
 mod show;
 mod tenant;
+mod tier;
 mod top;
 mod topic;
 mod user;
@@ -179,6 +180,17 @@ pub enum ClusterCommand {
         #[command(flatten)]
         to: ClusterOptions,
     },
+    /// Verifies tiered storage, and rebuilds its metadata from the object store.
+    ///
+    /// Example: ottla tier verify
+    Tier {
+        /// The command.
+        #[command(subcommand)]
+        command: tier::TierCommand,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
     /// Mirrors another Kafka cluster with its offsets, for disaster recovery or a migration.
     ///
     /// Example: ottla mirror create dr --from kafka:9092
@@ -207,6 +219,7 @@ impl ClusterCommand {
             | Self::WhyDenied { to, .. }
             | Self::Top { to, .. }
             | Self::Backup { to, .. }
+            | Self::Tier { to, .. }
             | Self::Mirror { to, .. }
             | Self::Cluster { to, .. } => to,
         }
@@ -322,6 +335,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
             reject_tenant(&context, "`ottla backup`").await?;
         }
         ClusterCommand::Mirror { .. } => reject_tenant(&context, "`ottla mirror`").await?,
+        ClusterCommand::Tier { .. } => reject_tenant(&context, "`ottla tier`").await?,
         _ => {}
     }
     match command {
@@ -355,6 +369,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Mirror { command, .. } => {
             mirror::run(command.unwrap_or(mirror::MirrorCommand::List), &mut context).await
         }
+        ClusterCommand::Tier { command, .. } => tier::run(command, &mut context).await,
         ClusterCommand::Top { arguments, .. } => top::run(arguments, &mut context).await,
         ClusterCommand::Cluster { command, .. } => cluster::run(command, &mut context).await,
     }

@@ -10,7 +10,7 @@ use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::availability::Lookup;
 use super::show::{Cell, Tint, number, table, titled_table};
-use super::{Context, backup};
+use super::{Context, backup, tier};
 
 /// The commands for topics.
 #[derive(Debug, Subcommand)]
@@ -78,8 +78,16 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let keys = || topics.iter().flat_map(partitions_of);
     let begins = offsets(&context.admin, keys(), BEGINNING).await?;
     let ends = offsets(&context.admin, keys(), END).await?;
+    let range = |key: (Str, i32)| Some((key.clone(), *begins.get(&key)?..*ends.get(&key)?));
+    let ranges: Partitions<_> = keys().filter_map(range).collect();
+    // The offsets that a restore has skipped have no records.
+    let gaps = ::backup::gaps(context.admin.cluster(), &ranges).await.unwrap_or_default();
     let rows = topics.iter().map(|topic| {
-        let records = partitions_of(topic).map(|key| Some(ends.get(&key)? - begins.get(&key)?));
+        let records = partitions_of(topic).map(|key| {
+            let skipped: i64 =
+                gaps.get(&key).into_iter().flatten().map(|it| it.end - it.start).sum();
+            ranges.get(&key).map(|it| it.end - it.start - skipped)
+        });
         let replicas = topic.partitions.first().map(|first| first.replica_nodes.len() as i64);
         let name: &str = topic.name.as_ref().map_or("", Str::as_str);
         vec![
@@ -127,6 +135,10 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     titled_table(context, &columns, rows.collect())?;
     if let Some(problem) = problem {
         context.terminal.complain(format!("warning: {problem}"));
+    }
+    let report = Box::pin(tier::quick_check(&context.admin, &[Str::copy_from(name)])).await;
+    for damage in report.unwrap_or_default().damage {
+        context.terminal.complain(format!("warning: {damage}\n  {}", damage.remedy()));
     }
     Ok(())
 }

@@ -159,5 +159,5 @@ pub(super) const ROWS: &[Setting] = &[
         .at_least(0)
         .own()
         .works()
-        .doc("Interval between sweeps for orphaned objects in remote storage; 0 disables them."),
+        .doc("Interval between sweeps for orphaned and missing remote objects; 0 disables them."),
 ];

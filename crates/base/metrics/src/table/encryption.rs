@@ -7,7 +7,8 @@ metrics! {
     REPLICAS: Gauge "ottla_encryption_replicas" in "replicas" [];
     /// Replicas on this broker that are offline because their key is not available.
     WITHOUT_KEY: Gauge "ottla_encryption_replicas_without_key" in "replicas" [];
-    /// The oldest version of a key that a replica on this broker needs.
+    /// The oldest version of a key that a replica on this broker needs, including its remote
+    /// segments; 0 while their versions are unknown.
     OLDEST_VERSION: Gauge "ottla_encryption_oldest_key_version" in "version" ["key"];
     /// Requests to the key store.
     STORE_REQUESTS: Counter "ottla_encryption_key_store_requests_total" in "requests" [];

@@ -51,6 +51,8 @@ metrics! {
     /// Remote segments that wait to be deleted.
     DELETE_LAG_SEGMENTS: Gauge "kafka_server_brokertopicmetrics_remotedeletelagsegments"
         in "segments" ["topic"];
+    /// Offset ranges that are known to be unreadable; `ottla tier verify` lists them.
+    DAMAGED_RANGES: Gauge "ottla_remote_damaged_ranges" in "ranges" ["topic"];
     /// Remote reads in progress.
     PENDING_READS: Gauge "ottla_remote_reads_pending" in "reads" [];
     /// Bytes in the cache of remote reads (`remote.log.cache.bytes`).

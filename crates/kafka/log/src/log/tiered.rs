@@ -71,7 +71,9 @@ impl LogReader {
             let all = segments.all();
             let ends = all[1..].iter().map(|next| next.base_offset).chain([log_end_offset]);
             let described = all.iter().zip(ends).map(|(segment, end_offset)| {
-                let timestamp_ms = timestamp_ms(segment)?;
+                // A segment that has only skipped offsets must not hold back the later ones.
+                let is_skipped = segment.size() == 0 && segment.base_offset < end_offset;
+                let timestamp_ms = if is_skipped { 0 } else { timestamp_ms(segment)? };
                 let is_future = timestamp_ms > now_ms && segment.size() > 0;
                 let local_timestamp_ms =
                     if is_future { modified_ms(segment)? } else { timestamp_ms };

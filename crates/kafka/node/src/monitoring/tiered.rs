@@ -26,7 +26,8 @@ const COUNTS: [(&Metric<1>, Of<RemoteCounts>); 10] = [
 ];
 
 /// Summed over the partitions of a topic.
-const GAUGES: [(&Metric<1>, Of<RemoteFigures>); 6] = [
+const GAUGES: [(&Metric<1>, Of<RemoteFigures>); 7] = [
+    (&table::DAMAGED_RANGES, |it| it.damaged_ranges),
     (&table::SIZE, |it| it.size),
     (&table::SEGMENTS, |it| it.segments),
     (&table::COPY_LAG_BYTES, |it| it.copy_lag_bytes),

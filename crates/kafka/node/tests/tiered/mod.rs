@@ -2,12 +2,15 @@
 //!
 //! `scenarios` follows the life of a tiered topic, `replicas` moves and rebuilds it, `faults`
 //! has the failures that are known from Apache Kafka and its plugins, and `owners` has wrong URLs,
-//! copied disks and lost metadata. The tests name the scenarios of Apache Kafka's
+//! copied disks and lost claims. `losses` has lost metadata, objects and logs, and `keys` rotates a
+//! key. The tests name the scenarios of Apache Kafka's
 //! `tiered.storage.integration` that they cover.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod faults;
+mod keys;
+mod losses;
 mod owners;
 mod replicas;
 mod scenarios;

@@ -11,10 +11,10 @@ use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::*;
 
-const SWEEPING: Settings =
+pub(super) const SWEEPING: Settings =
     &[("remote.log.sweep.interval.ms", "1000"), ("remote.log.sweep.grace.ms", "0")];
 /// Many rounds of uploads, deletions and sweeps.
-const A_WHILE: Duration = Duration::from_secs(8);
+pub(super) const A_WHILE: Duration = Duration::from_secs(8);
 
 fn copy_dir(from: &Files, to: &Files, dir: &Path) {
     to.create_dir_all(dir).unwrap();
@@ -55,7 +55,7 @@ impl World {
         paths.filter(|path| self.hosts[0].disk().files().exists(path).unwrap()).collect()
     }
 
-    async fn refusal(&self, id: usize) -> Option<String> {
+    pub(super) async fn refusal(&self, id: usize) -> Option<String> {
         let resource = DescribeConfigsResource {
             resource_type: 4,
             resource_name: Str::from(id.to_string()),
@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    async fn with_history(&self, replicas: &[i32]) {
+    pub(super) async fn with_history(&self, replicas: &[i32]) {
         self.create(&[replicas], &[]).await;
         self.produce(0..12).await;
         self.until_offset(EARLIEST_LOCAL, 10).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use object_storage::Store;
+use object_storage::{ErrorKind, Store};
 use tier::{CompressedChunks, Indexes, Layout, Manifest, ObjectKind, RemoteSegment};
 
 use super::Failure;
@@ -108,6 +108,17 @@ impl Bucket {
             encryption: None,
         };
         Ok((indexes, None))
+    }
+
+    /// Reads a manifest whose content will be stored again. It has no checksum, so it is read twice.
+    pub(super) async fn get_manifest(&self, segment: &RemoteSegment) -> Result<Bytes, Failure> {
+        let (store, key) = (self.quick(), self.key(segment, ObjectKind::Manifest));
+        let manifest = store.get(&key).await?;
+        if store.get(&key).await? != manifest {
+            let message = format!("two reads of {store}/{key} differ");
+            return Err(object_storage::Error::new(ErrorKind::Unavailable, message).into());
+        }
+        Ok(manifest)
     }
 
     /// Fails with `NotFound` if an object of the segment is missing.

@@ -257,7 +257,10 @@ impl Tiering {
         result
     }
 
-    async fn download_index(&self, segment: &RemoteSegment) -> Result<Arc<SegmentIndex>, Failure> {
+    pub(super) async fn download_index(
+        &self,
+        segment: &RemoteSegment,
+    ) -> Result<Arc<SegmentIndex>, Failure> {
         let (indexes, compressed) = Box::pin(self.bucket.get_indexes(segment)).await?;
         let invalid = |error| self.bucket.invalid(segment, ObjectKind::Log, error);
         let corrupt = |reason: String| invalid(tier::Error::Corrupt(reason));

@@ -36,12 +36,16 @@ impl Tiering {
 
     pub(super) async fn decrypt_object(
         &self,
-        ObjectEncryption { key, data_key, salt }: ObjectEncryption,
+        encryption: ObjectEncryption,
     ) -> Result<ObjectCipher, Failure> {
-        let wanted = Wanted::Wrapped(WrappedKey { name: key, text: data_key });
+        let wanted = Wanted::Wrapped(wrapped_key(&encryption));
         let key = self.keyring.fetch(&wanted).await?;
-        Ok(ObjectCipher { stream: key.secret().stream(&salt), key })
+        Ok(ObjectCipher { stream: key.secret().stream(&encryption.salt), key })
     }
+}
+
+pub(super) fn wrapped_key(encryption: &ObjectEncryption) -> WrappedKey {
+    WrappedKey { name: encryption.key.clone(), text: encryption.data_key.clone() }
 }
 
 /// Encrypts a temporary file, which is written once from its start, with a key that only the result

@@ -12,6 +12,7 @@ use replica::{AbortedTransaction, EpochEntry};
 use tier::{Event, IndexWriter, Indexes, ObjectKind, RemoteSegment, SegmentState};
 use wire::{FileRange, Uuid};
 
+use super::cipher::wrapped_key;
 use super::maintain::Term;
 use super::{Failure, Tiering, id_of};
 use crate::partition::Partition;
@@ -43,8 +44,8 @@ impl Tiering {
         let export = self.env.blocking(export).await?;
         let source = Source {
             offsets: export.start_offset..export.next_offset,
+            max_timestamp_ms: if export.batches.len == 0 { -1 } else { export.max_timestamp_ms },
             batches: export.batches,
-            max_timestamp_ms: export.max_timestamp_ms,
             aborted: export.aborted,
             producer_snapshot: producer_snapshot::encode(export.producers.into_iter()).into(),
             cleaned: None,
@@ -88,6 +89,8 @@ impl Tiering {
         let key = term.lock(partition)?.log.data_key();
         let (encryption, stream) = key.map(|key| self.encrypt_object(&key)).transpose()?.unzip();
         let id = segment.partition;
+        let key_version = encryption.as_ref().and_then(|it| wrapped_key(it).version());
+        let segment = RemoteSegment { key_version, ..segment };
         let segments = self.append(id, &[Event::Add(segment.clone())]).await?;
         if segments.get(segment.id).is_none_or(|it| it.state != SegmentState::CopyStarted) {
             return Err(Failure::Superseded);
@@ -160,6 +163,7 @@ impl Tiering {
             state: SegmentState::CopyStarted,
             image_offset: Some(self.image.load().provenance.last_contained_offset),
             cleaned: source.cleaned,
+            key_version: None,
         })
     }
 

@@ -5,13 +5,8 @@ use std::sync::Arc;
 use metadata::{Image, features};
 use tier::{Event, PartitionId, RemoteSegment, SegmentState};
 
-use super::{Failure, Tiering};
+use super::{EVENTS_PER_BATCH, Failure, PARALLEL_REQUESTS, Tiering};
 use crate::replicas::Replicas;
-
-/// Keeps a batch of events well below `max.message.bytes`.
-const EVENTS_PER_BATCH: usize = 1_000;
-/// Segments whose objects are deleted at the same time.
-const PARALLEL_DELETIONS: usize = 16;
 
 impl Tiering {
     /// Marks all segments, then deletes the objects of some. Returns whether it changed anything.
@@ -19,11 +14,14 @@ impl Tiering {
         self: &Arc<Self>,
         id: PartitionId,
         mut segments: Vec<Arc<RemoteSegment>>,
+        log_start: Option<i64>,
     ) -> Result<bool, Failure> {
         let events = |segments: &[Arc<RemoteSegment>], state| -> Vec<Event> {
             segments
                 .iter()
-                .map(|it| Event::update(it, state, self.node_id, self.now_ms()))
+                .map(|it| {
+                    Event::update(it, state, self.node_id, self.now_ms()).with_log_start(log_start)
+                })
                 .collect()
         };
         let unmarked = segments.iter().filter(|it| it.state != SegmentState::DeleteStarted);
@@ -38,7 +36,7 @@ impl Tiering {
         });
         segments.truncate(EVENTS_PER_BATCH);
         let Some(_permit) = self.transfer_permit().await else { return Ok(false) };
-        for some in segments.chunks(PARALLEL_DELETIONS) {
+        for some in segments.chunks(PARALLEL_REQUESTS) {
             let tasks = some.iter().map(|segment| {
                 self.spawn(
                     "delete a remote segment",
@@ -96,7 +94,7 @@ impl Tiering {
             self.start_task(id, async move {
                 let purge = async {
                     tiering.confirm_ownership().await?;
-                    tiering.delete(id, dropped).await
+                    tiering.delete(id, dropped, None).await
                 };
                 if let Err(failure) = purge.await {
                     failure.report(format_args!("delete the remote segments of {topic}-{}", id.1));

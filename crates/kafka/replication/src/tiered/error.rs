@@ -40,7 +40,7 @@ pub(super) enum Failure {
     Refused { location: String, refusal: tier::owner::Refusal, setting: String },
     #[error("the leader did not tell {0}")]
     Leader(&'static str),
-    #[error("no remote segment has offset {0}")]
+    #[error("no remote segment has offset {0}; run `ottla tier verify`")]
     NoSegment(i64),
     #[error("the cache is full of chunks that are yet to be read (remote.log.cache.bytes)")]
     CacheFull,
@@ -72,6 +72,15 @@ impl Failure {
     pub(super) fn is_missing(&self) -> bool {
         matches!(self, Self::NoSegment(_))
             || matches!(self, Self::Store(error) if error.is_not_found())
+    }
+
+    /// Whether a segment is unreadable until an object or a key is restored.
+    pub(super) fn is_damage(&self) -> bool {
+        match self {
+            Self::Store(error) => matches!(error.kind, ErrorKind::NotFound | ErrorKind::Truncated),
+            Self::Invalid { .. } | Self::Key(encryption::KeyError::Gone { .. }) => true,
+            _ => false,
+        }
     }
 
     /// Whether the failure is part of normal operation, and not worth a warning.

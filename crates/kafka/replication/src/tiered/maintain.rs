@@ -1,13 +1,15 @@
 //! The periodic work on one tiered replica. It is serial, so that a partition's uploads, deletions
 //! and cleanings never race with each other on one broker.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use replica::EpochEntry;
 use tier::retention::{self, Bounds, Limits, LocalPlan, Span};
-use tier::{Piece, RemoteLog, RemoteSegment, Segments, compaction};
+use tier::{Piece, RemoteLog, RemoteSegment, SegmentState, Segments, compaction};
 use tokio::sync::SemaphorePermit;
 
+use super::gaps::Verdict;
 use super::{Failure, Tiering, id_of};
 use crate::delete_records::delete_records;
 use crate::error::AppendError;
@@ -49,6 +51,8 @@ struct Work {
     restored_epochs: Option<Vec<EpochEntry>>,
     local: LocalPlan,
     log_start: Option<i64>,
+    /// Offsets that neither tier is known to have.
+    gaps: Vec<Range<i64>>,
     obsolete: Vec<Arc<RemoteSegment>>,
     copy_from: Option<i64>,
     cleaning: Option<compaction::Plan>,
@@ -63,11 +67,18 @@ impl Tiering {
         // A short local retention would otherwise close a segment after every copy.
         let mut may_roll = true;
         loop {
-            match self.round(&replicas, &partition, may_roll).await {
-                Ok(true) => may_roll = false,
-                Ok(false) => return,
-                Err(failure) => return failure.report(format_args!("tier {partition:?}")),
+            self.resume(&partition).await;
+            let round = self.round(&replicas, &partition, may_roll).await;
+            let rewrap = Box::pin(self.rewrap(&partition)).await;
+            let has_worked = [round, rewrap].map(|result| {
+                result
+                    .inspect_err(|it| it.report(format_args!("tier {partition:?}")))
+                    .unwrap_or(false)
+            });
+            if has_worked == [false; 2] {
+                return;
             }
+            may_roll = false;
         }
     }
 
@@ -92,6 +103,15 @@ impl Tiering {
         if let Some(offset) = work.log_start {
             return self.advance_log_start(partition, term, offset).await.map(|()| true);
         }
+        if !work.gaps.is_empty() {
+            match Box::pin(self.judge_gaps(partition, std::mem::take(&mut work.gaps))).await? {
+                Verdict::Deleted(offset) => {
+                    return self.advance_log_start(partition, term, offset).await.map(|()| true);
+                }
+                Verdict::Unrecorded => return Ok(false),
+                Verdict::Lost => {}
+            }
+        }
         if work == Work::default() || self.ownership.is_pending() {
             return Ok(false);
         }
@@ -108,7 +128,7 @@ impl Tiering {
         let mut has_worked =
             self.env.blocking(move || retain_locally(&local, term, work.local, now_ms)).await?;
         if !work.obsolete.is_empty() {
-            match self.delete(id, work.obsolete).await {
+            match self.delete(id, work.obsolete, Some(partition.log_start_offset())).await {
                 Ok(has_deleted) => has_worked |= has_deleted,
                 // Each attempt to copy would add a segment that cannot be deleted.
                 Err(failure) if failure.is_transient() => return Err(failure),
@@ -143,7 +163,8 @@ impl Tiering {
         let Some(end) = work.local.delete_below else { return Ok(()) };
         let (log, start) =
             (self.remote_log_of(partition, segments), partition.local_log_start_offset());
-        for Piece { offsets, segment } in log.pieces_in(start..end) {
+        let pieces: Vec<&Piece> = log.pieces_in(start..end).collect();
+        for Piece { offsets, segment } in pieces {
             let failure = match self.bucket.check_present(segment).await {
                 Ok(()) => continue,
                 Err(failure) if failure.is_missing() => failure,
@@ -199,12 +220,8 @@ impl Tiering {
             let log = tiering.remote_log_of(&partition, &segments);
             let mut work = decide(&partition, term, &segments, &log, tiering.now_ms())?;
             work.local.roll &= may_roll;
-            // Records in no segment were deleted, unless the metadata has lost their segments.
-            let start = partition.log_start_offset();
-            if log.first_available(start, partition.local_log_start_offset()) > start
-                && !tiering.ownership.is_owner()
-            {
-                work.log_start = None;
+            if work.gaps.is_empty() {
+                tiering.track(&partition, |it| it.gaps = None);
             }
             tiering.note_copy_lag(&partition, &log)?;
             Ok((term, work))
@@ -285,7 +302,12 @@ fn decide(
     let spans = spans(&local, |segment| segment.timestamp_ms);
     let start = retention::log_start(log, &spans, bounds, limits, now_ms);
     work.log_start = (start > log_start).then_some(start);
+    work.gaps = log.gaps(log_start..local_start);
     work.obsolete = log.obsolete(segments, log_start);
+    // The end of such an upload may be among the records that the metadata has lost.
+    work.obsolete.retain(|it| {
+        it.state != SegmentState::CopyStarted || !work.gaps.iter().any(|gap| it.overlaps(gap))
+    });
     if !tiered.copies {
         return Ok(work);
     }

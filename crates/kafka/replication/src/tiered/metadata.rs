@@ -79,7 +79,7 @@ pub(super) struct Source {
 }
 
 impl Tiering {
-    fn sources(&self) -> Vec<Source> {
+    pub(super) fn sources(&self) -> Vec<Source> {
         let image = self.image.load();
         let Some(topic) = image.topics.by_name(METADATA_TOPIC) else { return Vec::new() };
         let sources = topic.partitions().map(|(index, partition)| Source {

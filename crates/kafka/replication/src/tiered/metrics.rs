@@ -40,6 +40,7 @@ pub struct RemoteFigures {
     pub copy_lag_ms: u64,
     pub delete_lag_bytes: u64,
     pub delete_lag_segments: u64,
+    pub damaged_ranges: u64,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -96,12 +97,18 @@ impl Partition {
         if !self.lock_to_serve().is_ok_and(|state| state.replica.is_leader()) {
             return None;
         }
-        let mut figures = RemoteFigures::default();
-        for segment in tiering.metadata.segments(id_of(self)).iter() {
+        let segments = tiering.metadata.segments(id_of(self));
+        let mut figures = RemoteFigures {
+            size: segments.size(),
+            segments: segments.count() as u64,
+            damaged_ranges: self.remote_damage().len() as u64,
+            ..RemoteFigures::default()
+        };
+        for segment in segments.pending() {
             let size = u64::from(segment.size);
-            figures.segments += 1;
-            figures.size += if segment.state == SegmentState::CopyStarted { 0 } else { size };
-            if segment.state == SegmentState::DeleteStarted {
+            if segment.state == SegmentState::CopyStarted {
+                figures.size -= size;
+            } else {
                 figures.delete_lag_segments += 1;
                 figures.delete_lag_bytes += size;
             }

@@ -2,27 +2,33 @@
 //!
 //! [`Tiering`] exists only on a node that has an object store, and works on a thread of its own.
 //!
-//! | Module | Job | |---|---| | `metadata` | follows and writes `__remote_log_metadata` | |
-//! `bucket` | reads and writes the objects of a segment | | `owner`, `copied_dirs` | make sure that
-//! the store is this cluster's | | `maintain` | one task per partition: retention, then `delete`,
-//! `copy` and `clean` on the leader | | `read`, `cache`, `aborted`, `read_failures` | serve fetches
-//! from chunks on the local disk | | `sweep` | deletes objects that were written after their
-//! segment was deleted | | `search` | finds offsets by time | | `rebuild` | starts a follower at
-//! the end of a remote segment |
+//! - `metadata` follows and writes `__remote_log_metadata`; `bucket` has the objects of a segment.
+//! - `owner` and `copied_dirs` make sure that the store is this cluster's.
+//! - `maintain` is one task per partition: retention, then `delete`, `copy`, `clean` and `rewrap`.
+//! - `read`, `cache`, `aborted` and `read_failures` serve fetches; `search` finds offsets by time.
+//! - `sweep` deletes objects that were written after their segment was deleted.
+//! - `rebuild` starts a follower at the end of a remote segment, and `resume` an empty leader.
+//! - `gaps`, `check`, `inventory` and `damage` find lost metadata and objects.
 //!
 //! **Invariants.** A local segment is deleted only after its copy is recorded as finished and found
 //! in the store. Nothing is uploaded or deleted on the basis of metadata or ownership that was read
 //! before the decision began. No byte from the store is served before its checksum is verified.
+//! A missing record of the metadata never moves a log start or deletes an object.
 
 mod aborted;
 mod bucket;
 mod cache;
+mod check;
+mod check_tasks;
 mod cipher;
 mod clean;
 mod copied_dirs;
 mod copy;
+mod damage;
 mod delete;
 mod error;
+mod gaps;
+mod inventory;
 mod maintain;
 mod metadata;
 mod metrics;
@@ -31,6 +37,8 @@ mod quota;
 mod read;
 mod read_failures;
 mod rebuild;
+mod resume;
+mod rewrap;
 mod search;
 mod sweep;
 
@@ -54,6 +62,7 @@ use crate::replicas::Replicas;
 
 pub use bucket::Bucket;
 use cache::Cache;
+pub use check::CheckOptions;
 use error::Failure;
 pub use error::RemoteError;
 use metadata::MetadataTopic;
@@ -61,6 +70,13 @@ use metrics::Counters;
 pub use metrics::{RemoteCounts, RemoteFigures, TieringFigures};
 use quota::Quota;
 pub(crate) use read::RemoteRead;
+
+/// Keeps a batch of events well below `max.message.bytes`.
+const EVENTS_PER_BATCH: usize = 1_000;
+/// The segments of one partition that are deleted, checked or rewrapped at the same time.
+const PARALLEL_REQUESTS: usize = 16;
+/// The passes between two attempts at work that needs an operator.
+const RETRY_PASSES: u32 = 20;
 
 /// The tiered storage of a broker.
 pub struct Tiering {
@@ -84,6 +100,9 @@ pub struct Tiering {
     transfers: Semaphore,
     /// One cleaning at a time, since each takes the whole deduplication buffer.
     cleanings: Semaphore,
+    /// One replay of a metadata partition at a time.
+    replays: Semaphore,
+    checks: check_tasks::Checks,
     copy_quota: Quota,
     fetch_quota: Quota,
     counters: Counters,
@@ -100,6 +119,11 @@ struct Tracked {
     /// When the oldest uncopied closed segment was last written, or became due with a copy lag set.
     uncopied_since_ms: Option<i64>,
     read_failures: read_failures::ReadFailures,
+    damage: damage::Damage,
+    gaps: Option<gaps::Gaps>,
+    /// The leader epoch in which the empty log was compared with the remote log.
+    resumed_epoch: Option<i32>,
+    rewrap: rewrap::Progress,
 }
 
 impl Replicas {
@@ -124,6 +148,8 @@ impl Replicas {
             busy: Mutex::default(),
             transfers: Semaphore::new(copiers.unwrap_or(1)),
             cleanings: Semaphore::new(1),
+            replays: Semaphore::new(1),
+            checks: Mutex::default(),
             copy_quota: Quota::new(&env),
             fetch_quota: Quota::new(&env),
             counters: Counters::default(),
@@ -168,6 +194,10 @@ impl Tiering {
         self.spawn("remote log metadata", Arc::clone(&self).follow_metadata());
         self.spawn("remote store owner", Arc::clone(&self).keep_ownership());
         self.spawn("remote sweep", Arc::clone(&self).sweep_periodically());
+        self.spawn(
+            "remote log checks",
+            Arc::clone(&self).check_periodically(Arc::clone(&replicas)),
+        );
         self.spawn("remote log tasks", Arc::clone(&self).make_passes(replicas, create_topic));
         let task = self.env.task_panicked().await;
         std::panic::resume_unwind(Box::new(format!("task \"{task}\" panicked")));
@@ -179,9 +209,7 @@ impl Tiering {
         create_topic: Box<dyn Fn() + Send + Sync>,
     ) {
         loop {
-            let mut tiered = replicas.online();
-            tiered.retain(|partition| partition.is_tiered());
-            tiered.sort_by_key(|partition| id_of(partition));
+            let tiered = tiered_replicas(&replicas);
             let is_known = |id: &_| tiered.binary_search_by_key(id, |it| id_of(it)).is_ok();
             self.partitions.lock().retain(|id, _| is_known(id));
             self.counters.forget_deleted(&self.image.load());
@@ -240,18 +268,41 @@ impl Tiering {
     }
 
     fn remote_log_of(&self, partition: &Partition, segments: &Arc<Segments>) -> Arc<RemoteLog> {
+        self.updated_remote_log(partition, segments).unwrap_or_else(|| {
+            let history = partition.lock().log.leader_epochs().entries().to_vec();
+            self.remember(partition, segments, RemoteLog::new(segments, &history))
+        })
+    }
+
+    /// `None` if so much has changed that a data thread must not do the work.
+    fn updated_remote_log(
+        &self,
+        partition: &Partition,
+        segments: &Arc<Segments>,
+    ) -> Option<Arc<RemoteLog>> {
         let history = partition.lock().log.leader_epochs().entries().to_vec();
-        let known = self.partitions.lock().get(&id_of(partition)).and_then(|it| it.log.clone());
-        if let Some((source, log)) = known
-            && Arc::ptr_eq(&source, segments)
-            && log.history() == history
-        {
-            return log;
+        let (source, log) = self.track(partition, |it| it.log.clone()).unwrap_or_default();
+        if Arc::ptr_eq(&source, segments) && log.history() == history {
+            return Some(log);
         }
-        let log = Arc::new(RemoteLog::new(segments, &history));
-        let known = Some((Arc::clone(segments), Arc::clone(&log)));
-        self.partitions.lock().entry(id_of(partition)).or_default().log = known;
+        Some(self.remember(partition, segments, log.updated(segments, &history)?))
+    }
+
+    fn remember(
+        &self,
+        partition: &Partition,
+        segments: &Arc<Segments>,
+        log: RemoteLog,
+    ) -> Arc<RemoteLog> {
+        let log = Arc::new(log);
+        // The previous one is freed outside of the lock.
+        drop(self.track(partition, |it| it.log.replace((Arc::clone(segments), Arc::clone(&log)))));
         log
+    }
+
+    /// `access` must not lock the partition.
+    fn track<T>(&self, partition: &Partition, access: impl FnOnce(&mut Tracked) -> T) -> T {
+        access(self.partitions.lock().entry(id_of(partition)).or_default())
     }
 
     fn task_interval(&self) -> Duration {
@@ -273,6 +324,14 @@ impl fmt::Debug for Tiering {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tiering").field("bucket", &self.bucket).finish_non_exhaustive()
     }
+}
+
+/// Ordered by ID.
+fn tiered_replicas(replicas: &Replicas) -> Vec<Arc<Partition>> {
+    let mut tiered = replicas.online();
+    tiered.retain(|partition| partition.is_tiered());
+    tiered.sort_by_key(|partition| id_of(partition));
+    tiered
 }
 
 fn id_of(partition: &Partition) -> PartitionId {

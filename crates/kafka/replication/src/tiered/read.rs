@@ -97,7 +97,11 @@ impl Tiering {
         if request.offset >= request.bound {
             return Ok(RemoteRead::Nothing);
         }
-        let (log, local_start) = (self.remote_log(partition), partition.local_log_start_offset());
+        let segments = self.metadata.segments(id_of(partition));
+        let Some(log) = self.updated_remote_log(partition, &segments) else {
+            return self.start_load(partition, request.offset, is_committed);
+        };
+        let local_start = partition.local_log_start_offset();
         let (piece, number, chunk, offsets) = match self.locate(&log, request.offset, local_start) {
             Located::Local(offset) => return Ok(RemoteRead::Local(offset)),
             Located::Cached { piece, number, chunk, offsets } => (piece, number, chunk, offsets),
@@ -124,7 +128,7 @@ impl Tiering {
         };
         if let Some(depth) = self.cache.note_read((piece.segment.id, number), self.env.now()) {
             let pieces = log.pieces_in(piece.offsets.start..local_start);
-            let pieces = pieces.iter().take(DEPTH_MAX + 1).cloned().collect();
+            let pieces = pieces.take(DEPTH_MAX + 1).cloned().collect();
             let (tiering, depth) = (Arc::clone(self), (depth * 2).min(DEPTH_MAX));
             self.spawn("read ahead", async move { tiering.read_ahead(pieces, number + 1, depth) });
         }

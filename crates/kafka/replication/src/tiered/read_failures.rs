@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use env::Instant;
 
+use super::damage::DamagedPiece;
 use super::{Failure, Tiering, id_of};
 use crate::partition::Partition;
 
@@ -35,14 +36,22 @@ impl Tiering {
         began: Instant,
         failure: Option<&Failure>,
     ) {
+        let log = self.remote_log(partition);
         let mut partitions = self.partitions.lock();
-        let failures = &mut partitions.entry(id_of(partition)).or_default().read_failures;
+        let tracked = partitions.entry(id_of(partition)).or_default();
+        if let Some((failure, piece)) =
+            failure.filter(|it| it.is_damage()).zip(log.piece_at(offset))
+        {
+            tracked.damage.insert(piece.offsets.start, DamagedPiece::new(piece, failure));
+        }
+        let failures = &mut tracked.read_failures;
         failures.retain(|_, earlier| began < earlier.during.end + EXPIRY);
         let earlier = failures.remove(&offset);
         let Some(failure) = failure.filter(|failure| !failure.is_expected()) else { return };
         let during = earlier.map_or(began, |earlier| earlier.during.start)..self.env.now();
         let limit = match failure {
             Failure::Store(error) if error.is_not_found() => MISSING_FOR,
+            Failure::NoSegment(_) if tracked.gaps.is_some() => MISSING_FOR,
             Failure::Invalid { .. } => Duration::ZERO,
             other if other.is_corrupt() => Duration::ZERO,
             _ => FAILING_FOR,

@@ -51,12 +51,27 @@ impl Tiering {
         log_start_offset: i64,
     ) -> Result<(), Failure> {
         let segment = self.choose_segment(following).await?;
+        let state = self.state_after(&segment, log_start_offset).await?;
+        let (following, now_ms) = (following.clone(), self.now_ms());
+        let cut = move || following.cut(&Cut::FromTiered(Box::new(state)), now_ms);
+        self.env.blocking(cut).await.map_err(|error| match error {
+            crate::AppendError::Log(error) => Failure::Log(error),
+            _ => Failure::Superseded,
+        })
+    }
+
+    /// The leader epochs and producers at the end of a segment.
+    pub(super) async fn state_after(
+        &self,
+        segment: &RemoteSegment,
+        log_start_offset: i64,
+    ) -> Result<TieredState, Failure> {
         let (indexes, _) = {
             let _permit = self.loads.downloads.acquire().await;
-            Box::pin(self.bucket.get_indexes(&segment)).await?
+            Box::pin(self.bucket.get_indexes(segment)).await?
         };
         let corrupt = |reason: String| {
-            self.bucket.invalid(&segment, ObjectKind::Log, tier::Error::Corrupt(reason))
+            self.bucket.invalid(segment, ObjectKind::Log, tier::Error::Corrupt(reason))
         };
         let producers = producer_snapshot::decode(&indexes.producer_snapshot)
             .map_err(|reason| corrupt(format!("its producer snapshot is corrupt: {reason}")))?;
@@ -69,14 +84,7 @@ impl Tiering {
         if segment.matching_end(&epochs) != Some(segment.next_offset) {
             return Err(corrupt("its leader epochs do not match its metadata".to_owned()));
         }
-        let state =
-            TieredState { log_start_offset, offset: segment.next_offset, epochs, producers };
-        let (following, now_ms) = (following.clone(), self.now_ms());
-        let cut = move || following.cut(&Cut::FromTiered(Box::new(state)), now_ms);
-        self.env.blocking(cut).await.map_err(|error| match error {
-            crate::AppendError::Log(error) => Failure::Log(error),
-            _ => Failure::Superseded,
-        })
+        Ok(TieredState { log_start_offset, offset: segment.next_offset, epochs, producers })
     }
 
     /// A segment that is in the leader's log up to its end, and ends where the leader has the next

@@ -55,7 +55,7 @@ impl Tiering {
         let (local_start, local) = self.search_local(partition, wanted).await?;
         let offsets = partition.log_start_offset()..local_start;
         let log = self.covering_log(partition, &offsets).await?;
-        let mut pieces: Vec<&Piece> = log.pieces_in(offsets.clone()).iter().collect();
+        let mut pieces: Vec<&Piece> = log.pieces_in(offsets.clone()).collect();
         if let Wanted::From(timestamp) = wanted {
             for piece in pieces.into_iter().filter(|it| it.segment.max_timestamp_ms >= timestamp) {
                 if let Some(found) = self.scan(piece, &offsets, wanted).await? {

@@ -8,7 +8,7 @@ use crate::retention::{self, Bounds, Limits, LocalPlan, Span};
 use crate::{Catalog, Cleaned, Event, RemoteLog, RemoteSegment, compaction, restore_epochs};
 
 fn pieces(log: &RemoteLog) -> Vec<(u8, i64, i64)> {
-    let pieces = log.pieces_from(0).iter();
+    let pieces = log.pieces_from(0);
     pieces.map(|piece| (piece.segment.id.0[0], piece.offsets.start, piece.offsets.end)).collect()
 }
 
@@ -96,7 +96,7 @@ fn pieces_are_disjoint_and_survive_the_deletion_of_what_is_obsolete() {
         let log = RemoteLog::new(&segments(all.clone()), &history(&[(0, 0)]));
         let obsolete = log.obsolete(&segments(all.clone()), 0);
         let kept = all.iter().filter(|it| obsolete.iter().all(|gone| gone.id != it.id)).cloned();
-        assert_eq!(RemoteLog::new(&segments(kept), log.history()), log);
+        assert_eq!(pieces(&RemoteLog::new(&segments(kept), log.history())), pieces(&log));
         for offset in 0..45 {
             let having =
                 all.iter().filter(|it| (it.start_offset..it.next_offset).contains(&offset));

@@ -3,6 +3,8 @@
 mod decisions;
 mod formats;
 mod owners;
+mod recovery;
+mod updates;
 
 use replica::EpochEntry;
 use wire::{Str, Uuid};

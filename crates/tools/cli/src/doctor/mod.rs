@@ -8,6 +8,7 @@ mod node;
 mod ports;
 mod settings;
 mod stores;
+mod tiered;
 
 use std::process::ExitCode;
 use std::time::Duration;

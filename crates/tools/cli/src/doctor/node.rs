@@ -11,7 +11,7 @@ use kafka_tools::transactions::hanging;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
-use super::{Finding, Findings};
+use super::{Finding, Findings, tiered};
 use crate::lag::{Times, positions, span};
 use crate::show::counted;
 use crate::{TIMEOUT, reach};
@@ -63,6 +63,7 @@ async fn look_at(
         } else {
             reached += 1;
             log_dirs(&admin, broker.broker_id, findings).await?;
+            tiered::refusal(&admin, broker.broker_id, findings).await;
         }
     }
     let topics = admin.list_topics().await?;
@@ -70,6 +71,7 @@ async fn look_at(
     if reached == cluster.brokers.len() as i64 {
         let count = counted(topics.len() as i64, "topic");
         findings.good(format!("{server} is reachable; {}, {count}", counted(reached, "broker")));
+        tiered::damage(&admin, &topics, findings).await;
         groups(&admin, findings).await?;
         transactions(&admin, &topics, findings).await?;
     }

@@ -1,0 +1,126 @@
+//! `ottla tier`.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use client_core::Admin;
+use kafka_tools::error::Error;
+use tier_admin::{Damage, Mode, Report};
+use wire::Str;
+use wire::extension::report::STORAGE;
+
+use super::show::{Cell, Tint, counted, printable, table};
+use super::topic::no_such_topic;
+use super::{Context, Format};
+
+/// How long other commands wait for a check of the store.
+const QUICK_CHECK: Duration = Duration::from_secs(3);
+
+/// The commands for tiered storage.
+#[derive(Debug, Subcommand)]
+pub enum TierCommand {
+    /// Lists the offsets whose objects or metadata are missing. Exits with 1 if there are any.
+    ///
+    /// Example: ottla tier verify --read-data
+    Verify {
+        /// The topics. The default is all tiered topics.
+        topics: Vec<String>,
+        /// Also downloads the records, to verify their checksums and keys.
+        #[arg(long)]
+        read_data: bool,
+    },
+    /// Rebuilds lost records of __remote_log_metadata from the manifests in the store.
+    ///
+    /// Example: ottla tier rebuild --execute
+    Rebuild {
+        /// The topics. The default is all tiered topics.
+        topics: Vec<String>,
+        /// Writes the metadata. Without it, only the plan is shown.
+        #[arg(long)]
+        execute: bool,
+    },
+}
+
+pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Result<(), Error> {
+    let (names, mode) = match &command {
+        TierCommand::Verify { topics, read_data: true } => (topics, Mode::ReadData),
+        TierCommand::Rebuild { topics, execute: true } => (topics, Mode::Rebuild),
+        TierCommand::Verify { topics, .. } | TierCommand::Rebuild { topics, .. } => {
+            (topics, Mode::Verify)
+        }
+    };
+    let topics = select(&context.admin, names).await?;
+    let Report { partitions, segments, mut damage, failures } =
+        tier_admin::check(context.admin.cluster(), &topics, mode).await?;
+    if !damage.is_empty() || context.format == Format::Json {
+        let header = ["topic", "partition", "first offset", "last offset", "state", "reason"];
+        table(context, &header, damage.iter().map(|it| row(it, mode)).collect())?;
+    }
+    damage.retain(|it| !(it.rebuildable && mode == Mode::Rebuild));
+    context.terminal.complain(format!(
+        "checked {} of {}; {} cannot be read",
+        counted(segments, "remote segment"),
+        counted(partitions as i64, "partition"),
+        counted(damage.len() as i64, "offset range")
+    ));
+    let mut remedies: Vec<_> = damage.iter().map(Damage::remedy).collect();
+    remedies.dedup();
+    for line in remedies.iter().chain(&failures) {
+        context.terminal.complain(printable(line));
+    }
+    let is_plan = matches!(command, TierCommand::Rebuild { execute: false, .. });
+    if failures.is_empty() && (is_plan || damage.is_empty()) {
+        Ok(())
+    } else {
+        Err(Error::Ended(1))
+    }
+}
+
+async fn select(admin: &Admin, names: &[String]) -> Result<Vec<Str>, Error> {
+    if names.is_empty() {
+        return Ok(tier_admin::tiered_topics(admin.cluster()).await?);
+    }
+    let all = admin.list_topics().await?;
+    let find = |name: &String| {
+        let found = all.iter().filter_map(|topic| topic.name.clone()).find(|it| **it == **name);
+        found.ok_or_else(|| no_such_topic(name))
+    };
+    names.iter().map(find).collect()
+}
+
+fn row(damage: &Damage, mode: Mode) -> Vec<Cell> {
+    let (state, tint) = match (damage.rebuildable, mode) {
+        (true, Mode::Rebuild) => ("rebuilt", Tint::Good),
+        (true, _) => ("rebuildable", Tint::Warning),
+        (false, _) => ("damaged", Tint::Bad),
+    };
+    vec![
+        Cell::Text(damage.topic.clone()),
+        Cell::Number(damage.partition.into()),
+        Cell::Number(damage.first_offset),
+        Cell::Number(damage.last_offset),
+        Cell::from(state).tinted(Some(tint)),
+        Cell::Text(damage.reason.clone()),
+    ]
+}
+
+/// Verifies those of `topics` that are tiered. If that takes long, the report has the damage that
+/// the leaders know of. `None` if no topic is tiered, or the user may not ask.
+pub(super) async fn quick_check(admin: &Admin, topics: &[Str]) -> Option<Report> {
+    let cluster = admin.cluster();
+    let topics =
+        tier_admin::tiered_among(cluster, topics).await.ok().filter(|it| !it.is_empty())?;
+    tokio::select! {
+        biased;
+        report = tier_admin::check(cluster, &topics, Mode::Verify) => return report.ok(),
+        () = cluster.env().sleep(QUICK_CHECK) => {}
+    }
+    let failures = vec![format!("tiered storage was not verified within {QUICK_CHECK:?}")];
+    let mut report = Report { failures, ..Report::default() };
+    for broker in admin.describe_cluster(false).await.ok()?.brokers {
+        let entries = admin.report(broker.broker_id, STORAGE).await.unwrap_or_default();
+        let known = entries.iter().filter_map(|(name, value)| Damage::from_entry(name, value));
+        report.damage.extend(known.filter(|it| topics.iter().any(|topic| **topic == *it.topic)));
+    }
+    Some(report)
+}
