@@ -60,11 +60,21 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "A closed segment of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for its upload to tiered storage"}
+      - alert: RemoteRecordsDamaged
+        expr: max by (topic) (ottla_remote_damaged_ranges) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Remote records of {{ $labels.topic }} cannot be read; run ottla tier verify"}
       - alert: BackupsBehind
         expr: min(ottla_backup_age_seconds) > 2 * max(ottla_backup_interval_seconds) + 300
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "No backup was completed for {{ $value | humanizeDuration }}"}
+      - alert: BackupLacksTopic
+        expr: max by (topic) (ottla_backup_topic_failed) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The newest backup could not read topic {{ $labels.topic }}"}
       - alert: MirrorBehind
         expr: max by (link) (ottla_mirror_lag_seconds) > 300
         for: 1m

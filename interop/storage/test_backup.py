@@ -8,6 +8,7 @@ import hmac
 import json
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -263,7 +264,7 @@ def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[...,
     assert http("GET", f"{registry}/subjects") == [] and http("GET", f"{connect}/connectors") == []
     assert "--without-secrets" in error_of(lambda: new.ottla("backup", "restore", url, "--execute"))
     (directory / "passphrase").write_text("sesame\n")
-    new.ottla("backup", "restore", url, "--passphrase-file", directory / "passphrase", "--execute")
+    new.ottla("backup", "restore", url, "--passphrase-file", directory / "passphrase", "--reuse-offsets", "--execute")
     eventually("the schemas are back", lambda: http("GET", f"{registry}/subjects/s1/versions/1")["id"], 2)
     assert http("POST", f"{registry}/subjects/s2/versions", schemas[2])["id"] == 3
     eventually("the connector runs",
@@ -277,6 +278,50 @@ def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[...,
     message = consumer.poll(TIMEOUT_SECONDS)
     assert message is not None and message.offset() == 6, "the group continues at its offset"
     consumer.close()
+
+
+def test_a_failed_topic_is_named(directory: pathlib.Path, new_site: Callable[..., Site]) -> None:
+    """An erased key costs only its topic, and `verify` finds it and a wrong passphrase."""
+    url, keys, metrics = f"file://{directory}/backups", directory / "keys", f"http://127.0.0.1:{nodes.free_port()}"
+    keys.write_text(f"k:1={base64.b64encode(bytes(32)).decode()}\n")
+    (directory / "passphrase").write_text("sesame")
+    site = new_site("site", 1, {
+        "encryption.key.file": str(keys), "metrics.listeners": metrics, "backup.url": f"file://{directory}/scheduled",
+        "backup.interval.ms": "2000", "backup.exclude.topics": "cl*",
+    })
+    site.ottla("topic", "create", "orders")
+    for topic in ("secret", "clicks"):
+        site.ottla("topic", "create", topic, "--set", "encryption.key=k")
+        site.fill(topic, 3, 10)
+    secrets = ("--key-store", site.nodes[0].file, "--passphrase-file", directory / "passphrase")
+    site.ottla("backup", "create", url, *secrets)
+    assert [row["state"] for row in site.table("backup", "verify", url, *secrets)] == ["intact"]
+    assert "not its passphrase" in error_of(lambda: ottla("backup", "verify", url, "--passphrase-file", keys))
+    keys.write_text(keys.read_text().replace("k:", "other:"))
+    assert "key k is not in the key store" in error_of(lambda: ottla("backup", "verify", url, *secrets))
+    assert "topic secret was not backed up" in error_of(lambda: site.ottla("backup", "create", url, *secrets))
+    site.ottla("backup", "create", url, "--exclude", "secret,clicks")
+    assert [row["failed"] for row in site.table("backup", "list", url)] == [0, 2, 0]
+    eventually("the metric names the topic",
+               lambda: re.findall(r'ottla_backup_topic_failed\{topic="(.*)"} 1', http("GET", f"{metrics}/metrics")),
+               ["secret"])
+
+
+def test_prune_erases_a_deleted_topic(directory: pathlib.Path, new_site: Callable[..., Site]) -> None:
+    """Its records share their objects with those of a topic that stays."""
+    url, site = f"file://{directory}/backups", new_site("site", 1)
+    for topic in ("ledger", "clicks"):
+        site.ottla("topic", "create", topic)
+    for _ in range(3):
+        site.fill("ledger", 1, 10)
+        site.fill("clicks", 100, 1_000)
+        site.ottla("backup", "create", url)
+    site.ottla("topic", "delete", "clicks")
+    size = site.table("backup", "create", url)[0]["size"]
+    site.ottla("backup", "prune", url, "--keep-last", 1, "--execute")
+    assert sum(file.stat().st_size for file in (directory / "backups" / "data").iterdir()) == size
+    site.ottla("backup", "restore", url, "--topic", "ledger=copy", "--execute")
+    assert site.read("copy") == site.read("ledger")
 
 
 def doctor(*words: object) -> str:

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use backup::{Passphrase, Schedule, ScheduleOptions};
+use backup::{CreateOptions, Passphrase, Schedule, ScheduleOptions, Selection};
 use client_core::Cluster;
 use config::ServerConfig;
 use encryption::KeyStore;
@@ -28,6 +28,29 @@ pub(crate) fn open_store(env: &Env, config: &ServerConfig) -> Result<Option<Stor
     store.map(Some).map_err(|error| StartError::Unsupported(format!("backup.url: {error}")))
 }
 
+/// Returns the options of the node's backups.
+///
+/// # Errors
+/// The key store cannot be opened.
+pub(crate) fn create_options(
+    env: &Env,
+    config: &ServerConfig,
+) -> Result<CreateOptions, StartError> {
+    let products = &config.products;
+    Ok(CreateOptions {
+        selection: Selection {
+            topics: products.backup_topics.clone(),
+            excluded: products.backup_exclude_topics.clone(),
+        },
+        passphrase: (products.backup_passphrase.as_ref().map(config::Password::reveal))
+            .filter(|text| !text.is_empty())
+            .map(|text| Passphrase(text.to_owned())),
+        secret_topics: products.backup_secret_topics.clone(),
+        full: false,
+        key_store: KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?,
+    })
+}
+
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::BACKUP,
     listeners: None,
@@ -49,12 +72,9 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         (&config.products, |ms: i64| ms.try_into().ok().map(Duration::from_millis));
     let options = ScheduleOptions {
         node_id: config.node.node_id,
-        key_store: KeyStore::open(&own, &config.encryption).map_err(StartError::Unsupported)?,
         interval: duration(products.backup_interval_ms).unwrap_or_default(),
         retention: duration(products.backup_retention_ms),
-        passphrase: (products.backup_passphrase.as_ref().map(config::Password::reveal))
-            .filter(|text| !text.is_empty())
-            .map(|text| Passphrase(text.to_owned())),
+        create: create_options(&own, config)?,
     };
     let schedule = Arc::new(Schedule::new(store, options));
     let (measured, clock) = (Arc::clone(&schedule), env.clock().clone());

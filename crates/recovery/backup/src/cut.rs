@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client_core::{Cluster, ClusterSnapshot, Partitions, check};
+use client_core::{Admin, Cluster, ClusterSnapshot, Partitions, TransactionFilter, check};
 use env::Instant;
 use futures_util::future::join_all;
 use system_topics::{CONSUMER_OFFSETS, CutOrder, Names, TRANSACTION_STATE};
@@ -18,12 +18,14 @@ use wire::{Str, Uuid};
 
 use crate::brokers;
 use crate::manifest::Group;
-use crate::{Error, groups, topics};
+use crate::{Error, groups};
 
 /// The longest that a cut delays a commit.
 const COMMITS_MS: i32 = 5_000;
 /// How long commits that are in progress get to finish.
 const DRAIN_MAX: Duration = Duration::from_secs(1);
+/// After this time, a commit in progress may be waiting for an offline partition.
+const STUCK_AFTER: Duration = Duration::from_millis(200);
 const COMPACTION_MS: i32 = 120_000;
 const RENEW_AFTER: Duration = Duration::from_secs(20);
 
@@ -40,6 +42,14 @@ pub(crate) struct Cut {
     pub(crate) layout: ClusterSnapshot,
     pub(crate) ends: Partitions<i64>,
     pub(crate) groups: Vec<Group>,
+}
+
+/// What a cut includes.
+#[derive(Clone, Copy)]
+pub(crate) struct Scope<'a> {
+    pub(crate) has_topic: &'a (dyn Fn(&str) -> bool + Sync),
+    pub(crate) has_groups: bool,
+    pub(crate) names: &'a Names,
 }
 
 type Responses = BTreeMap<i32, HoldResponse>;
@@ -95,13 +105,15 @@ impl Hold {
         self.brokers.clear();
     }
 
-    /// Takes a cut of one topic, or else of all topics and consumer groups.
-    pub(crate) async fn cut(&mut self, topic: Option<&Str>, names: &Names) -> Result<Cut, Error> {
+    pub(crate) async fn cut_topic(&mut self, topic: &str) -> Result<Cut, Error> {
+        let has_topic = |name: &str| name == topic;
+        self.cut(Scope { has_topic: &has_topic, has_groups: false, names: &Names::default() }).await
+    }
+
+    pub(crate) async fn cut(&mut self, scope: Scope<'_>) -> Result<Cut, Error> {
         // Commits must not be held again and again for a cut that cannot succeed.
-        let layout = brokers::snapshot(&self.cluster, None).await?;
-        let needed = layout.partitions(&|name| {
-            name == TRANSACTION_STATE || topic.is_none_or(|only| **only == *name)
-        });
+        let layout = scope.layout(&self.cluster).await?;
+        let needed = layout.partitions(&|name| name == TRANSACTION_STATE || scope.reads(name));
         let is_offline = |(name, index): &&(Str, i32)| {
             layout.leader_of_same(name, layout.topics[name].id, *index).is_none()
         };
@@ -109,7 +121,7 @@ impl Hold {
             return Err(Error::Interrupted(format!("{name}-{index} has no leader")));
         }
         self.begin().await?;
-        let result = self.read_while_held(topic, names).await;
+        let result = self.read_while_held(scope).await;
         let after = self.send(0, COMPACTION_MS).await;
         let ((before, cut), after) = (result?, after?);
         let is_unchanged = |(id, before): (&i32, &HoldResponse)| {
@@ -127,7 +139,7 @@ impl Hold {
             "brokers or coordinators have changed, or transactions were committed meanwhile"
         } else if !has_all(TRANSACTION_STATE, |it| &it.transaction_shards) {
             "a transaction coordinator is not available"
-        } else if topic.is_none() && !has_all(CONSUMER_OFFSETS, |it| &it.group_shards) {
+        } else if scope.has_groups && !has_all(CONSUMER_OFFSETS, |it| &it.group_shards) {
             "a group coordinator is not available"
         } else {
             return Ok(cut);
@@ -135,21 +147,21 @@ impl Hold {
         Err(Error::Interrupted(format!("cannot take a consistent cut: {reason}")))
     }
 
-    async fn read_while_held(
-        &mut self,
-        topic: Option<&Str>,
-        names: &Names,
-    ) -> Result<(Responses, Cut), Error> {
+    async fn read_while_held(&mut self, scope: Scope<'_>) -> Result<(Responses, Cut), Error> {
         let cluster = self.cluster.clone();
         let env = cluster.env();
-        let deadline = env.now() + DRAIN_MAX;
+        let began = env.now();
         self.send(COMMITS_MS, COMPACTION_MS).await?;
         let before = loop {
             let responses = self.send(COMMITS_MS, COMPACTION_MS).await?;
-            if responses.values().all(|response| response.committing == 0) {
+            let committing: i32 = responses.values().map(|response| response.committing).sum();
+            if committing == 0
+                || (env.now() - began >= STUCK_AFTER
+                    && scope.commits_outside(&cluster).await.is_ok_and(|it| it >= committing))
+            {
                 break responses;
             }
-            if env.now() >= deadline {
+            if env.now() - began >= DRAIN_MAX {
                 let text = "cannot take a consistent cut: a commit does not finish; is a partition offline?";
                 return Err(Error::Interrupted(text.to_owned()));
             }
@@ -157,19 +169,51 @@ impl Hold {
         };
         let time_ms = env.clock().wall_ms();
         // Groups come first: an offset is committed after the work that it stands for.
-        let groups = match topic {
-            Some(_) => Vec::new(),
-            None => groups::read(&cluster, &self.brokers).await?,
+        let groups = if scope.has_groups {
+            groups::read(&cluster, &self.brokers).await?
+        } else {
+            Vec::new()
         };
-        let layout = brokers::snapshot(&cluster, None).await?;
+        let layout = scope.layout(&cluster).await?;
         let mut ends = Partitions::new();
         for order in [CutOrder::BeforeRecords, CutOrder::WithRecords, CutOrder::AfterRecords] {
             let partitions = layout.partitions(&|name| {
-                names.cut_order(name) == order
-                    && topic.map_or_else(|| !topics::is_left_out(name), |only| **only == *name)
+                scope.names.cut_order(name) == order && (scope.has_topic)(name)
             });
             ends.append(&mut brokers::offsets(&cluster, partitions, LATEST).await?);
         }
         Ok((before, Cut { time_ms, layout, ends, groups }))
+    }
+}
+
+impl Scope<'_> {
+    fn reads(&self, topic: &str) -> bool {
+        (self.has_topic)(topic) || (self.has_groups && topic == CONSUMER_OFFSETS)
+    }
+
+    async fn layout(&self, cluster: &Cluster) -> Result<ClusterSnapshot, Error> {
+        let layout = cluster.snapshot(None).await?;
+        match layout.errors.iter().find(|(name, _)| (self.has_topic)(name)) {
+            Some((name, error)) => Err(Error::about(format!("topic {name}"), error.clone())),
+            None => Ok(layout),
+        }
+    }
+
+    /// Counts the commits in progress that lack markers only in topics outside the cut. A
+    /// coordinator describes such a transaction with the partitions that still lack theirs.
+    async fn commits_outside(&self, cluster: &Cluster) -> Result<i32, Error> {
+        let (admin, mut count) = (Admin::new(cluster), 0);
+        let is_committing = |state: &str| state == "PrepareCommit";
+        let listed = admin.list_transactions(&TransactionFilter::default()).await?;
+        let ids: BTreeSet<Str> = (listed.into_values().flatten())
+            .filter(|it| is_committing(&it.transaction_state))
+            .map(|it| it.transactional_id)
+            .collect();
+        for id in &ids {
+            let (_, found) = admin.describe_transaction(id).await?;
+            let is_outside = found.topics.iter().all(|it| !self.reads(&it.topic));
+            count += i32::from(is_committing(&found.transaction_state) && is_outside);
+        }
+        Ok(count)
     }
 }

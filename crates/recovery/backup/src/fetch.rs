@@ -1,6 +1,7 @@
 //! Reads the record batches of many partitions up to their end offsets, as the logs have them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use client_core::{BoxFuture, Cluster, ClusterSnapshot, Partitions, check};
@@ -12,13 +13,15 @@ use wire::messages::{FetchRequest, FetchResponse};
 use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str, Uuid};
 
-use crate::Error;
 use crate::brokers::{self, RETRY_FOR, Retry};
+use crate::{Error, Progress};
 
 const RESPONSE_BYTES: i32 = 16 << 20;
 /// The size of a chunk, unless one batch is larger.
 const PARTITION_BYTES: i32 = 4 << 20;
 const PARTITIONS_PER_REQUEST: usize = 1_000;
+/// Outlasts a failover, and the time after which a broker explains why a remote read fails.
+const SKIP_AFTER: Duration = Duration::from_secs(35);
 
 /// What is left to read of a partition.
 #[derive(Clone, Debug)]
@@ -58,6 +61,12 @@ pub(crate) struct Reader<K> {
     cursors: BTreeMap<K, Cursor>,
     layout: Option<ClusterSnapshot>,
     retry: Retry,
+    /// Whether a topic that cannot be read is skipped, instead of being an error.
+    skips: bool,
+    /// The partitions that made no progress in the last round, with their errors.
+    stalled: BTreeMap<K, Option<Error>>,
+    /// The skipped topics, with the reasons.
+    pub(crate) failed: BTreeMap<Str, String>,
     /// The brokers that batches came from.
     pub(crate) sources: BTreeSet<i32>,
 }
@@ -65,36 +74,85 @@ pub(crate) struct Reader<K> {
 impl<K: Copy + Ord> Reader<K> {
     pub(crate) fn new(cluster: &Cluster, cursors: BTreeMap<K, Cursor>) -> Self {
         let retry = Retry::new(cluster.env(), RETRY_FOR);
-        Reader { cluster: cluster.clone(), cursors, layout: None, retry, sources: BTreeSet::new() }
+        Reader {
+            cluster: cluster.clone(),
+            cursors,
+            layout: None,
+            retry,
+            skips: false,
+            stalled: BTreeMap::new(),
+            failed: BTreeMap::new(),
+            sources: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn skipping_failures(self) -> Self {
+        Reader { skips: true, ..self }
     }
 
     /// Fetches from all leaders once, or until something happens. Empty when all is read.
     pub(crate) async fn next(&mut self) -> Result<Vec<(K, Event)>, Error> {
-        let mut events = Vec::new();
+        self.next_reporting(&Progress::default()).await
+    }
+
+    /// Like [`Reader::next`], and reports what it waits for.
+    pub(crate) async fn next_reporting(
+        &mut self,
+        progress: &Progress,
+    ) -> Result<Vec<(K, Event)>, Error> {
+        let (mut events, mut since) = (Vec::new(), self.cluster.env().now());
         while events.is_empty() && !self.cursors.is_empty() {
-            let result = self.round(&mut events).await;
-            if result.is_err() {
-                self.layout = None;
-            }
-            match (result, self.cursors.values().next()) {
+            let error = match self.round(&mut events).await {
                 // A topic that is gone does not come back.
-                (Err(error @ Error::Interrupted(_)), _) => return Err(error),
-                (Err(error), _) if events.is_empty() || !error.is_transient() => {
-                    self.retry.after(error).await?
+                Err(error @ Error::Interrupted(_)) => return Err(error),
+                Err(error) => Some(error),
+                Ok(()) => {
+                    let now = self.cluster.env().now();
+                    let is_overdue = events.is_empty() && now - since >= SKIP_AFTER;
+                    since = if is_overdue { now } else { since };
+                    self.settle(is_overdue)?
                 }
-                (Ok(()), Some(Cursor { topic, index, offset, .. })) if events.is_empty() => {
-                    let text = format!("{topic}-{index} returns no records at offset {offset}");
-                    self.retry.after(Error::Interrupted(text)).await?;
+            };
+            match error.filter(|_| events.is_empty()) {
+                Some(error) => {
+                    progress.doing(format!("retrying: {error}"));
+                    self.retry.after(error).await?;
                 }
-                _ => self.retry.progressed(),
+                None => self.retry.progressed(),
             }
         }
         Ok(events)
     }
 
-    /// Goes on after the error of one partition or broker, and returns the first.
+    /// Gives up on the stalled partitions whose errors last, and returns an error to retry.
+    fn settle(&mut self, is_overdue: bool) -> Result<Option<Error>, Error> {
+        let (mut stalled, mut first) = (Vec::from_iter(std::mem::take(&mut self.stalled)), None);
+        stalled.sort_by_key(|(_, error)| error.is_none());
+        for (key, error) in stalled {
+            let Some(Cursor { topic, index, offset, .. }) = self.cursors.get(&key).cloned() else {
+                continue;
+            };
+            if error.is_some() {
+                self.layout = None;
+            }
+            let error = error.unwrap_or_else(|| {
+                Error::Interrupted(format!("{topic}-{index} returns no records at offset {offset}"))
+            });
+            if self.skips && (is_overdue || !error.is_transient()) {
+                self.cursors.retain(|_, cursor| cursor.topic != topic);
+                self.failed.insert(topic, error.to_string());
+            } else if error.is_transient() {
+                first.get_or_insert(error);
+            } else {
+                return Err(error);
+            }
+        }
+        Ok(first)
+    }
+
+    /// Goes on after the error of one partition or broker, which it notes in `stalled`.
     async fn round(&mut self, events: &mut Vec<(K, Event)>) -> Result<(), Error> {
-        let (led, mut result) = self.by_leader().await?;
+        let led = self.by_leader().await?;
         let fetches: Vec<_> = (led.iter())
             .map(|(leader, keys)| {
                 fetch(&self.cluster, *leader, request(keys.values().map(|key| &self.cursors[key])))
@@ -103,46 +161,59 @@ impl<K: Copy + Ord> Reader<K> {
         for (response, (leader, keys)) in join_all(fetches).await.into_iter().zip(led) {
             let topics = match response {
                 Ok(response) => response.responses,
-                Err(error @ Error::Rejected(_)) => return Err(error),
                 Err(error) => {
-                    result = result.and(Err(error));
+                    self.blame(keys.into_values().collect(), &error);
                     continue;
                 }
             };
             self.sources.insert(leader);
+            self.stalled.extend(keys.values().map(|key| (*key, None)));
             for topic in topics {
                 for data in topic.partitions {
-                    if let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) {
-                        let taken = self.take(*key, data, events).await;
-                        // An error that lasts is the one to report.
-                        if taken.as_ref().is_err_and(|error| !error.is_transient()) {
-                            return taken;
-                        }
-                        result = result.and(taken);
-                    }
+                    let Some(key) = keys.get(&(topic.topic_id, data.partition_index)) else {
+                        continue;
+                    };
+                    let before = events.len();
+                    match self.take(*key, data, events).await {
+                        Err(error @ Error::Interrupted(_)) => return Err(error),
+                        Ok(()) if events.len() > before => self.stalled.remove(key),
+                        taken => self.stalled.insert(*key, taken.err()),
+                    };
                 }
             }
         }
-        result
+        Ok(())
     }
 
-    async fn by_leader(
-        &mut self,
-    ) -> Result<(BTreeMap<i32, BTreeMap<(Uuid, i32), K>>, Result<(), Error>), Error> {
+    /// Notes the error of a request for the partition that it names, or else for all of them.
+    fn blame(&mut self, keys: Vec<K>, error: &Error) {
+        let text = error.to_string();
+        let named = keys.iter().copied().find(|key| {
+            let Cursor { topic, index, .. } = &self.cursors[key];
+            text.contains(&format!(" {topic}-{index} "))
+        });
+        let keys = named.map_or(keys, |key| vec![key]);
+        self.stalled.extend(keys.into_iter().map(|key| (key, Some(error.clone()))));
+    }
+
+    async fn by_leader(&mut self) -> Result<BTreeMap<i32, BTreeMap<(Uuid, i32), K>>, Error> {
         let layout = match &self.layout {
             Some(layout) => layout,
-            None => self.layout.insert(brokers::snapshot(&self.cluster, None).await?),
+            None => self.layout.insert(self.cluster.snapshot(None).await?),
         };
-        let (mut led, mut result) = (BTreeMap::<_, BTreeMap<_, _>>::new(), Ok(()));
+        let mut led = BTreeMap::<_, BTreeMap<_, _>>::new();
         for (key, Cursor { topic, topic_id, index, .. }) in &self.cursors {
-            if layout.topics.get(topic).is_none_or(|known| known.id != *topic_id) {
+            let error = layout.errors.get(topic);
+            if error.is_none() && layout.topics.get(topic).is_none_or(|it| it.id != *topic_id) {
                 return Err(Error::Interrupted(format!(
                     "topic {topic} was deleted while it was read"
                 )));
             }
             let Some(leader) = layout.leader_of_same(topic, *topic_id, *index) else {
-                let error = client_core::Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
-                result = Err(Error::about(format!("{topic}-{index}"), error));
+                let error = error.cloned().unwrap_or_else(|| {
+                    client_core::Error::refused(ErrorCode::LeaderNotAvailable.code(), None)
+                });
+                self.stalled.insert(*key, Some(Error::about(format!("{topic}-{index}"), error)));
                 continue;
             };
             let keys = led.entry(leader).or_default();
@@ -150,7 +221,7 @@ impl<K: Copy + Ord> Reader<K> {
                 keys.insert((*topic_id, *index), *key);
             }
         }
-        Ok((led, result))
+        Ok(led)
     }
 
     async fn take(

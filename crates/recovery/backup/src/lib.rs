@@ -8,6 +8,7 @@
 //! Nothing is restored that does not match its checksum. A topic accepts no producer until it is
 //! complete.
 
+mod arrivals;
 mod branch;
 mod brokers;
 mod create;
@@ -16,6 +17,7 @@ mod error;
 mod fetch;
 mod gate;
 mod groups;
+mod history;
 mod import;
 mod lock;
 mod manifest;
@@ -26,6 +28,7 @@ mod repository;
 mod restore;
 mod schedule;
 mod secrets;
+mod selection;
 mod status;
 mod topic_keys;
 mod topics;
@@ -35,12 +38,13 @@ pub use branch::{Branched, branch};
 pub use create::{CreateOptions, Created, create};
 pub use error::Error;
 pub use fetch::why_unreadable;
-pub use manifest::{Summary, format_time};
+pub use manifest::{FailedTopic, Summary, format_time};
 pub use progress::Progress;
 pub use prune::{Pruned, Retention, prune};
 pub use repository::{Listed, list};
-pub use restore::{Plan, RestoreOptions, TargetState, TopicPlan};
+pub use restore::{Plan, RestoreOptions, TargetState, TopicPlan, gaps, offset_before_end};
 pub use schedule::{Schedule, ScheduleOptions};
 pub use secrets::Passphrase;
+pub use selection::Selection;
 pub use status::Status;
-pub use verify::{Verified, verify};
+pub use verify::{Verified, VerifyOptions, verify};

@@ -1,18 +1,22 @@
-//! The stored format of a backup: version 1, or 2 if it has topics that are encrypted at rest.
+//! The stored format of a backup: version 1, or 2 if it has topics that are encrypted at rest, or 3
+//! if it is not the whole cluster at one time, as older readers would assume.
 //!
 //! A manifest is two lines, each a CRC-32C in hexadecimal, a space and JSON: the [`Summary`], which
 //! a listing reads alone, and the [`Contents`]. It names *chunks*: runs of record batches, exactly
 //! as the log has them, inside immutable *packs* that many partitions and backups share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Raised by any change that an older reader must not ignore.
+use crate::arrivals::Span;
+
+/// Raised by any change that an older reader must not ignore, or an older prune must not drop.
 const FORMAT: u32 = 1;
 const FORMAT_WITH_DATA_KEYS: u32 = 2;
+const FORMAT_PARTIAL: u32 = 3;
 /// No summary line is longer.
 pub(crate) const SUMMARY_BYTES_MAX: u64 = 4_096;
 /// About eight million chunks.
@@ -42,6 +46,20 @@ pub struct Summary {
     pub new_bytes: u64,
     /// Whether secrets were left out for lack of a passphrase.
     pub lacks_secrets: bool,
+    /// Distinguishes clusters that had the same cluster ID. Older releases left it empty.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub history: String,
+    /// Which topics were selected, as text. Empty for all.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub selection: String,
+    /// The number of selected topics that could not be read.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failed_topics: usize,
+    /// Whether an earlier backup has records that the cluster has lost since.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_losses: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_scheduled: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -54,6 +72,43 @@ pub(crate) struct Contents {
     pub(crate) secrets: Option<Secrets>,
     /// What the cluster had and the backup has not, for people.
     pub(crate) omitted: Vec<String>,
+    /// IDs that only this history of the cluster has, besides those of `topics`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) witnesses: Vec<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) failed: Vec<FailedTopic>,
+    /// The topics whose end offsets went backwards, by the last backup that has the lost records.
+    /// Those backups stay until they are deleted by their IDs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) losses: Losses,
+    /// The log of `__consumer_offsets`, for a restore to an earlier time. Its packs may be missing,
+    /// since the prune of an older release does not know of them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) commits: Option<Topic>,
+}
+
+pub(crate) type Losses = BTreeMap<String, BTreeSet<String>>;
+
+/// A selected topic that a backup could not read.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedTopic {
+    pub name: String,
+    pub reason: String,
+    /// The time of its newest copy, if there is one.
+    pub copied_ms: Option<i64>,
+    /// The backup with that copy, if this one cannot include it because the passphrase differs.
+    pub kept_in: Option<String>,
+}
+
+impl std::fmt::Display for FailedTopic {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "topic {} was not backed up: {}", self.name, self.reason)?;
+        match (&self.kept_in, self.copied_ms) {
+            (Some(id), _) => write!(f, "; its last copy is in backup {id}"),
+            (None, Some(ms)) => write!(f, "; the backup has its copy of {}", format_time(ms)),
+            (None, None) => Ok(()),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -71,6 +126,9 @@ pub(crate) struct Topic {
     /// Encrypts its chunks, after the passphrase has. Wrapped by the key that `configs` names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) data_key: Option<String>,
+    /// Set if the topic could not be read: the time of the earlier backup that this copy is from.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) stale_ms: Option<i64>,
     pub(crate) partitions: Vec<Partition>,
 }
 
@@ -84,6 +142,12 @@ pub(crate) struct Partition {
     pub(crate) full_bytes: u64,
     /// When `end` was the end of the log.
     pub(crate) time_ms: i64,
+    /// When the log was last read from its start, or an earlier time. Older releases stored none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) full_ms: i64,
+    /// When the leader received the records since the previous backup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) arrivals: Vec<Span>,
     pub(crate) chunks: Vec<Chunk>,
 }
 
@@ -152,14 +216,34 @@ pub(crate) struct Secrets {
 }
 
 impl Partition {
+    /// A partition that is about to be read from its start.
+    pub(crate) fn empty(start: i64, time_ms: i64) -> Self {
+        Partition { start, end: start, time_ms, full_ms: time_ms, ..Partition::default() }
+    }
+
     pub(crate) fn bytes(&self) -> u64 {
         self.chunks.iter().map(|chunk| u64::from(chunk.size)).sum()
     }
 }
 
-impl Contents {
+impl Topic {
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
-        self.topics.iter().flat_map(|topic| &topic.partitions).flat_map(|it| &it.chunks)
+        self.partitions.iter().flat_map(|partition| &partition.chunks)
+    }
+}
+
+impl Contents {
+    /// Everything that has chunks: the topics and the offset commits.
+    pub(crate) fn logs(&self) -> impl Iterator<Item = &Topic> {
+        self.topics.iter().chain(&self.commits)
+    }
+
+    pub(crate) fn logs_mut(&mut self) -> impl Iterator<Item = &mut Topic> {
+        self.topics.iter_mut().chain(&mut self.commits)
+    }
+
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
+        self.topics.iter().flat_map(Topic::chunks)
     }
 
     pub(crate) fn topic(&self, name: &str) -> Option<&Topic> {
@@ -172,7 +256,16 @@ impl Manifest {
     pub(crate) fn encode(&mut self) -> Bytes {
         let Manifest { summary, contents } = self;
         let has_data_keys = contents.topics.iter().any(|topic| topic.data_key.is_some());
-        summary.format = if has_data_keys { FORMAT_WITH_DATA_KEYS } else { FORMAT };
+        summary.has_losses = !contents.losses.is_empty();
+        summary.format =
+            if summary.has_losses || !summary.selection.is_empty() || !contents.failed.is_empty() {
+                FORMAT_PARTIAL
+            } else if has_data_keys {
+                FORMAT_WITH_DATA_KEYS
+            } else {
+                FORMAT
+            };
+        summary.failed_topics = contents.failed.len();
         summary.topics = contents.topics.len();
         summary.partitions = contents.topics.iter().map(|topic| topic.partitions.len()).sum();
         summary.bytes = contents.chunks().map(|chunk| u64::from(chunk.size)).sum();
@@ -194,7 +287,7 @@ impl Manifest {
                 && it.chunks.is_sorted_by(|a, b| a.end < b.end)
                 && it.chunks.last().is_none_or(|last| last.end <= it.end)
         };
-        if contents.topics.iter().flat_map(|topic| &topic.partitions).all(is_ordered) {
+        if contents.logs().flat_map(|topic| &topic.partitions).all(is_ordered) {
             Ok(Manifest { summary, contents })
         } else {
             Err(DecodeError::Corrupt("its offsets are out of order".to_owned()))
@@ -203,6 +296,11 @@ impl Manifest {
 }
 
 impl Summary {
+    /// Whether this backup selected all topics that the other selection does.
+    pub(crate) fn covers(&self, selection: &str) -> bool {
+        self.selection.is_empty() || self.selection == selection
+    }
+
     /// Reads it from the start of a manifest.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         #[derive(Deserialize)]
@@ -211,7 +309,7 @@ impl Summary {
         }
         let json = line(bytes, 0)?;
         match parse::<Version>(json)?.format {
-            FORMAT | FORMAT_WITH_DATA_KEYS => parse(json),
+            FORMAT..=FORMAT_PARTIAL => parse(json),
             other => Err(DecodeError::Version(other)),
         }
     }
@@ -221,6 +319,10 @@ impl Summary {
 pub(crate) enum DecodeError {
     Corrupt(String),
     Version(u32),
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn line(bytes: &[u8], index: usize) -> Result<&[u8], DecodeError> {
@@ -272,8 +374,8 @@ mod tests {
 
     #[test]
     fn a_later_format_is_not_taken_for_damage() {
-        let json = br#"{"format":3,"other":true}"#;
+        let json = br#"{"format":4,"other":true}"#;
         let line = [format!("{:08x} ", records::crc32c(json)).as_bytes(), json].concat();
-        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(3)));
+        assert_eq!(Summary::decode(&line), Err(DecodeError::Version(4)));
     }
 }

@@ -17,6 +17,7 @@ use wire::messages::alter_user_scram_credentials_request::ScramCredentialUpserti
 use wire::{ErrorCode, Reader, Str, Writer};
 
 use crate::manifest::{Acl, Configs, Contents, Quota};
+use crate::secrets::Key;
 use crate::{Error, brokers};
 
 pub(crate) const BROKER_RESOURCE: i8 = 4;
@@ -41,6 +42,15 @@ impl TopicSettings {
     ) -> Result<BTreeMap<Str, Self>, Error> {
         let described = describe(cluster, TOPIC_RESOURCE, topics).await?;
         Ok(described.into_iter().map(|(name, entries)| (name, TopicSettings(entries))).collect())
+    }
+
+    /// Like [`TopicSettings::of`], with a result for each topic.
+    pub(crate) async fn of_each(
+        cluster: &Cluster,
+        topics: &[Str],
+    ) -> Result<Vec<(Str, Result<Self, Error>)>, Error> {
+        let described = describe_each(cluster, TOPIC_RESOURCE, topics).await?;
+        Ok(described.into_iter().map(|(name, it)| (name, it.map(TopicSettings))).collect())
     }
 
     /// The value in effect.
@@ -76,19 +86,42 @@ async fn describe(
     resource_type: i8,
     names: &[Str],
 ) -> Result<Vec<(Str, Vec<ConfigEntry>)>, Error> {
+    let described = describe_each(cluster, resource_type, names).await?;
+    described.into_iter().map(|(name, entries)| Ok((name, entries?))).collect()
+}
+
+async fn describe_each(
+    cluster: &Cluster,
+    resource_type: i8,
+    names: &[Str],
+) -> Result<Vec<(Str, Result<Vec<ConfigEntry>, Error>)>, Error> {
     let mut described = Vec::new();
     for some in names.chunks(RESOURCES_PER_REQUEST) {
         for (name, entries) in Admin::new(cluster).describe_configs(resource_type, some).await? {
-            let entries =
-                entries.map_err(|it| Error::about(format!("settings of {name:?}"), it))?;
+            let entries = entries.map_err(|it| Error::about(format!("settings of {name:?}"), it));
             described.push((name, entries));
         }
     }
     Ok(described)
 }
 
-/// Reads the settings that are not of topics, the ACLs and the quotas.
-pub(crate) async fn read(cluster: &Cluster, contents: &mut Contents) -> Result<(), Error> {
+/// Reads the settings that are not of topics, the ACLs and the quotas. With a key it also stores the
+/// SCRAM credentials and sensitive group settings. Returns whether any were left out for lack of one.
+pub(crate) async fn read(
+    cluster: &Cluster,
+    key: Option<&Key>,
+    contents: &mut Contents,
+) -> Result<bool, Error> {
+    let (mut exported, mut lacks_secrets) = (Vec::new(), false);
+    if let Some(key) = key {
+        let (secrets, mut writer) = (export_secrets(cluster).await?, Writer::contiguous());
+        secrets.encode(&mut writer, 0).map_err(client_core::Error::from)?;
+        contents.secrets = Some(key.secrets(cluster.env(), &writer.into_bytes())?);
+        exported = secrets.settings;
+    } else if !users(cluster).await?.is_empty() {
+        contents.omitted.push("the SCRAM credentials of users".to_owned());
+        lacks_secrets = true;
+    }
     let admin = Admin::new(cluster);
     let listed = admin.list_config_resources(&[CLIENT_METRICS_RESOURCE, GROUP_RESOURCE]).await?;
     for resource_type in [BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE] {
@@ -97,11 +130,14 @@ pub(crate) async fn read(cluster: &Cluster, contents: &mut Contents) -> Result<(
         names.extend((resource_type == BROKER_RESOURCE).then(Str::new));
         for (name, entries) in describe(cluster, resource_type, &names).await? {
             let is_set = |entry: &ConfigEntry| SET_FOR_RESOURCE.contains(&entry.config_source);
-            let hidden = entries.iter().filter(|entry| is_set(entry) && entry.value.is_none());
-            contents.omitted.extend(hidden.map(|entry| match resource_type {
-                GROUP_RESOURCE => format!("the setting {} of group {name}", entry.name),
-                _ => format!("the broker setting {}", entry.name),
-            }));
+            for hidden in entries.iter().filter(|entry| is_set(entry) && entry.value.is_none()) {
+                if resource_type != GROUP_RESOURCE {
+                    contents.omitted.push(format!("the broker setting {}", hidden.name));
+                } else if !exported.iter().any(|it| it.resource == name && it.name == hidden.name) {
+                    contents.omitted.push(format!("the setting {} of group {name}", hidden.name));
+                    lacks_secrets |= key.is_none();
+                }
+            }
             let (name, values) = (name.to_string(), values(&entries, &is_set));
             contents.configs.extend((!values.is_empty()).then_some(Configs {
                 resource_type,
@@ -124,7 +160,7 @@ pub(crate) async fn read(cluster: &Cluster, contents: &mut Contents) -> Result<(
         permission: rule.permission,
     }));
     contents.quotas = quotas(&admin).await?;
-    Ok(())
+    Ok(lacks_secrets)
 }
 
 async fn quotas(admin: &Admin) -> Result<Vec<Quota>, Error> {
@@ -138,13 +174,26 @@ async fn quotas(admin: &Admin) -> Result<Vec<Quota>, Error> {
     Ok(quotas.collect())
 }
 
-/// Returns all SCRAM credentials, encoded like the response that has them.
-pub(crate) async fn read_credentials(cluster: &Cluster, broker: i32) -> Result<Bytes, Error> {
-    let response = brokers::call(cluster, broker, &ExportCredentialsRequest::default()).await?;
+async fn export_secrets(cluster: &Cluster) -> Result<ExportCredentialsResponse, Error> {
+    let broker = brokers::snapshot(cluster, Some(&[])).await?.brokers.into_keys().next();
+    let broker = broker.ok_or_else(|| Error::Interrupted("no broker is available".to_owned()))?;
+    let mut response = brokers::call(cluster, broker, &ExportCredentialsRequest::default()).await?;
     check(response.error_code, response.error_message.as_deref())?;
-    let mut writer = Writer::contiguous();
-    response.encode(&mut writer, 0).map_err(client_core::Error::from)?;
-    Ok(writer.into_bytes())
+    response.settings.retain(|setting| setting.resource_type == GROUP_RESOURCE);
+    Ok(response)
+}
+
+/// Adds the decrypted settings to the others, so that a group gets all of its settings at once.
+pub(crate) fn add_secret_settings(contents: &mut Contents, exported: &ExportCredentialsResponse) {
+    for setting in exported.settings.iter().filter(|setting| !is_local(&setting.name)) {
+        let (resource_type, name) = (setting.resource_type, setting.resource.to_string());
+        let (key, value) = (setting.name.to_string(), setting.value.to_string());
+        let configs = &mut contents.configs;
+        match configs.iter_mut().find(|it| it.resource_type == resource_type && it.name == name) {
+            Some(known) => _ = known.values.entry(key).or_insert(value),
+            None => configs.push(Configs { resource_type, name, values: [(key, value)].into() }),
+        }
+    }
 }
 
 pub(crate) fn decode_credentials(bytes: Bytes) -> Result<ExportCredentialsResponse, Error> {

@@ -2,12 +2,15 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use parking_lot::Mutex;
+
 /// Work is counted in any unit: only the ratio is shown.
 #[derive(Debug, Default)]
 pub struct Progress {
     done: AtomicU64,
     total: AtomicU64,
     bytes: AtomicU64,
+    activity: Mutex<String>,
 }
 
 impl Progress {
@@ -22,12 +25,24 @@ impl Progress {
         self.bytes.load(Relaxed)
     }
 
+    /// What the operation does or waits for, while it transfers nothing.
+    pub fn activity(&self) -> Option<String> {
+        Some(self.activity.lock().clone()).filter(|text| !text.is_empty())
+    }
+
+    /// The text stands until work is counted.
+    pub(crate) fn doing(&self, activity: impl Into<String>) {
+        *self.activity.lock() = activity.into();
+    }
+
     pub(crate) fn begin(&self, total: u64) {
+        self.doing("");
         self.done.store(0, Relaxed);
         self.total.store(total, Relaxed);
     }
 
     pub(crate) fn add(&self, work: u64, bytes: u64) {
+        self.doing("");
         self.done.fetch_add(work, Relaxed);
         self.bytes.fetch_add(bytes, Relaxed);
     }

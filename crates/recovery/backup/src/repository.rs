@@ -5,7 +5,9 @@
 //! | `backups/ID` | The manifest of a complete backup |
 //! | `progress/ID` | A manifest of what an unfinished backup has uploaded |
 //! | `data/PACK` | Chunks of record batches |
-//! | `locks/…` | Who is writing or pruning |
+//! | `locks/…` | Who is reading, writing or pruning |
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use client_core::BoxFuture;
@@ -13,6 +15,7 @@ use futures_util::{StreamExt as _, stream};
 use object_storage::{ErrorKind, Object, Store};
 
 use crate::Error;
+use crate::history::History;
 use crate::manifest::{
     Chunk, DecodeError, MANIFEST_BYTES_MAX, Manifest, SUMMARY_BYTES_MAX, Summary,
 };
@@ -20,6 +23,7 @@ use crate::manifest::{
 pub(crate) const BACKUPS: &str = "backups";
 pub(crate) const PROGRESS: &str = "progress";
 pub(crate) const DATA: &str = "data";
+pub(crate) const PACK_BYTES: usize = 16 << 20;
 /// Requests to the store that are in flight at once.
 pub(crate) const CONCURRENCY: usize = 8;
 
@@ -80,22 +84,37 @@ pub(crate) fn try_all<'a>(
 }
 
 async fn summary(store: &Store, object: &Object) -> Result<Summary, Error> {
-    let bytes = store.get_range(&object.key, 0..object.size.min(SUMMARY_BYTES_MAX)).await?;
+    let bytes = match store.get_range(&object.key, 0..object.size.min(SUMMARY_BYTES_MAX)).await {
+        // A prune has rewritten it since the listing.
+        Err(error) if error.kind == ErrorKind::Truncated => store.get(&object.key).await?,
+        bytes => bytes?,
+    };
     Summary::decode(&bytes).map_err(|error| undecodable(store, &object.key, error))
 }
 
 impl Listed {
     pub(crate) async fn load(&self, store: &Store) -> Result<Manifest, Error> {
-        let Object { key, size, .. } = &self.object;
-        if *size > MANIFEST_BYTES_MAX {
+        let key = &self.object.key;
+        // A prune may have rewritten it since the listing.
+        let size = store.size(key).await?;
+        if size > MANIFEST_BYTES_MAX {
             return Err(damaged(store, key, "it is too large for a manifest"));
         }
-        let bytes = store.get_range(key, 0..*size).await?;
+        let bytes = store.get_range(key, 0..size).await?;
         Manifest::decode(&bytes).map_err(|error| undecodable(store, key, error))
     }
 
-    pub(crate) fn is_of(&self, cluster_id: &str) -> bool {
-        self.summary.as_ref().is_ok_and(|summary| summary.cluster_id == cluster_id)
+    /// Returns `None` if the manifest is damaged or was deleted meanwhile.
+    pub(crate) async fn load_if_intact(&self, store: &Store) -> Result<Option<Manifest>, Error> {
+        match self.load(store).await {
+            Err(Error::Damaged { .. }) => Ok(None),
+            Err(Error::Store(error)) if error.is_not_found() => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    pub(crate) fn is_of(&self, history: &History) -> bool {
+        self.summary.as_ref().is_ok_and(|summary| History::from(summary) == *history)
     }
 }
 
@@ -123,8 +142,13 @@ pub(crate) fn pack_key(pack: u64) -> String {
     format!("{DATA}/{pack:016x}")
 }
 
+pub(crate) async fn pack_sizes(store: &Store) -> Result<BTreeMap<u64, u64>, Error> {
+    let objects = store.list(DATA).await?;
+    Ok(objects.iter().filter_map(|it| Some((pack_of(&it.key)?, it.size))).collect())
+}
+
 /// The number of a pack, or `None` for an object that is none.
-pub(crate) fn pack_of(key: &str) -> Option<u64> {
+fn pack_of(key: &str) -> Option<u64> {
     let pack = u64::from_str_radix(key.get(DATA.len() + 1..)?, 16).ok()?;
     (pack_key(pack) == key).then_some(pack)
 }

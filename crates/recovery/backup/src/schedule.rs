@@ -10,12 +10,11 @@ use client_core::{BoxFuture, Cluster, ClusterSnapshot, Placement};
 use object_storage::Store;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::brokers;
-use crate::create::{CreateOptions, create_as};
+use crate::create::{CreateOptions, Created, create_as};
+use crate::history::{self, History};
 use crate::lock::Purpose;
 use crate::manifest::Summary;
 use crate::repository::{self, BACKUPS, Listed};
-use crate::secrets::Passphrase;
 use crate::status::Status;
 use crate::{Error, Progress, Retention, prune, topics};
 
@@ -28,8 +27,7 @@ pub struct ScheduleOptions {
     pub interval: Duration,
     /// `None` keeps all backups.
     pub retention: Option<Duration>,
-    pub passphrase: Option<Passphrase>,
-    pub key_store: Option<encryption::KeyStore>,
+    pub create: CreateOptions,
 }
 
 #[derive(Debug)]
@@ -39,10 +37,23 @@ pub struct Schedule {
     status: Mutex<Status>,
 }
 
+/// What a schedule remembers of the location.
+#[derive(Default)]
+struct Known {
+    listed: Vec<Listed>,
+    history: Option<History>,
+    /// How many backups in a row have had failed topics.
+    incomplete: u32,
+}
+
 impl Schedule {
     pub fn new(store: Store, options: ScheduleOptions) -> Self {
-        let status =
-            Status { location: store.to_string(), interval: options.interval, ..Status::default() };
+        let status = Status {
+            location: store.to_string(),
+            interval: options.interval,
+            selection: options.create.selection.label(),
+            ..Status::default()
+        };
         Schedule { store, options, status: Mutex::new(status) }
     }
 
@@ -57,7 +68,7 @@ impl Schedule {
     /// Runs until it is dropped.
     pub fn run<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let (mut known, poll) = (Vec::new(), (self.options.interval / 2).min(POLL_MAX));
+            let (mut known, poll) = (Known::default(), (self.options.interval / 2).min(POLL_MAX));
             loop {
                 let pause = self.turn(cluster, &mut known, poll).await.unwrap_or_else(|error| {
                     tracing::error!("the scheduled backup to {} failed: {error}", self.store);
@@ -75,11 +86,11 @@ impl Schedule {
     async fn turn(
         &self,
         cluster: &Cluster,
-        known: &mut Vec<Listed>,
+        known: &mut Known,
         poll: Duration,
     ) -> Result<Duration, Error> {
         let env = cluster.env();
-        let layout = brokers::snapshot(cluster, None).await?;
+        let layout = cluster.snapshot(None).await?;
         // The backup of a cluster that waits to be restored must not be taken for the newest.
         if layout
             .topics
@@ -88,11 +99,13 @@ impl Schedule {
         {
             self.lock().unprotected_since_ms.get_or_insert_with(|| env.clock().wall_ms());
         }
-        let has_backups = self.refresh(&layout, known).await?;
+        let has_backups = self.refresh(cluster, known).await?;
         let Some(since_ms) = self.lock().unprotected_since_ms else { return Ok(poll) };
         let rank = Placement::lowest_id(layout.broker_ids()).ahead_of(self.options.node_id).len();
         let due = (poll * 2 * rank as u32).saturating_add(if has_backups {
-            self.options.interval
+            // Failed topics are tried again soon, with a backoff.
+            let retry = known.incomplete.checked_sub(1).map(|it| poll * 4_u32.pow(it.min(10)));
+            retry.unwrap_or(Duration::MAX).min(self.options.interval)
         } else {
             Duration::ZERO
         });
@@ -102,57 +115,104 @@ impl Schedule {
         if age < due {
             return Ok(due - age);
         }
-        self.lock().is_running = true;
-        let options = CreateOptions {
-            passphrase: self.options.passphrase.clone(),
-            key_store: self.options.key_store.clone(),
-            ..CreateOptions::default()
-        };
-        let created =
-            create_as(cluster, &self.store, &options, &Progress::default(), Purpose::OnlyBackup)
-                .await?;
-        self.lock().is_running = false;
-        let Ok(created) = created else { return Ok(poll) };
-        let Summary { id, bytes, new_bytes, .. } = &created.summary;
-        tracing::info!(bytes, new_bytes, "created backup {id} in {}", self.store);
-        if created.summary.lacks_secrets {
-            tracing::warn!(
-                "backup {id} lacks {}; set backup.passphrase",
-                created.omitted.join(", and ")
-            );
-        }
-        self.refresh(&layout, known).await?;
+        let Some(summary) = self.create(cluster, &layout).await? else { return Ok(poll) };
+        known.history = Some(History::from(&summary));
+        self.refresh(cluster, known).await?;
         if let Some(retention) = self.options.retention {
             let keep_within_ms = retention.as_millis().try_into().unwrap_or(i64::MAX);
-            let retention = Retention {
-                keep_last: 1,
-                keep_within_ms,
-                cluster_id: Some(layout.cluster_id.clone()),
-            };
-            // The next backup tries again.
-            if let Err(error) = prune(env, &self.store, &retention, true).await {
-                tracing::warn!("cannot delete old backups: {error}");
+            let retention =
+                Retention { keep_within_ms, scheduled: Some(summary), ..Retention::default() };
+            match prune(env, &self.store, &retention, true).await {
+                Ok(pruned) => pruned.warnings.iter().for_each(|text| tracing::warn!("{text}")),
+                // The next backup tries again.
+                Err(error) => tracing::warn!("cannot delete old backups: {error}"),
             }
         }
         Ok(Duration::ZERO)
     }
 
-    /// Lists the location, and returns whether it has a backup of this cluster.
-    async fn refresh(
+    /// Returns `None` if the location is locked.
+    async fn create(
         &self,
+        cluster: &Cluster,
         layout: &ClusterSnapshot,
-        known: &mut Vec<Listed>,
-    ) -> Result<bool, Error> {
-        *known = repository::list_in(&self.store, BACKUPS, known).await?;
-        let own = known.iter().filter(|listed| listed.is_of(&layout.cluster_id));
-        let backups: Vec<Summary> = own.flat_map(|listed| listed.summary.clone()).collect();
+    ) -> Result<Option<Summary>, Error> {
+        let ScheduleOptions { node_id, create, .. } = &self.options;
+        let name = |id: &i32| format!("{:08x}-{id}", records::crc32c(layout.cluster_id.as_bytes()));
+        let peers = layout.brokers.keys().filter(|id| *id != node_id).map(name).collect();
+        let purpose = Purpose::Scheduled { broker: name(node_id), peers };
+        self.lock().is_running = true;
+        let created =
+            create_as(cluster, &self.store, create, &Progress::default(), purpose).await?;
         let mut status = self.lock();
-        if backups.last() != status.backups.last() {
-            status.error = None;
+        status.is_running = false;
+        match &created {
+            Ok(created) => self.log(created),
+            Err(rival) if status.waiting.is_none() => {
+                tracing::info!("the scheduled backup waits: {rival}")
+            }
+            Err(_) => {}
+        }
+        status.waiting = created.as_ref().err().cloned();
+        Ok(created.ok().map(|created| created.summary))
+    }
+
+    fn log(&self, Created { summary, omitted, failed, warnings }: &Created) {
+        let Summary { id, bytes, new_bytes, .. } = summary;
+        tracing::info!(bytes, new_bytes, "created backup {id} in {}", self.store);
+        failed.iter().for_each(|topic| tracing::error!("backup {id}: {topic}"));
+        warnings.iter().for_each(|text| tracing::warn!("backup {id}: {text}"));
+        if summary.lacks_secrets {
+            tracing::warn!("backup {id} lacks {}; set backup.passphrase", omitted.join(", and "));
+        } else if summary.has_losses {
+            tracing::warn!("backup {id} lacks {}", omitted.join(", and "));
+        }
+    }
+
+    /// Lists the location, and returns whether it has a backup of what the schedule selects.
+    async fn refresh(&self, cluster: &Cluster, known: &mut Known) -> Result<bool, Error> {
+        let listed = repository::list_in(&self.store, BACKUPS, &known.listed).await?;
+        let history = match known.history.take() {
+            Some(history) if listed.iter().any(|it| it.is_of(&history)) => history,
+            _ => history::of(cluster, &self.store, &listed).await?,
+        };
+        let selection = self.options.create.selection.label();
+        let (mut backups, mut newest, mut foreign) = (Vec::new(), None, 0);
+        for entry in &listed {
+            let Ok(summary) = &entry.summary else { continue };
+            if !entry.is_of(&history) {
+                foreign += usize::from(summary.cluster_id == history.cluster_id);
+            } else if (summary.is_scheduled && summary.selection == selection)
+                || (summary.covers(&selection) && summary.failed_topics == 0)
+            {
+                backups.push(summary.clone());
+                newest = Some(entry);
+            }
+        }
+        let is_new = backups.last() != self.lock().backups.last();
+        let incomplete = match newest.zip(backups.last()) {
+            Some((entry, it)) if is_new && it.failed_topics > 0 => {
+                entry.load_if_intact(&self.store).await?
+            }
+            _ => None,
+        };
+        (known.listed, known.history) = (listed, Some(history));
+        let mut status = self.lock();
+        if is_new {
+            known.incomplete = if incomplete.is_some() { known.incomplete + 1 } else { 0 };
+            (status.error, status.waiting) = (None, None);
+            status.failed_topics = incomplete.map(|it| it.contents.failed).unwrap_or_default();
+        }
+        if status.foreign == 0 && foreign > 0 {
+            tracing::warn!(
+                "{} has backups of another cluster with this cluster ID; they stay until you delete \
+                 them with `ottla backup prune --backup ID`",
+                self.store
+            );
         }
         status.unprotected_since_ms =
             backups.last().map(|newest| newest.time_ms).or(status.unprotected_since_ms);
-        status.backups = backups;
+        (status.backups, status.foreign) = (backups, foreign);
         Ok(!status.backups.is_empty())
     }
 }

@@ -82,6 +82,11 @@ impl Key {
         Some(Key { key: LessSafeKey::new(key), salt, iterations })
     }
 
+    /// Whether a manifest with these secrets was written with this key.
+    pub(crate) fn is_of(&self, secrets: &Secrets) -> bool {
+        self.salt == secrets.salt
+    }
+
     /// What a manifest keeps of this key, with the credentials encrypted.
     pub(crate) fn secrets(&self, env: &Env, credentials: &[u8]) -> Result<Secrets, Error> {
         let credentials = BASE64_STANDARD.encode(self.encrypt(env, credentials)?);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use metrics::Text;
 use metrics::table::backup as table;
 
-use crate::manifest::Summary;
+use crate::manifest::{FailedTopic, Summary};
 
 const REPORTED_MAX: usize = 50;
 
@@ -25,6 +25,14 @@ pub struct Status {
     /// Why its last attempt failed, until there is a newer backup.
     pub error: Option<String>,
     pub failures: u64,
+    /// Why a backup that is due has not begun.
+    pub waiting: Option<String>,
+    /// The topics that the newest backup could not read.
+    pub failed_topics: Vec<FailedTopic>,
+    /// Which topics the schedule selects. Empty for all.
+    pub selection: String,
+    /// The number of backups of other clusters with the same cluster ID.
+    pub foreign: usize,
 }
 
 impl Status {
@@ -34,19 +42,34 @@ impl Status {
         text.one(&table::COUNT, [], self.backups.len() as u64);
         text.one(&table::SIZE, [], self.backups.last().map_or(0, |newest| newest.bytes));
         text.one(&table::FAILURES, [], self.failures);
+        let mut failed = text.family(&table::TOPIC_FAILED);
+        self.failed_topics.iter().for_each(|topic| failed.sample([&topic.name], 1_u64));
     }
 
     /// Returns the entries for the report `ottla.storage`:
     ///
     /// - `backups`: `INTERVAL_MS AGE_MS COUNT IS_RUNNING LOCATION`
     /// - `backups.error`, if the last attempt failed
+    /// - `backups.waiting`, `backups.selection` and `backups.foreign`, unless empty or 0
+    /// - `backups.failed.TOPIC`: why the newest backup could not read the topic
     /// - `backup.ID`, for the newest backups: `TIME_MS BYTES NEW_BYTES LACKS_SECRETS`
     pub fn report(&self, now_ms: i64) -> Vec<(String, String)> {
         let Status { location, backups, is_running, .. } = self;
         let (interval, age) = (self.interval.as_millis(), self.age(now_ms).as_millis());
         let summary = format!("{interval} {age} {} {is_running} {location}", backups.len());
         let mut entries = vec![("backups".to_owned(), summary)];
-        entries.extend(self.error.clone().map(|error| ("backups.error".to_owned(), error)));
+        let optional = [
+            ("error", self.error.clone()),
+            ("waiting", self.waiting.clone()),
+            ("selection", Some(self.selection.clone()).filter(|text| !text.is_empty())),
+            ("foreign", (self.foreign > 0).then(|| self.foreign.to_string())),
+        ];
+        for (name, value) in optional {
+            entries.extend(value.map(|value| (format!("backups.{name}"), value)));
+        }
+        for topic in self.failed_topics.iter().take(REPORTED_MAX) {
+            entries.push((format!("backups.failed.{}", topic.name), topic.to_string()));
+        }
         for backup in backups.iter().rev().take(REPORTED_MAX) {
             let Summary { id, time_ms, bytes, new_bytes, lacks_secrets, .. } = backup;
             let value = format!("{time_ms} {bytes} {new_bytes} {lacks_secrets}");

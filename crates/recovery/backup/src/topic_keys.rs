@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use encryption::{DataKey, KeyError, KeyStore, WrappedKey};
 
 use crate::Error;
-use crate::manifest::{Contents, Topic};
+use crate::manifest::Topic;
 use crate::secrets::Key;
 
 pub(crate) const ENCRYPTION_KEY: &str = "encryption.key";
@@ -14,31 +14,33 @@ pub(crate) const ENCRYPTION_KEY: &str = "encryption.key";
 /// By topic ID.
 pub(crate) type TopicKeys = BTreeMap<String, Key>;
 
-/// Gives each encrypted topic a data key: the one it has in `base`, so that chunks can be kept, or
-/// else a new one.
+/// Gives an encrypted topic a data key: that of its `earlier` copy, so that chunks can be kept, or
+/// else a new one, in which case the copy is dropped.
 pub(crate) async fn choose(
     store: Option<&KeyStore>,
-    contents: &mut Contents,
-    base: &mut Contents,
-) -> Result<TopicKeys, Error> {
-    let mut keys = TopicKeys::new();
-    for topic in &mut contents.topics {
-        let Some(name) = key_name(topic) else { continue };
-        let store = required(store, topic)?;
-        let before = base.topics.iter().find(|it| it.id == topic.id).and_then(wrapped);
-        let key = match newest(store, before.filter(|before| before.name == name)).await {
-            Ok(Some(key)) => Ok(key),
-            Ok(None) | Err(KeyError::Gone { .. }) => {
-                base.topics.retain(|it| it.id != topic.id);
-                store.generate(name).await
-            }
-            Err(error) => Err(error),
-        };
-        let key = key.map_err(|error| unavailable(topic, &error))?;
-        topic.data_key = Some(key.wrapped().text.clone());
-        keys.insert(topic.id.clone(), Key::of_topic(&key)?);
-    }
-    Ok(keys)
+    topic: &mut Topic,
+    earlier: &mut Option<Topic>,
+) -> Result<Option<Key>, Error> {
+    let Some(name) = key_name(topic) else { return Ok(None) };
+    let store = required(store, topic)?;
+    let before = earlier.as_ref().and_then(wrapped);
+    let key = match newest(store, before.filter(|before| before.name == name)).await {
+        Ok(Some(key)) => Ok(key),
+        Ok(None) | Err(KeyError::Gone { .. }) => {
+            *earlier = None;
+            store.generate(name).await
+        }
+        Err(error) => Err(error),
+    };
+    let key = key.map_err(|error| unavailable(topic, &error))?;
+    topic.data_key = Some(key.wrapped().text.clone());
+    Key::of_topic(&key).map(Some)
+}
+
+/// Tests that the key store can still unwrap the data key of a topic in a backup.
+pub(crate) async fn check(store: &KeyStore, topic: &Topic) -> Result<(), Error> {
+    let Some(wrapped) = wrapped(topic) else { return Ok(()) };
+    store.unwrap_key(&wrapped).await.map(drop).map_err(|error| unavailable(topic, &error))
 }
 
 /// In its newest wrapping, so that the new backup does not need old versions of the key.

@@ -1,13 +1,25 @@
-//! Checks that backups can be restored: reads every chunk, and compares its checksum.
+//! Checks that backups can be restored: the checksum of every chunk, the passphrase and the keys.
 
 use std::collections::BTreeMap;
 
 use client_core::BoxFuture;
+use encryption::KeyStore;
+use env::Env;
 use object_storage::Store;
 
-use crate::manifest::Chunk;
+use crate::lock::ReadLock;
+use crate::manifest::{Chunk, Contents};
 use crate::repository::{self, no_such_backup};
-use crate::{Error, Progress};
+use crate::secrets::{Key, Passphrase};
+use crate::{Error, Progress, topic_keys};
+
+#[derive(Clone, Debug, Default)]
+pub struct VerifyOptions {
+    /// The ID of one backup. By default, all are verified.
+    pub backup: Option<String>,
+    pub passphrase: Option<Passphrase>,
+    pub key_store: Option<KeyStore>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct Verified {
@@ -15,55 +27,133 @@ pub struct Verified {
     pub bytes: u64,
     /// What is damaged, and which partition that affects. Empty if the backup is intact.
     pub problems: Vec<String>,
+    /// What the passphrase or the key store cannot decrypt.
+    pub undecryptable: Vec<String>,
+    /// What was not tested, and what the backup lacks.
+    pub warnings: Vec<String>,
 }
 
-/// Verifies one backup, or all. A chunk that several share is read once. It needs no passphrase.
+/// Verifies one backup, or all. A chunk or a key that several share is tested once.
 pub fn verify<'a>(
+    env: &'a Env,
     store: &'a Store,
-    id: Option<&'a str>,
+    options: &'a VerifyOptions,
     progress: &'a Progress,
 ) -> BoxFuture<'a, Result<Vec<Verified>, Error>> {
     Box::pin(async move {
+        let mut lock = ReadLock::acquire(env, store, progress).await?;
+        let (chunks, keys) = (BTreeMap::new(), BTreeMap::new());
+        let results = Verifier { env, store, options, progress, chunks, keys }.run().await;
+        lock.release().await;
+        let mut results = results?;
+        results.iter_mut().for_each(|it| it.warnings.extend(lock.warning.clone()));
+        Ok(results)
+    })
+}
+
+struct Verifier<'a> {
+    env: &'a Env,
+    store: &'a Store,
+    options: &'a VerifyOptions,
+    progress: &'a Progress,
+    chunks: BTreeMap<Chunk, Option<Box<Error>>>,
+    /// What is wrong with each key, by its salt or its wrapped form.
+    keys: BTreeMap<String, Option<String>>,
+}
+
+impl Verifier<'_> {
+    async fn run(&mut self) -> Result<Vec<Verified>, Error> {
+        let (store, id) = (self.store, self.options.backup.as_deref());
         let mut backups = repository::list(store).await?;
         backups.retain(|listed| id.is_none_or(|id| listed.id == id));
         if backups.is_empty() {
             return Err(no_such_backup(store, id));
         }
-        progress.begin(backups.iter().flat_map(|it| &it.summary).map(|it| it.bytes).sum());
-        let (mut known, mut results) = (BTreeMap::new(), Vec::new());
+        self.progress.begin(backups.iter().flat_map(|it| &it.summary).map(|it| it.bytes).sum());
+        let mut results = Vec::new();
         for listed in backups {
             let mut verified = Verified { id: listed.id.clone(), ..Verified::default() };
             match listed.load(store).await {
                 Ok(manifest) => {
                     verified.bytes = manifest.summary.bytes;
-                    read(
-                        store,
-                        manifest.contents.chunks().copied().collect(),
-                        &mut known,
-                        progress,
-                    )
-                    .await?;
-                    for topic in &manifest.contents.topics {
-                        for (index, partition) in topic.partitions.iter().enumerate() {
-                            let found = partition.chunks.iter().filter_map(|it| known[it].as_ref());
-                            verified
-                                .problems
-                                .extend(found.map(|it| format!("{}-{index}: {it}", topic.name)));
-                        }
-                    }
-                    verified.problems.dedup();
+                    self.check_passphrase(&manifest.contents, &mut verified).await;
+                    self.check_topic_keys(&manifest.contents, &mut verified).await;
+                    self.check_chunks(&manifest.contents, &mut verified).await?;
+                    let failed = manifest.contents.failed.iter();
+                    verified.warnings.extend(failed.map(|it| format!("{}: {it}", listed.id)));
                 }
                 Err(Error::Store(error)) if !error.is_not_found() => return Err(error.into()),
                 Err(error) => verified.problems.push(error.to_string()),
             }
-            // A prune may have deleted it meanwhile.
+            // Without a lock, a prune may have deleted it meanwhile.
             let is_pruned = !verified.problems.is_empty()
                 && id.is_none()
                 && store.size(&listed.object.key).await.is_err_and(|error| error.is_not_found());
             results.extend((!is_pruned).then_some(verified));
         }
         Ok(results)
-    })
+    }
+
+    async fn check_passphrase(&mut self, contents: &Contents, verified: &mut Verified) {
+        let Some(secrets) = &contents.secrets else { return };
+        let Some(passphrase) = &self.options.passphrase else {
+            let text = "the passphrase was not tested: set OTTLA_BACKUP_PASSPHRASE, or give \
+                        --passphrase-file";
+            return verified.warnings.push(text.to_owned());
+        };
+        if !self.keys.contains_key(&secrets.salt) {
+            self.progress.doing("deriving the key from the passphrase");
+            let is_wrong = Key::unlock(self.env, passphrase, secrets).await.is_none();
+            let problem = is_wrong.then(|| "this is not its passphrase".to_owned());
+            self.keys.insert(secrets.salt.clone(), problem);
+        }
+        verified.undecryptable.extend(self.keys[&secrets.salt].clone());
+    }
+
+    async fn check_topic_keys(&mut self, contents: &Contents, verified: &mut Verified) {
+        for topic in &contents.topics {
+            let Some(wrapped) = &topic.data_key else { continue };
+            let Some(key_store) = &self.options.key_store else {
+                let text = "the keys of encrypted topics were not tested: give --key-store";
+                return verified.warnings.push(text.to_owned());
+            };
+            if !self.keys.contains_key(wrapped) {
+                self.progress
+                    .doing(format!("asking the key store for the key of topic {}", topic.name));
+                let problem = topic_keys::check(key_store, topic).await.err();
+                self.keys.insert(wrapped.clone(), problem.map(|error| error.to_string()));
+            }
+            verified.undecryptable.extend(self.keys[wrapped].clone());
+        }
+    }
+
+    async fn check_chunks(
+        &mut self,
+        contents: &Contents,
+        verified: &mut Verified,
+    ) -> Result<(), Error> {
+        let known = &mut self.chunks;
+        read(self.store, contents.chunks().copied().collect(), known, self.progress).await?;
+        for topic in &contents.topics {
+            for (index, partition) in topic.partitions.iter().enumerate() {
+                let found = partition.chunks.iter().filter_map(|it| known[it].as_ref());
+                verified.problems.extend(found.map(|it| format!("{}-{index}: {it}", topic.name)));
+            }
+        }
+        verified.problems.dedup();
+        if let Some(commits) = &contents.commits {
+            read(self.store, commits.chunks().copied().collect(), known, &Progress::default())
+                .await?;
+            verified.warnings.extend(commits.chunks().find_map(|it| known[it].as_ref()).map(
+                |it| {
+                    format!(
+                        "a restore with --at will get the group offsets of an earlier backup: {it}"
+                    )
+                },
+            ));
+        }
+        Ok(())
+    }
 }
 
 /// Adds to `known` what is wrong with each chunk, if anything.

@@ -1,15 +1,16 @@
 //! Backups and branches of topics that are encrypted at rest.
 
-use backup::{CreateOptions, Progress, RestoreOptions};
+use backup::{CreateOptions, Progress, RestoreOptions, VerifyOptions};
 use client_core::TOPIC_RESOURCE;
 use encryption::KeyStore;
 
+use crate::prunes::verify;
 use crate::support::*;
 
-const V1: &str = "k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
+pub(crate) const V1: &str = "k:1=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
 const V2: &str = "k:2=BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n";
 
-fn set_keys(world: &World, site: &Site, keys: &[&str]) {
+pub(crate) fn set_keys(world: &World, site: &Site, keys: &[&str]) {
     for files in [world.env.files().clone(), site.hosts[0].disk().files()] {
         files.write_atomically("/keys", keys.concat().as_bytes()).expect("a key file");
     }
@@ -43,6 +44,11 @@ fn a_backup_is_under_the_key_of_its_topic_and_dies_with_it() {
         }
 
         set_keys(world, &site, &[V2]);
+        let with_keys = VerifyOptions { key_store: key_store.clone(), ..VerifyOptions::default() };
+        let verified = verify(world, &with_keys).await;
+        assert_eq!(Vec::from_iter(verified.iter().map(|it| it.undecryptable.len())), [1, 0]);
+        let verified = verify(world, &VerifyOptions::default()).await;
+        assert!(verified[1].warnings[0].contains("not tested"));
         let options =
             |name| RestoreOptions { key_store: key_store.clone(), ..renamed("secret", name) };
         world.restore(&site, &renamed("secret", "a")).await.expect_err("no key store");

@@ -46,7 +46,8 @@ fn a_killed_backup_and_a_killed_restore_are_resumed() {
         old.destroy();
 
         let new = world.site("new", 1, &[]).await;
-        let (options, progress) = (RestoreOptions::default(), Progress::default());
+        let options = RestoreOptions { reuse_offsets: true, ..RestoreOptions::default() };
+        let progress = Progress::default();
         let mut plan = Plan::new(&new.cluster, &world.store, &options).await.expect("a plan");
         assert!(
             new.admin().list_topics().await.expect("topics").is_empty(),
@@ -100,6 +101,8 @@ fn a_flaky_store_and_a_leader_that_dies_only_cost_time() {
         let mut plan = Plan::new(&site.cluster, &world.store, &renamed("orders", "copy"))
             .await
             .expect("a plan");
+        // Without latency, simulated time would stand still while this polls.
+        world.sim.network().set_latency(Duration::from_millis(1)..=Duration::from_millis(1));
         let kill = async {
             let leader = loop {
                 let found = site
@@ -117,8 +120,8 @@ fn a_flaky_store_and_a_leader_that_dies_only_cost_time() {
             site.hosts[leader].power_loss();
             leader
         };
-        let (restored, leader) = tokio::join!(plan.execute(&progress), kill);
-        restored.expect("a restore");
+        let restore = async { plan.execute(&progress).await.expect("a restore") };
+        let (_, leader) = tokio::join!(restore, kill);
         world.backup(&site).await;
         site.start(&[leader]).await;
         assert!(site.read("copy", 0).await == site.read("orders", 0).await);
@@ -130,11 +133,11 @@ fn damage_is_found_by_verify_and_never_restored() {
     run(3, async |world| {
         let site = world.site("site", 1, &[]).await;
         site.create("orders", 1, &[]).await;
-        let (producer, progress) = (site.producer(None), Progress::default());
+        let producer = site.producer(None);
         fill(&producer, "orders", 5, 5, 100).await;
         let first = world.backup(&site).await;
         let problems = async || {
-            let verified = backup::verify(&world.store, None, &progress).await.expect("a result");
+            let verified = crate::prunes::verify(world, &backup::VerifyOptions::default()).await;
             verified.into_iter().map(|backup| backup.problems.concat()).collect::<Vec<_>>()
         };
         assert_eq!(problems().await, [""]);
@@ -169,26 +172,47 @@ fn damage_is_found_by_verify_and_never_restored() {
     });
 }
 
+/// Backs up six records, of which an unclean leader election then loses three.
+pub(crate) async fn with_lost_records(world: &World) -> Site {
+    let mut site = world.site("site", 3, &[("min.insync.replicas", "1")]).await;
+    let configs =
+        vec![(wire::Str::from("unclean.leader.election.enable"), wire::Str::from("true"))];
+    let topic = client_core::NewTopic {
+        name: wire::Str::from("orders"),
+        assignment: vec![vec![1, 2]],
+        configs,
+        ..Default::default()
+    };
+    site.admin().create_topics(vec![topic]).await.expect("a topic");
+    fill(&site.producer(None), "orders", 3, 3, 1).await;
+    site.nodes[1].take().expect("a node").stop().await;
+    fill(&site.producer(None), "orders", 3, 3, 2).await;
+    world.backup(&site).await;
+    site.hosts[0].kill();
+    site.start(&[1]).await;
+    world.env.sleep(SECOND * 15).await;
+    site
+}
+
+#[test]
+fn the_last_backup_with_lost_records_stays_until_it_is_deleted_by_its_id() {
+    run(5, async |world| {
+        let site = with_lost_records(world).await;
+        for _ in 0..2 {
+            assert!(world.backup(&site).await.has_losses);
+            assert_eq!(crate::prunes::prune(world).await.kept, 2);
+        }
+        let only = vec![backup::list(&world.store).await.expect("a list").remove(0).id];
+        let retention = Retention { only, ..Retention::default() };
+        backup::prune(&world.env, &world.store, &retention, true).await.expect("a prune");
+        assert!(!world.backup(&site).await.has_losses);
+    });
+}
+
 #[test]
 fn a_backup_notices_that_the_log_was_truncated_since_the_last() {
     run(4, async |world| {
-        let mut site = world.site("site", 3, &[("min.insync.replicas", "1")]).await;
-        let configs =
-            vec![(wire::Str::from("unclean.leader.election.enable"), wire::Str::from("true"))];
-        let topic = client_core::NewTopic {
-            name: wire::Str::from("orders"),
-            assignment: vec![vec![1, 2]],
-            configs,
-            ..Default::default()
-        };
-        site.admin().create_topics(vec![topic]).await.expect("a topic");
-        fill(&site.producer(None), "orders", 3, 3, 1).await;
-        site.nodes[1].take().expect("a node").stop().await;
-        fill(&site.producer(None), "orders", 3, 3, 2).await;
-        world.backup(&site).await;
-        site.hosts[0].kill();
-        site.start(&[1]).await;
-        world.env.sleep(SECOND * 15).await;
+        let site = with_lost_records(world).await;
         fill(&site.producer(None), "orders", 4, 4, 3).await;
         assert_eq!(site.offset("orders", 0, -1).await, 7, "three records were lost");
         world.backup(&site).await;

@@ -3,6 +3,12 @@
 mod branches;
 mod encrypted;
 mod faults;
+mod offset_gaps;
+mod partial;
+mod partial_restores;
+mod prunes;
 mod restores;
+mod schedules;
 mod support;
+mod times;
 mod transfers;

@@ -163,6 +163,14 @@ impl Site {
         }
     }
 
+    /// Starts the only node again with the same cluster ID and an empty data directory.
+    pub(crate) async fn rebuild(&mut self) {
+        self.hosts[0].kill();
+        self.settings.push(("log.dirs", "/empty".to_owned()));
+        self.cluster = Cluster::new(self.cluster.env(), self.cluster.config().clone());
+        self.start(&[0]).await;
+    }
+
     /// Loses every host with its disk.
     pub(crate) fn destroy(self) {
         self.hosts.iter().for_each(SimNode::kill);

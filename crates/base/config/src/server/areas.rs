@@ -57,10 +57,13 @@ typed! {
         amqp_virtual_hosts: Vec<String> = "amqp.virtual.hosts",
         /// `NONE`, `BASIC`, or empty.
         authentication_method: String = "authentication.method",
+        backup_exclude_topics: Vec<String> = "backup.exclude.topics",
         backup_interval_ms: i64 = "backup.interval.ms",
         backup_passphrase: Option<Password> = "backup.passphrase",
         /// Negative: backups are kept.
         backup_retention_ms: i64 = "backup.retention.ms",
+        backup_secret_topics: Vec<String> = "backup.secret.topics",
+        backup_topics: Vec<String> = "backup.topics",
         /// Empty: no scheduled backups.
         backup_url: String = "backup.url",
         schema_registry_url: String = "confluent.schema.registry.url",

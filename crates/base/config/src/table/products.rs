@@ -42,6 +42,9 @@ pub(super) const ROWS: &[Setting] = &[
          broker listeners require a client certificate. The default is `BASIC` if all broker \
          listeners require authentication.",
     ),
+    list("backup.exclude.topics", "").items(Items::ANY).own().works().doc(
+        "Topics that scheduled backups leave out. In a name, `*` matches any characters.",
+    ),
     long("backup.interval.ms", 3_600_000)
         .at_least(1_000)
         .own()
@@ -53,6 +56,14 @@ pub(super) const ROWS: &[Setting] = &[
     ),
     long("backup.retention.ms", 604_800_000).at_least(-1).own().works().doc(
         "Age at which scheduled backups are deleted; -1 for never. The newest backup always stays.",
+    ),
+    list("backup.secret.topics", "").items(Items::ANY).own().works().doc(
+        "Topics that scheduled backups encrypt with `backup.passphrase`, besides those in which \
+         services keep secrets. In a name, `*` matches any characters.",
+    ),
+    list("backup.topics", "").items(Items::ANY).own().works().doc(
+        "Limits scheduled backups to these topics and the schemas. In a name, `*` matches any \
+         characters. If empty, all topics are backed up.",
     ),
     string("backup.url", "").own().works().doc(
         "Where the cluster stores scheduled backups: `s3://bucket/prefix`, `gs://`, `az://` or \

@@ -11,6 +11,8 @@ metrics! {
     COUNT: Gauge "ottla_backup_retained" in "backups" [];
     /// Size of the records in the newest backup.
     SIZE: Gauge "ottla_backup_size_bytes" in "bytes" [];
+    /// 1 for each topic that the newest backup could not read.
+    TOPIC_FAILED: Gauge "ottla_backup_topic_failed" in "topics" ["topic"];
     /// Attempts of this broker to list or take backups that failed.
     FAILURES: Counter "ottla_backup_failures_total" in "attempts" [];
 }

@@ -1,137 +1,176 @@
-//! What a backup can keep of the one before it, be that complete or not.
+//! The earlier copies of topics that a backup builds on.
 
-use std::collections::BTreeMap;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use env::Env;
 use object_storage::Store;
 
 use crate::Error;
-use crate::manifest::{Contents, Partition, Topic};
-use crate::repository::{self, BACKUPS, DATA, PROGRESS, pack_of};
+use crate::history::{History, Witnesses};
+use crate::manifest::{Chunk, FailedTopic, Losses, Manifest, Partition, Secrets, Topic};
+use crate::repository::{self, BACKUPS, Listed, PROGRESS};
 use crate::secrets::{Key, Passphrase};
 
-/// A compacted partition is read anew when its chunks have doubled, and grown by this much.
-const GROWTH_BYTES: u64 = 16 << 20;
-/// For the clocks of the brokers and of the backup.
-const SKEW_MS: i64 = 60_000;
+pub(super) struct Base {
+    pub(super) history: History,
+    /// The keys of the unfinished backups that the new one replaces.
+    pub(super) unfinished: Vec<String>,
+    /// By topic ID: the newest copy, which may be unfinished. Empty for a full backup.
+    reusable: BTreeMap<String, Arc<TopicCopy>>,
+    /// By topic ID: the newest copy in a complete backup.
+    complete: BTreeMap<String, Arc<TopicCopy>>,
+    /// Of the newest backup that had a passphrase.
+    secrets: Option<Secrets>,
+    losses: Losses,
+    pack_sizes: BTreeMap<u64, u64>,
+    /// The time of the newest backup that covers the selection.
+    previous_ms: Option<i64>,
+}
 
-/// Returns the newest readable manifest of the cluster, without partitions whose packs are missing,
-/// and the keys of the cluster's unfinished backups.
-pub(super) async fn find(
-    store: &Store,
-    cluster_id: &str,
-    full: bool,
-) -> Result<(Contents, Vec<String>), Error> {
-    let mut manifests = repository::list_in(store, PROGRESS, &[]).await?;
-    manifests.retain(|listed| listed.is_of(cluster_id));
-    let unfinished = manifests.iter().map(|listed| listed.object.key.clone()).collect();
-    manifests.extend(repository::list_in(store, BACKUPS, &[]).await?);
-    manifests.retain(|listed| listed.is_of(cluster_id) && !full);
-    manifests.sort_by(|a, b| a.id.cmp(&b.id));
-    for listed in manifests.iter().rev() {
-        let mut contents = match listed.load(store).await {
-            Ok(manifest) => manifest.contents,
-            Err(Error::Damaged { .. }) => continue,
-            Err(Error::Store(error)) if error.is_not_found() => continue,
-            Err(error) => return Err(error),
+struct TopicCopy {
+    topic: Topic,
+    backup: String,
+    time_ms: i64,
+    /// Set if a passphrase encrypts it.
+    secrets: Option<Secrets>,
+}
+
+impl TopicCopy {
+    fn is_readable_with(&self, key: Option<&Key>) -> bool {
+        self.secrets.as_ref().is_none_or(|secrets| key.is_some_and(|key| key.is_of(secrets)))
+    }
+}
+
+impl Base {
+    /// Reads the manifests of the cluster's history that no newer backup covers.
+    pub(super) async fn find(
+        store: &Store,
+        witnesses: &Witnesses,
+        selection: &str,
+        full: bool,
+    ) -> Result<Self, Error> {
+        let mut listed = repository::list_in(store, PROGRESS, &[]).await?;
+        listed.extend(repository::list_in(store, BACKUPS, &[]).await?);
+        listed.sort_by(|a, b| a.id.cmp(&b.id));
+        let history = witnesses.history(store, &listed).await?;
+        listed.retain(|entry| entry.is_of(&history));
+        let mut base = Base {
+            history,
+            unfinished: Vec::new(),
+            reusable: BTreeMap::new(),
+            complete: BTreeMap::new(),
+            secrets: None,
+            losses: Losses::new(),
+            pack_sizes: repository::pack_sizes(store).await?,
+            previous_ms: None,
         };
-        let packs = store.list(DATA).await?.into_iter();
-        let sizes: BTreeMap<u64, u64> =
-            packs.filter_map(|it| Some((pack_of(&it.key)?, it.size))).collect();
-        for partition in contents.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            if partition
-                .chunks
-                .iter()
-                .any(|it| sizes.get(&it.pack).is_none_or(|size| *size < it.end_position()))
+        let (mut covered, mut relied_on) = (BTreeSet::<&str>::new(), BTreeSet::new());
+        for entry @ Listed { id, summary, object } in listed.iter().rev() {
+            let (Ok(summary), is_complete) = (summary, object.key.starts_with(BACKUPS)) else {
+                continue;
+            };
+            if !is_complete && (selection.is_empty() || selection == summary.selection) {
+                base.unfinished.push(object.key.clone());
+            }
+            if (covered.contains("") || covered.contains(&*summary.selection))
+                && !relied_on.contains(id)
             {
-                *partition = Partition::default();
+                continue;
+            }
+            let Some(manifest) = entry.load_if_intact(store).await? else { continue };
+            if is_complete {
+                covered.insert(&summary.selection);
+                relied_on
+                    .extend(manifest.contents.failed.iter().filter_map(|it| it.kept_in.clone()));
+                base.previous_ms = base
+                    .previous_ms
+                    .or_else(|| summary.covers(selection).then_some(summary.time_ms));
+            }
+            base.add(manifest, is_complete);
+        }
+        base.losses.retain(|id, _| listed.iter().any(|entry| entry.id == *id));
+        if full {
+            base.reusable.clear();
+        }
+        Ok(base)
+    }
+
+    /// Manifests are added newest first.
+    fn add(&mut self, Manifest { summary, contents }: Manifest, is_complete: bool) {
+        for topic in contents.topics.into_iter().chain(contents.commits) {
+            let (id, time_ms) = (topic.id.clone(), topic.stale_ms.unwrap_or(summary.time_ms));
+            let secrets = contents.secrets.as_ref().filter(|_| topic.is_secret).cloned();
+            let copy = Arc::new(TopicCopy { topic, backup: summary.id.clone(), time_ms, secrets });
+            if is_complete {
+                self.complete.entry(id.clone()).or_insert_with(|| Arc::clone(&copy));
+            }
+            self.reusable.entry(id).or_insert(copy);
+        }
+        for (backup, topics) in contents.losses {
+            self.losses.entry(backup).or_default().extend(topics);
+        }
+        self.secrets = self.secrets.take().or(contents.secrets);
+    }
+
+    /// Returns the earlier key if the passphrase is the same, and otherwise a new one.
+    pub(super) async fn key(&self, env: &Env, passphrase: &Passphrase) -> Result<Key, Error> {
+        if let Some(secrets) = &self.secrets
+            && let Some((key, _)) = Key::unlock(env, passphrase, secrets).await
+        {
+            return Ok(key);
+        }
+        Key::new(env, passphrase).await
+    }
+
+    /// Returns the copy that a topic can continue, without the partitions whose packs are missing.
+    pub(super) fn take_reusable(&mut self, topic: &Topic, key: Option<&Key>) -> Option<Topic> {
+        let copy = self.reusable.remove(&topic.id);
+        let copy =
+            copy.filter(|it| it.topic.is_secret == topic.is_secret && it.is_readable_with(key))?;
+        let exists = |it: &Chunk| self.pack_sizes.get(&it.pack) >= Some(&it.end_position());
+        let mut earlier = copy.topic.clone();
+        for partition in earlier.partitions.iter_mut().filter(|it| !it.chunks.iter().all(exists)) {
+            *partition = Partition::default();
+        }
+        Some(earlier)
+    }
+
+    /// The time up to which the previous backup of this selection has the topic, or 0.
+    pub(super) fn copied_ms(&self, topic: &Topic) -> i64 {
+        self.complete.get(&topic.id).map(|copy| copy.time_ms).min(self.previous_ms).unwrap_or(0)
+    }
+
+    /// Returns the known losses, and those of the topics that now end before their last copies.
+    pub(super) fn losses(&self, topics: &[Topic]) -> Losses {
+        let mut losses = self.losses.clone();
+        for topic in topics {
+            let Some(copy) = self.complete.get(&topic.id) else { continue };
+            let mut partitions = copy.topic.partitions.iter().zip(&topic.partitions);
+            if partitions.any(|(then, now)| now.end < then.end && !then.chunks.is_empty()) {
+                losses.entry(copy.backup.clone()).or_default().insert(topic.name.clone());
             }
         }
-        return Ok((contents, unfinished));
+        losses
     }
-    Ok((Contents::default(), unfinished))
-}
 
-/// Returns the base's key if the passphrase is the same. Otherwise its secrets cannot be kept.
-pub(super) async fn key(
-    env: &Env,
-    passphrase: &Passphrase,
-    base: &mut Contents,
-) -> Result<Key, Error> {
-    if let Some(secrets) = &base.secrets
-        && let Some((key, _)) = Key::unlock(env, passphrase, secrets).await
-    {
-        return Ok(key);
-    }
-    base.topics.retain(|topic| !topic.is_secret);
-    Key::new(env, passphrase).await
-}
-
-/// Returns what of `earlier` is the beginning of a log that now has `range`. `topics` is its topic
-/// then and now.
-pub(super) fn reuse(
-    earlier: Option<Partition>,
-    topics: [&Topic; 2],
-    range: Range<i64>,
-    now_ms: i64,
-) -> Partition {
-    let start = range.start;
-    let is_usable = |it: &Partition| {
-        let is_intact = |topic: &&Topic| {
-            // Compaction removes a tombstone or a transaction marker after this time. If one was
-            // never read, what it deletes or aborts would come back.
-            let may_have_missed = now_ms.saturating_sub(it.time_ms).saturating_add(SKEW_MS)
-                >= topic.delete_retention_ms;
-            let has_grown =
-                it.bytes() > it.full_bytes.saturating_mul(2).saturating_add(GROWTH_BYTES);
-            !topic.is_compacted || it.end == range.end || !(may_have_missed || has_grown)
+    /// Returns the last copy of a failed topic for the new backup, and notes where it is.
+    pub(super) fn carry(
+        &self,
+        failed: &mut FailedTopic,
+        id: Option<&str>,
+        key: Option<&Key>,
+    ) -> Option<Topic> {
+        let copy = match id {
+            Some(id) => self.complete.get(id)?,
+            None => (self.complete.values().filter(|it| it.topic.name == failed.name))
+                .max_by_key(|it| it.time_ms)?,
         };
-        it.start <= start && start < it.end && it.end <= range.end && topics.iter().all(is_intact)
-    };
-    match earlier.filter(is_usable) {
-        Some(mut kept) => {
-            kept.chunks.retain(|chunk| chunk.end > start);
-            Partition { start, ..kept }
+        failed.copied_ms = Some(copy.time_ms);
+        if copy.is_readable_with(key) {
+            return Some(Topic { stale_ms: Some(copy.time_ms), ..copy.topic.clone() });
         }
-        None => Partition { start, end: start, time_ms: now_ms, ..Partition::default() },
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::manifest::Chunk;
-
-    const HOUR: i64 = 3_600_000;
-
-    /// The end offsets of the chunks that are kept of offsets 10 to 30.
-    fn kept(is_compacted: bool, size: u32, range: Range<i64>, now_ms: i64) -> Vec<i64> {
-        let chunks = [20, 30].map(|end| Chunk { end, size, ..Chunk::default() }).into();
-        let earlier =
-            Partition { start: 10, end: 30, full_bytes: 100, chunks, ..Partition::default() };
-        let topic = Topic { is_compacted, delete_retention_ms: 24 * HOUR, ..Topic::default() };
-        reuse(Some(earlier), [&topic, &topic], range, now_ms)
-            .chunks
-            .iter()
-            .map(|it| it.end)
-            .collect()
-    }
-
-    #[test]
-    fn chunks_are_kept_while_they_are_the_beginning_of_the_log() {
-        assert_eq!(kept(false, 1, 10..50, 99 * HOUR), [20, 30]);
-        assert_eq!(kept(false, 1, 20..50, 0), [30], "retention has deleted the first");
-        assert_eq!(kept(false, 1, 35..50, 0), [0; 0], "and all of them");
-        assert_eq!(kept(false, 1, 10..25, 0), [0; 0], "the log was truncated");
-        assert_eq!(kept(false, 1, 0..50, 0), [0; 0], "another replica has older records");
-    }
-
-    #[test]
-    fn a_compacted_log_is_read_anew_if_tombstones_may_be_gone_or_the_chunks_have_grown() {
-        assert_eq!(kept(true, 1, 10..50, HOUR), [20, 30]);
-        assert_eq!(kept(true, 1, 10..50, 24 * HOUR), [0; 0]);
-        assert_eq!(kept(true, 1, 10..30, 24 * HOUR), [20, 30], "nothing was written");
-        assert_eq!(kept(true, 9 << 20, 10..50, HOUR), [0; 0]);
+        failed.kept_in = Some(copy.backup.clone());
+        None
     }
 }

@@ -1,34 +1,41 @@
 //! Takes a backup: a cut, then the records below it that the location does not have yet.
 
 mod base;
+mod describe;
+mod probe;
+mod reuse;
+mod share_groups;
 mod upload;
 
 use std::collections::BTreeMap;
 
-use client_core::{BoxFuture, Cluster, Partitions};
+use client_core::{BoxFuture, Cluster};
 use encryption::KeyStore;
 use object_storage::Store;
+use system_topics::CONSUMER_OFFSETS;
 use wire::Str;
-use wire::offset_spec::EARLIEST;
 
+use self::base::Base;
+use self::describe::Described;
 use self::upload::Uploader;
-use crate::brokers::{self, retrying};
-use crate::cut::{Cut, Hold};
+use crate::brokers::retrying;
+use crate::cut::Cut;
 use crate::fetch::Cursor;
+use crate::history::Witnesses;
 use crate::lock::{Lock, Purpose};
-use crate::manifest::{Contents, Manifest, Partition, Summary, Topic, format_time};
-use crate::metadata::{self, TopicSettings};
-use crate::secrets::{Key, Passphrase};
-use crate::{Error, Progress, gate, groups, topic_keys, topics};
+use crate::manifest::{Contents, FailedTopic, Manifest, Summary};
+use crate::secrets::Passphrase;
+use crate::{Error, Progress, Selection, topic_keys};
 
 /// Each attempt takes a new cut, and keeps what the one before has uploaded.
 const ATTEMPTS: usize = 4;
 
 #[derive(Clone, Debug, Default)]
 pub struct CreateOptions {
+    pub selection: Selection,
     /// Without it, secrets are left out.
     pub passphrase: Option<Passphrase>,
-    /// Topics to treat as secrets, besides those that services declare.
+    /// Topics to treat as secrets, besides those that services declare. `*` matches any characters.
     pub secret_topics: Vec<String>,
     /// Uploads everything again, so that the backup shares no data with earlier ones.
     pub full: bool,
@@ -41,9 +48,18 @@ pub struct Created {
     pub summary: Summary,
     /// What the cluster has and the backup has not.
     pub omitted: Vec<String>,
+    pub failed: Vec<FailedTopic>,
+    pub warnings: Vec<String>,
 }
 
+/// A partition by its place in a manifest.
+type Place = (usize, usize);
+/// The topics that cannot be read, with the reasons.
+type Failures = BTreeMap<Str, String>;
+
 /// Backs up a cluster. After an error, or if it is killed, the next call continues the upload.
+///
+/// A topic that cannot be read is no error, unless none can: see [`Created::failed`].
 pub fn create<'a>(
     cluster: &'a Cluster,
     store: &'a Store,
@@ -67,7 +83,8 @@ pub(crate) async fn create_as(
 ) -> Result<Result<Created, String>, Error> {
     let (mut attempts, mut full) = (1, options.full);
     loop {
-        let lock = match Lock::acquire(cluster.env(), store, purpose).await? {
+        progress.doing(format!("locking {store}"));
+        let lock = match Lock::acquire(cluster.env(), store, purpose.clone()).await? {
             Ok(lock) => lock,
             Err(rival) => return Ok(Err(rival)),
         };
@@ -92,153 +109,136 @@ async fn attempt(
     options: &CreateOptions,
     full: bool,
 ) -> Result<Created, Error> {
-    let (cluster, store) = (uploader.cluster, uploader.store);
-    let env = cluster.env();
-    let layout = retrying(env, &|| Box::pin(brokers::snapshot(cluster, Some(&[])))).await?;
-    let (mut base, unfinished) = base::find(store, &layout.cluster_id, full).await?;
-    let key = match &options.passphrase {
-        Some(passphrase) => Some(base::key(env, passphrase, &mut base).await?),
-        None => None,
-    };
-    let mut retry = brokers::Retry::new(env, brokers::RETRY_FOR);
-    let (mut manifest, cut, starts) = loop {
-        uploader.lock.keep().await?;
-        match describe(cluster, &mut uploader.hold, options, key.as_ref()).await {
-            Ok(described) => break described,
-            Err(error) => retry.after(error).await.map_err(|error| match error {
-                // It has been retried for long enough.
-                Error::Interrupted(reason) => Error::Rejected(reason),
-                other => other,
-            })?,
-        }
-    };
-    let choosing =
-        topic_keys::choose(options.key_store.as_ref(), &mut manifest.contents, &mut base);
-    uploader.topic_keys = Box::pin(choosing).await?;
-    (uploader.manifest, uploader.key) = (manifest, key);
-    let [compacted, others] = continue_from(base, &mut uploader.manifest, &cut, &starts);
+    let (cluster, store, progress) = (uploader.cluster, uploader.store, uploader.progress);
+    progress.doing("connecting to the cluster");
+    let witnesses = retrying(cluster.env(), &|| Box::pin(Witnesses::read(cluster))).await?;
+    progress.doing(format!("reading the earlier backups in {store}"));
+    let mut base = Base::find(store, &witnesses, &options.selection.label(), full).await?;
+    if let Some(passphrase) = &options.passphrase {
+        progress.doing("deriving the key from the passphrase");
+        uploader.key = Some(base.key(cluster.env(), passphrase).await?);
+    }
+    let mut described = Box::pin(describe::describe(uploader, options)).await?;
+    uploader.manifest.summary.history.clone_from(&base.history.label);
+    uploader.manifest.summary.is_scheduled =
+        matches!(uploader.lock.purpose, Purpose::Scheduled { .. });
+    uploader.manifest.contents.witnesses = witnesses.into_stored();
+    for nth in 0..uploader.manifest.contents.topics.len() {
+        Box::pin(continue_topic(uploader, nth, &mut base, &described, options)).await?;
+    }
+    let [compacted, others] = cursors(uploader, &described.cut);
     let offsets = compacted.values().chain(others.values()).map(|it| (it.end - it.offset) as u64);
-    uploader.progress.begin(offsets.sum());
+    progress.begin(offsets.sum());
     // Compaction waits only for these.
     uploader.copy(compacted, true).await?;
     uploader.hold.release().await;
     uploader.copy(others, false).await?;
-    uploader.commit(&unfinished).await?;
-    let Manifest { summary, contents } = &uploader.manifest;
-    Ok(Created { summary: summary.clone(), omitted: contents.omitted.clone() })
+    complete(uploader, &base, &mut described)?;
+    uploader.commit(&base.unfinished).await?;
+    let Manifest { summary, contents } = std::mem::take(&mut uploader.manifest);
+    let Contents { omitted, failed, .. } = contents;
+    Ok(Created { summary, omitted, failed, warnings: described.warnings })
 }
 
-/// Takes the cut, and returns it with a manifest that lacks only records, and the log start offsets.
-async fn describe(
-    cluster: &Cluster,
-    hold: &mut Hold,
+/// Gives a topic its data key, and each of its partitions what can be kept of the base.
+async fn continue_topic(
+    uploader: &mut Uploader<'_>,
+    nth: usize,
+    base: &mut Base,
+    Described { cut, starts, .. }: &Described,
     options: &CreateOptions,
-    key: Option<&Key>,
-) -> Result<(Manifest, Cut, Partitions<i64>), Error> {
-    let mut contents =
-        Contents { groups: groups::read_share_groups(cluster).await?, ..Contents::default() };
-    let system = topics::names(cluster).await?;
-    let mut cut = hold.cut(None, &system).await?;
-    contents.groups.append(&mut cut.groups);
-    contents.groups.retain(|group| !group.offsets.is_empty());
-    contents.groups.sort_by(|a, b| a.id.cmp(&b.id));
-    metadata::read(cluster, &mut contents).await?;
-    let starts = brokers::offsets(cluster, cut.ends.keys().cloned().collect(), EARLIEST).await?;
-    let mut lacks_secrets = false;
-    match (key, cut.layout.brokers.keys().next()) {
-        (Some(key), Some(broker)) => {
-            let credentials = metadata::read_credentials(cluster, *broker).await?;
-            contents.secrets = Some(key.secrets(cluster.env(), &credentials)?);
-        }
-        _ if !metadata::users(cluster).await?.is_empty() => {
-            contents.omitted.push("the SCRAM credentials of users".to_owned());
-            lacks_secrets = true;
-        }
-        _ => {}
-    }
-    let names: Vec<Str> =
-        cut.layout.topics.keys().filter(|it| !topics::is_left_out(it)).cloned().collect();
-    for (name, settings) in TopicSettings::of(cluster, &names).await? {
-        let Some(layout) = cut.layout.topics.get(&name) else { continue };
-        let policy = settings.get("cleanup.policy");
-        let (is_compacted, expires) = (policy.contains("compact"), policy.contains("delete"));
-        let row = system.classify(&name, is_compacted, layout.partitions.len());
-        let is_secret = row.is_some_and(|row| row.holds_secrets)
-            || options.secret_topics.iter().any(|it| **it == *name);
-        if gate::mark_of(&settings).is_some() {
-            contents.omitted.push(format!("topic {name}, which is being restored"));
-        } else if is_secret && key.is_none() {
-            contents.omitted.push(format!("topic {name}, which holds secrets"));
-            lacks_secrets = true;
-        } else {
-            let replicas = layout.partitions.iter().map(|it| it.replica_nodes.len());
-            contents.topics.push(Topic {
-                name: name.to_string(),
-                id: layout.id.to_string(),
-                // A reassignment adds replicas for a while.
-                replication_factor: replicas.min().unwrap_or(1),
-                configs: settings.own(true),
-                is_compacted,
-                retention_ms: if expires { settings.number("retention.ms") } else { -1 },
-                delete_retention_ms: settings.number("delete.retention.ms"),
-                is_secret,
-                data_key: None,
-                partitions: vec![Partition::default(); layout.partitions.len()],
-            });
+) -> Result<(), Error> {
+    uploader.renew().await?;
+    let topic = &mut uploader.manifest.contents.topics[nth];
+    let name = Str::copy_from(&topic.name);
+    let mut before = base.take_reusable(topic, uploader.key.as_ref());
+    uploader.progress.doing(format!("asking the key store for the key of topic {name}"));
+    match topic_keys::choose(options.key_store.as_ref(), topic, &mut before).await {
+        Ok(Some(key)) => _ = uploader.topic_keys.insert(topic.id.clone(), key),
+        Ok(None) => before = before.filter(|it| it.data_key.is_none()),
+        Err(error) => {
+            uploader.failures.insert(name, error.to_string());
+            return Ok(());
         }
     }
-    let summary = Summary {
-        id: format_time(cut.time_ms).replace(['-', ':'], ""),
-        cluster_id: cut.layout.cluster_id.clone(),
-        time_ms: cut.time_ms,
-        brokers: cut.layout.brokers.len(),
-        lacks_secrets,
-        ..Summary::default()
-    };
-    Ok((Manifest { summary, contents }, cut, starts))
+    let (mut before, mut straddling) = (before.unwrap_or_default(), Vec::new());
+    let mut copies = std::mem::take(&mut before.partitions).into_iter();
+    for index in 0..topic.partitions.len() {
+        let (key, earlier) = ((name.clone(), index as i32), copies.next());
+        let range = starts[&key].min(cut.ends[&key])..cut.ends[&key];
+        if earlier.as_ref().is_some_and(|it| reuse::straddles(it, range.start)) {
+            straddling.push(index);
+        }
+        topic.partitions[index] = reuse::reuse(earlier, [&before, topic], range, cut.time_ms);
+    }
+    uploader.progress.doing(format!("removing deleted records from the copy of topic {name}"));
+    for index in straddling {
+        uploader.trim((nth, index)).await?;
+    }
+    Ok(())
 }
 
-/// A partition by its place in a manifest.
-type Place = (usize, usize);
-
-/// Gives each partition what can be kept of the base, and returns what is left to read: of the
-/// compacted topics, and of the others.
-fn continue_from(
-    base: Contents,
-    manifest: &mut Manifest,
-    cut: &Cut,
-    starts: &Partitions<i64>,
-) -> [BTreeMap<Place, Cursor>; 2] {
-    let mut base: BTreeMap<String, Topic> =
-        base.topics.into_iter().map(|it| (it.id.clone(), it)).collect();
+/// Returns what is left to read: of the compacted topics, and of the others.
+fn cursors(uploader: &Uploader<'_>, cut: &Cut) -> [BTreeMap<Place, Cursor>; 2] {
     let mut cursors = [BTreeMap::new(), BTreeMap::new()];
-    for (nth, topic) in manifest.contents.topics.iter_mut().enumerate() {
+    let topics = uploader.manifest.contents.topics.iter().enumerate();
+    for (nth, topic) in topics.filter(|(_, it)| !uploader.failures.contains_key(&*it.name)) {
         let name = Str::copy_from(&topic.name);
-        let mut before = base
-            .remove(&topic.id)
-            .filter(|it| {
-                it.is_secret == topic.is_secret && it.data_key.is_some() == topic.data_key.is_some()
-            })
-            .unwrap_or_default();
-        let mut earlier = std::mem::take(&mut before.partitions).into_iter();
-        for index in 0..topic.partitions.len() {
-            let key = (name.clone(), index as i32);
-            let end = cut.ends[&key];
-            let range = starts[&key].min(end)..end;
-            let partition = base::reuse(earlier.next(), [&before, topic], range, cut.time_ms);
+        for (index, partition) in topic.partitions.iter().enumerate() {
             let cursor = Cursor {
-                topic: key.0,
+                topic: name.clone(),
                 topic_id: cut.layout.topics[&name].id,
-                index: key.1,
+                index: index as i32,
                 offset: partition.end,
-                end,
+                end: cut.ends[&(name.clone(), index as i32)],
                 last_epoch: partition.last_epoch,
             };
-            if cursor.offset < end || cursor.last_epoch.is_some() {
+            if cursor.offset < cursor.end || cursor.last_epoch.is_some() {
                 cursors[usize::from(!topic.is_compacted)].insert((nth, index), cursor);
             }
-            topic.partitions[index] = partition;
         }
     }
     cursors
+}
+
+/// Adds the arrival times, sets the offset commits apart, and replaces each topic that has failed
+/// with its last copy.
+fn complete(
+    uploader: &mut Uploader<'_>,
+    base: &Base,
+    described: &mut Described,
+) -> Result<(), Error> {
+    let (contents, mut failures) = (&mut uploader.manifest.contents, uploader.failures.clone());
+    contents.topics.retain(|topic| !failures.contains_key(&*topic.name));
+    for topic in &mut contents.topics {
+        let since_ms = base.copied_ms(topic).saturating_sub(reuse::SKEW_MS);
+        for (index, partition) in (0..).zip(&mut topic.partitions) {
+            let key = (Str::copy_from(&topic.name), index);
+            partition.arrivals = described.arrivals.remove(&key).unwrap_or_default();
+            partition.arrivals.retain(|span| span.last_ms >= since_ms);
+        }
+    }
+    contents.commits = contents.topics.extract_if(.., |it| it.name == CONSUMER_OFFSETS).next();
+    described.warnings.extend(failures.remove(CONSUMER_OFFSETS).map(|reason| {
+        format!("a restore with --at will get the group offsets of an earlier backup: {reason}")
+    }));
+    if contents.topics.is_empty() && !failures.is_empty() {
+        return Err(Error::Rejected(Vec::from_iter(failures.into_values()).join("; ")));
+    }
+    contents.losses = base.losses(&contents.topics);
+    for (id, topics) in &contents.losses {
+        contents.omitted.push(format!(
+            "records of {} that the cluster has lost; backup {id} has them, and stays until you \
+             delete it with `ottla backup prune --backup`",
+            Vec::from_iter(topics.iter().map(String::as_str)).join(", ")
+        ));
+    }
+    for (name, reason) in failures {
+        let id = described.cut.layout.topics.get(&name).map(|topic| topic.id.to_string());
+        let mut failed = FailedTopic { name: name.to_string(), reason, ..FailedTopic::default() };
+        contents.topics.extend(base.carry(&mut failed, id.as_deref(), uploader.key.as_ref()));
+        contents.failed.push(failed);
+    }
+    contents.topics.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(())
 }

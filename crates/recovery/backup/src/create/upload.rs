@@ -1,24 +1,24 @@
 //! Copies batches from the cluster into packs, and saves how far it is.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client_core::Cluster;
 use env::Instant;
 use futures_util::future::join;
 use object_storage::Store;
+use system_topics::CONSUMER_OFFSETS;
 
-use super::Place;
+use super::{Failures, Place};
 use crate::cut::Hold;
 use crate::fetch::{Cursor, Event, Reader, Run};
 use crate::lock::Lock;
 use crate::manifest::{Chunk, MANIFEST_BYTES_MAX, Manifest, Partition};
-use crate::repository::{BACKUPS, PROGRESS, pack_key, try_all};
+use crate::repository::{BACKUPS, PACK_BYTES, PROGRESS, pack_key, try_all};
 use crate::secrets::Key;
 use crate::topic_keys::TopicKeys;
 use crate::{Error, Progress};
 
-const PACK_BYTES: usize = 16 << 20;
 /// Progress is saved this often, or less if that would take more than a tenth of the time.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -32,6 +32,7 @@ pub(super) struct Uploader<'a> {
     pub(super) topic_keys: TopicKeys,
     /// It may name chunks that are still in `packs`.
     pub(super) manifest: Manifest,
+    pub(super) failures: Failures,
     pub(super) has_saved: bool,
     /// Not uploaded yet. The last one is being filled.
     packs: Vec<(u64, Vec<u8>)>,
@@ -54,6 +55,7 @@ impl<'a> Uploader<'a> {
             key: None,
             topic_keys: TopicKeys::new(),
             manifest: Manifest::default(),
+            failures: Failures::new(),
             has_saved: false,
             packs: Vec::new(),
             next_save: cluster.env().now() + SAVE_INTERVAL,
@@ -70,10 +72,11 @@ impl<'a> Uploader<'a> {
         let ends: BTreeMap<Place, i64> =
             cursors.iter().map(|(place, it)| (*place, it.end)).collect();
         let mut aside: BTreeMap<Place, Partition> = BTreeMap::new();
-        let mut reader = Reader::new(self.cluster, cursors);
+        let mut reader = Reader::new(self.cluster, cursors).skipping_failures();
         loop {
-            let full = self.packs.drain(..self.packs.len().saturating_sub(1)).collect();
-            let (uploaded, events) = join(upload(self.store, full), reader.next()).await;
+            let full = self.take_full_packs();
+            let (uploaded, events) =
+                join(upload(self.store, full), reader.next_reporting(self.progress)).await;
             uploaded?;
             let events = events?;
             if events.is_empty() {
@@ -102,11 +105,59 @@ impl<'a> Uploader<'a> {
                 self.save().await?;
             }
         }
+        self.failures.append(&mut reader.failed);
         if is_compacted && !reader.sources.is_empty() {
             self.hold.confirm(&reader.sources).await
         } else {
             Ok(())
         }
+    }
+
+    /// Stores the first chunk of a partition again without the batches below the log start offset,
+    /// so that a prune can erase them. If the chunk is damaged, the partition is read anew.
+    pub(super) async fn trim(&mut self, place: Place) -> Result<(), Error> {
+        let (start, time_ms) = (self.partition(place).start, self.manifest.summary.time_ms);
+        let Some(first) = self.partition(place).chunks.first().copied() else { return Ok(()) };
+        let plain = match first.read(self.store).await {
+            Ok(stored) => self.keys(place).rev().try_fold(stored, |bytes, key| key.decrypt(&bytes)),
+            Err(Error::Damaged { .. }) => None,
+            Err(error) => return Err(error),
+        };
+        let Some(plain) = plain else {
+            *self.partition(place) = Partition::empty(start, time_ms);
+            return Ok(());
+        };
+        let deleted: usize = (records::batches(&plain).flatten())
+            .take_while(|batch| batch.next_offset() <= start)
+            .map(|batch| batch.size())
+            .sum();
+        if deleted > 0 {
+            let (Chunk { end, has_transactions, .. }, bytes) = (first, plain.slice(deleted..));
+            let timestamps = records::batches(&bytes).flatten().map(|it| it.max_timestamp());
+            let max_timestamp = timestamps.max().unwrap_or(-1);
+            let run = Run { bytes, end, max_timestamp, has_transactions, ..Run::default() };
+            self.partition(place).chunks[0] = self.pack(&run, place)?;
+        }
+        upload(self.store, self.take_full_packs()).await?;
+        self.renew().await
+    }
+
+    /// Renews the lock and the hold on compaction, if that is due.
+    pub(super) async fn renew(&mut self) -> Result<(), Error> {
+        if self.hold.is_due() {
+            self.hold.confirm(&BTreeSet::new()).await?;
+        }
+        self.lock.keep().await
+    }
+
+    fn take_full_packs(&mut self) -> Vec<(u64, Vec<u8>)> {
+        self.packs.drain(..self.packs.len().saturating_sub(1)).collect()
+    }
+
+    /// The keys of a partition's chunks, in the order of encryption.
+    fn keys(&self, (topic, _): Place) -> impl DoubleEndedIterator<Item = &Key> {
+        let topic = &self.manifest.contents.topics[topic];
+        self.key.iter().filter(|_| topic.is_secret).chain(self.topic_keys.get(&topic.id))
     }
 
     fn partition(&mut self, (topic, index): Place) -> &mut Partition {
@@ -122,9 +173,7 @@ impl<'a> Uploader<'a> {
     ) -> Result<(), Error> {
         let time_ms = self.manifest.summary.time_ms;
         match event {
-            Event::StartsAt(start) => {
-                *partition = Partition { start, end: start, time_ms, ..Partition::default() }
-            }
+            Event::StartsAt(start) => *partition = Partition::empty(start, time_ms),
             Event::Batches(run) => {
                 self.progress.add((run.end - partition.end) as u64, run.bytes.len() as u64);
                 partition.chunks.push(self.pack(&run, place)?);
@@ -145,11 +194,9 @@ impl<'a> Uploader<'a> {
         Ok(())
     }
 
-    fn pack(&mut self, run: &Run, (topic, _): Place) -> Result<Chunk, Error> {
-        let (env, topic) = (self.cluster.env(), &self.manifest.contents.topics[topic]);
-        let mut bytes = run.bytes.clone();
-        for key in self.key.iter().filter(|_| topic.is_secret).chain(self.topic_keys.get(&topic.id))
-        {
+    fn pack(&mut self, run: &Run, place: Place) -> Result<Chunk, Error> {
+        let (env, mut bytes) = (self.cluster.env(), run.bytes.clone());
+        for key in self.keys(place) {
             bytes = key.encrypt(env, &bytes)?;
         }
         let open = self.packs.pop_if(|(_, pack)| pack.len() + bytes.len() <= PACK_BYTES);
@@ -165,7 +212,9 @@ impl<'a> Uploader<'a> {
         };
         pack.extend_from_slice(&bytes);
         self.packs.push((id, pack));
-        self.manifest.summary.new_bytes += bytes.len() as u64;
+        if self.manifest.contents.topics[place.0].name != CONSUMER_OFFSETS {
+            self.manifest.summary.new_bytes += bytes.len() as u64;
+        }
         Ok(chunk)
     }
 
@@ -198,6 +247,7 @@ impl<'a> Uploader<'a> {
 
     /// Writes the manifest, by which the backup exists, and deletes the progress that it replaces.
     pub(super) async fn commit(&mut self, unfinished: &[String]) -> Result<(), Error> {
+        self.progress.doing(format!("writing to {}", self.store));
         let manifest = self.flush().await?;
         self.store.create(&format!("{BACKUPS}/{}", self.manifest.summary.id), manifest).await?;
         let own = self.has_saved.then(|| self.progress_key());

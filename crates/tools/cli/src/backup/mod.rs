@@ -2,10 +2,14 @@
 
 mod restore;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::time::Duration;
 
-use backup::{CreateOptions, Passphrase, Progress, Retention, Summary, format_time};
+use backup::{
+    CreateOptions, Passphrase, Progress, Retention, Selection, Summary, VerifyOptions, format_time,
+};
+use clap::builder::NonEmptyStringValueParser as NonEmpty;
 use clap::{Args, Subcommand};
 use client_core::{ClientConfig, Cluster};
 use config::{EncryptionConfig, Origin, StaticConfig};
@@ -29,11 +33,18 @@ pub enum BackupCommand {
     /// connectors.
     ///
     /// It uploads only what the location does not have. If interrupted, run it again to resume.
+    /// If a topic cannot be read, the others are backed up and the exit code is 1.
     Create {
         #[command(flatten)]
         location: Location,
         #[command(flatten)]
         secrets: Secrets,
+        /// Backs up only this topic, and the schemas. `*` matches any characters. Can be repeated.
+        #[arg(long = "topic", value_name = "TOPIC", value_delimiter = ',', value_parser = NonEmpty::new())]
+        topics: Vec<String>,
+        /// Leaves out this topic. `*` matches any characters. Can be repeated.
+        #[arg(long = "exclude", value_name = "TOPIC", value_delimiter = ',')]
+        excluded: Vec<String>,
         /// Another topic that holds secrets. Can be repeated.
         #[arg(long = "secret-topic", value_name = "TOPIC")]
         secret_topics: Vec<String>,
@@ -46,10 +57,14 @@ pub enum BackupCommand {
         #[command(flatten)]
         location: Location,
     },
-    /// Reads the backups and checks all checksums. The exit code is 1 if one is damaged.
+    /// Reads the backups and checks all checksums, and the passphrase and keys if they are given.
+    ///
+    /// The exit code is 1 if a backup is damaged or cannot be decrypted.
     Verify {
         #[command(flatten)]
         location: Location,
+        #[command(flatten)]
+        secrets: Secrets,
         /// Verifies only this backup.
         #[arg(long, value_name = "ID")]
         backup: Option<String>,
@@ -61,11 +76,14 @@ pub enum BackupCommand {
         #[command(flatten)]
         location: Location,
         /// Keeps this many of the newest backups.
-        #[arg(long, value_name = "COUNT", required_unless_present = "keep_within")]
+        #[arg(long, value_name = "COUNT", required_unless_present_any = ["keep_within", "backups"])]
         keep_last: Option<usize>,
         /// Keeps the backups that are younger than this, such as 12h or 30d.
         #[arg(long, value_name = "DURATION", value_parser = duration)]
         keep_within: Option<i64>,
+        /// Deletes only this backup, even if it is the newest. Can be repeated.
+        #[arg(long = "backup", value_name = "ID", conflicts_with_all = ["keep_last", "keep_within"])]
+        backups: Vec<String>,
         /// Applies the plan.
         #[arg(long)]
         execute: bool,
@@ -182,18 +200,21 @@ impl Secrets {
 pub(super) async fn run(command: BackupCommand, context: &mut Context<'_>) -> Result<(), Error> {
     let env = context.env.clone();
     match command {
-        BackupCommand::Create { location, secrets, secret_topics, full } => {
+        BackupCommand::Create { location, secrets, topics, excluded, secret_topics, full } => {
             let (passphrase, key_store) = (secrets.passphrase(&env)?, secrets.key_store(&env)?);
-            let options = CreateOptions { passphrase, secret_topics, full, key_store };
+            let selection = Selection { topics, excluded };
+            let options = CreateOptions { selection, passphrase, secret_topics, full, key_store };
             create(context, &location.open(&env)?, &options).await
         }
         BackupCommand::List { location } => list(context, &location.open(&env)?).await,
-        BackupCommand::Verify { location, backup } => {
-            verify(context, &location.open(&env)?, backup.as_deref()).await
+        BackupCommand::Verify { location, secrets, backup } => {
+            let (passphrase, key_store) = (secrets.passphrase(&env)?, secrets.key_store(&env)?);
+            let options = VerifyOptions { backup, passphrase, key_store };
+            verify(context, &location.open(&env)?, &options).await
         }
-        BackupCommand::Prune { location, keep_last, keep_within, execute } => {
+        BackupCommand::Prune { location, keep_last, keep_within, backups, execute } => {
             let (keep_last, keep_within_ms) = (keep_last.unwrap_or(1), keep_within.unwrap_or(0));
-            let retention = Retention { keep_last, keep_within_ms, cluster_id: None };
+            let retention = Retention { keep_last, keep_within_ms, only: backups, scheduled: None };
             prune(context, &location.open(&env)?, &retention, execute).await
         }
         BackupCommand::Restore(restore) => restore.run(context).await,
@@ -219,7 +240,12 @@ async fn create(
             ),
         );
     }
-    show(context, &[created.summary])
+    created.warnings.iter().for_each(|text| warn(context, text));
+    show(context, &[created.summary])?;
+    for topic in &created.failed {
+        note(context, &format!("ottla: {topic}"))?;
+    }
+    if created.failed.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
 }
 
 async fn list(context: &mut Context<'_>, store: &Store) -> Result<(), Error> {
@@ -242,24 +268,43 @@ fn show(context: &mut Context<'_>, summaries: &[Summary]) -> Result<(), Error> {
             Cell::Number(it.topics as i64),
             size(context, it.bytes),
             size(context, it.new_bytes),
+            Cell::Number(it.failed_topics as i64),
+            Cell::from(if it.history.is_empty() { "-" } else { &it.history }),
+            Cell::from(if it.selection.is_empty() { "*" } else { &it.selection }),
         ]
     });
     let rows = rows.collect();
-    table(context, &["backup", "time", "cluster", "topics", "size", "uploaded"], rows)
+    let columns = [
+        "backup",
+        "time",
+        "cluster",
+        "topics",
+        "size",
+        "uploaded",
+        "failed",
+        "history",
+        "selection",
+    ];
+    table(context, &columns, rows)
 }
 
-async fn verify(context: &mut Context<'_>, store: &Store, id: Option<&str>) -> Result<(), Error> {
-    let progress = Progress::default();
-    let verified = showing(context, &progress, backup::verify(store, id, &progress)).await?;
+async fn verify(
+    context: &mut Context<'_>,
+    store: &Store,
+    options: &VerifyOptions,
+) -> Result<(), Error> {
+    let (env, progress) = (context.env.clone(), Progress::default());
+    let verified =
+        showing(context, &progress, backup::verify(&env, store, options, &progress)).await?;
     let mut rows = Vec::new();
     for backup in &verified {
-        for problem in &backup.problems {
+        for problem in backup.problems.iter().chain(&backup.undecryptable) {
             context.terminal.complain(printable(&format!("{}: {problem}", backup.id)));
         }
-        let (state, tint) = if backup.problems.is_empty() {
-            ("intact", Tint::Good)
-        } else {
-            ("damaged", Tint::Bad)
+        let (state, tint) = match (&*backup.problems, &*backup.undecryptable) {
+            ([], []) => ("intact", Tint::Good),
+            ([], _) => ("undecryptable", Tint::Bad),
+            _ => ("damaged", Tint::Bad),
         };
         rows.push(vec![
             Cell::from(&*backup.id),
@@ -268,12 +313,14 @@ async fn verify(context: &mut Context<'_>, store: &Store, id: Option<&str>) -> R
         ]);
     }
     table(context, &["backup", "size", "state"], rows)?;
-    if verified.iter().all(|backup| backup.problems.is_empty()) {
+    for text in verified.iter().flat_map(|backup| &backup.warnings).collect::<BTreeSet<_>>() {
+        warn(context, text);
+    }
+    if verified.iter().any(|backup| !backup.problems.is_empty()) {
+        note(context, "ottla: later backups share damaged data until one is created with --full")?;
+    } else if verified.iter().all(|backup| backup.undecryptable.is_empty()) {
         return Ok(());
     }
-    context
-        .terminal
-        .complain("ottla: later backups share damaged data until one is created with --full");
     Err(Error::Ended(1))
 }
 
@@ -298,7 +345,16 @@ async fn prune(
             pruned.kept
         ),
     )?;
-    if execute { Ok(()) } else { note(context, DRY_RUN) }
+    if pruned.repacked_bytes > 0 {
+        let verb = if execute { "rewrote" } else { "would rewrite" };
+        let size = bytes(pruned.repacked_bytes as i64);
+        note(context, &format!("{verb} {size} that shared objects with the deleted data"))?;
+    }
+    pruned.warnings.iter().for_each(|text| warn(context, text));
+    if !execute {
+        note(context, DRY_RUN)?;
+    }
+    if pruned.warnings.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
 }
 
 pub(super) async fn branch(
@@ -312,6 +368,7 @@ pub(super) async fn branch(
     let branched =
         showing(context, &progress, backup::branch(&cluster, parent, name, at_ms, &progress))
             .await?;
+    branched.warnings.iter().for_each(|text| warn(context, text));
     let row = vec![
         Cell::from(name),
         Cell::Number(branched.partitions as i64),
@@ -343,9 +400,10 @@ async fn showing<T>(
         }
         let done = progress.bytes() as i64;
         let rate = bytes((done as f64 / (context.env.now() - began).as_secs_f64()) as i64);
-        context.terminal.complain(match progress.percent() {
-            Some(percent) => format!("{percent}%, {} at {rate}/s", bytes(done)),
-            None => "waiting for the cluster or the store".to_owned(),
+        context.terminal.complain(match (progress.activity(), progress.percent()) {
+            (Some(activity), _) => printable(&activity),
+            (None, Some(percent)) => format!("{percent}%, {} at {rate}/s", bytes(done)),
+            (None, None) => "waiting for the cluster or the store".to_owned(),
         });
     }
 }

@@ -1,0 +1,166 @@
+//! Takes the cut of a backup, and reads everything for its manifest except the records.
+
+use std::collections::BTreeSet;
+
+use client_core::{ClusterSnapshot, Partitions, TopicSnapshot};
+use system_topics::settings::MIRROR_LINK;
+use system_topics::{CONSUMER_OFFSETS, Names};
+use wire::Str;
+use wire::offset_spec::EARLIEST;
+
+use super::probe::{is_wanted, probe};
+use super::upload::Uploader;
+use super::{CreateOptions, share_groups};
+use crate::arrivals::{self, Span};
+use crate::brokers::{self, RETRY_FOR, Retry};
+use crate::cut::{Cut, Scope};
+use crate::manifest::{Contents, Manifest, Partition, Summary, Topic, format_time};
+use crate::metadata::{self, TopicSettings};
+use crate::selection::{matches, matches_any};
+use crate::{Error, gate, topics};
+
+pub(super) struct Described {
+    pub(super) cut: Cut,
+    /// The log start offsets.
+    pub(super) starts: Partitions<i64>,
+    pub(super) arrivals: Partitions<Vec<Span>>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Gives the uploader a manifest with empty partitions. The offset commits are among its topics.
+pub(super) async fn describe(
+    uploader: &mut Uploader<'_>,
+    options: &CreateOptions,
+) -> Result<Described, Error> {
+    let mut retry = Retry::new(uploader.cluster.env(), RETRY_FOR);
+    uploader.progress.doing("taking a consistent cut of the cluster");
+    loop {
+        uploader.lock.keep().await?;
+        let error = match try_describe(uploader, options).await {
+            Ok(described) => return Ok(described),
+            Err(error) => error,
+        };
+        uploader.progress.doing(format!("retrying: {error}"));
+        retry.after(error).await.map_err(|error| match error {
+            // It has been retried for long enough.
+            Error::Interrupted(reason) => Error::Rejected(reason),
+            other => other,
+        })?;
+    }
+}
+
+async fn try_describe(
+    uploader: &mut Uploader<'_>,
+    options: &CreateOptions,
+) -> Result<Described, Error> {
+    let cluster = uploader.cluster;
+    probe(cluster, options, &mut uploader.failures, uploader.progress).await?;
+    let mut contents =
+        Contents { groups: share_groups::read(cluster).await?, ..Contents::default() };
+    let names = topics::names(cluster).await?;
+    let has_topic = |name: &str| is_wanted(name, options, &uploader.failures);
+    let mut cut =
+        uploader.hold.cut(Scope { has_topic: &has_topic, has_groups: true, names: &names }).await?;
+    let warnings = check_patterns(options, &cut.layout)?;
+    contents.groups.append(&mut cut.groups);
+    contents.groups.retain(|group| !group.offsets.is_empty());
+    contents.groups.sort_by(|a, b| a.id.cmp(&b.id));
+    let lacks_secrets = metadata::read(cluster, uploader.key.as_ref(), &mut contents).await?;
+    let starts = brokers::offsets(cluster, cut.ends.keys().cloned().collect(), EARLIEST).await?;
+    let summary = Summary {
+        id: format_time(cut.time_ms).replace(['-', ':'], ""),
+        cluster_id: cut.layout.cluster_id.clone(),
+        time_ms: cut.time_ms,
+        brokers: cut.layout.brokers.len(),
+        lacks_secrets,
+        selection: options.selection.label(),
+        ..Summary::default()
+    };
+    if !summary.selection.is_empty() {
+        contents.omitted.push(format!("the topics outside its selection ({})", summary.selection));
+    }
+    uploader.manifest = Manifest { summary, contents };
+    add_topics(uploader, options, &cut.layout, &names).await?;
+    let arrivals = arrivals::read(cluster, &cut.layout).await;
+    Ok(Described { cut, starts, arrivals, warnings })
+}
+
+/// Returns a warning for each pattern that matches no topic, or an error if nothing is selected.
+fn check_patterns(options: &CreateOptions, layout: &ClusterSnapshot) -> Result<Vec<String>, Error> {
+    let CreateOptions { selection, secret_topics, .. } = options;
+    let names = || layout.topics.keys().chain(layout.errors.keys());
+    let is_named = |name: &Str| {
+        selection.includes(name)
+            && (selection.topics.is_empty() || matches_any(&selection.topics, name))
+    };
+    if !selection.label().is_empty() && !names().any(is_named) {
+        return Err(Error::Rejected(format!(
+            "no topic matches the selection {}",
+            selection.label()
+        )));
+    }
+    let patterns = selection.topics.iter().chain(&selection.excluded).chain(secret_topics);
+    let unmatched = patterns.filter(|pattern| !names().any(|name| matches(pattern, name)));
+    Ok(unmatched.map(|pattern| format!("no topic matches {pattern}")).collect())
+}
+
+async fn add_topics(
+    uploader: &mut Uploader<'_>,
+    options: &CreateOptions,
+    layout: &ClusterSnapshot,
+    system: &Names,
+) -> Result<(), Error> {
+    let (Manifest { summary, contents }, failures) =
+        (&mut uploader.manifest, &mut uploader.failures);
+    let names: Vec<Str> =
+        layout.topics.keys().filter(|it| is_wanted(it, options, failures)).cloned().collect();
+    let mut links = BTreeSet::new();
+    for (name, settings) in TopicSettings::of_each(uploader.cluster, &names).await? {
+        let Some(layout) = layout.topics.get(&name) else { continue };
+        let settings = match settings {
+            Err(error) if !error.is_transient() => {
+                failures.insert(name, error.to_string());
+                continue;
+            }
+            settings => settings?,
+        };
+        let mut topic = empty_topic(&name, layout, &settings);
+        let row = system.classify(&name, topic.is_compacted, layout.partitions.len());
+        topic.is_secret = row.is_some_and(|row| row.holds_secrets)
+            || (*name != *CONSUMER_OFFSETS && matches_any(&options.secret_topics, &name));
+        // A suffix after a colon is the state of the link.
+        let link = settings.get(MIRROR_LINK).split(':').next();
+        links.extend(link.filter(|link| !link.is_empty()).map(str::to_owned));
+        if gate::mark_of(&settings).is_some() {
+            contents.omitted.push(format!("topic {name}, which is being restored"));
+        } else if topic.is_secret && uploader.key.is_none() {
+            contents.omitted.push(format!("topic {name}, which holds secrets"));
+            summary.lacks_secrets = true;
+        } else {
+            contents.topics.push(topic);
+        }
+    }
+    contents.omitted.extend(links.iter().map(|link| {
+        format!(
+            "mirror link {link}: after a restore its topics are writable, and their services run"
+        )
+    }));
+    Ok(())
+}
+
+fn empty_topic(name: &str, layout: &TopicSnapshot, settings: &TopicSettings) -> Topic {
+    let policy = settings.get("cleanup.policy");
+    let replicas = layout.partitions.iter().map(|it| it.replica_nodes.len());
+    Topic {
+        name: name.to_owned(),
+        id: layout.id.to_string(),
+        // A reassignment adds replicas for a while.
+        replication_factor: replicas.min().unwrap_or(1),
+        configs: settings.own(true),
+        is_compacted: policy.contains("compact"),
+        retention_ms: if policy.contains("delete") { settings.number("retention.ms") } else { -1 },
+        delete_retention_ms: settings.number("delete.retention.ms"),
+        partitions: vec![Partition::default(); layout.partitions.len()],
+        ..Topic::default()
+    }
+}

@@ -1,0 +1,54 @@
+//! Reads the start offsets of share groups, which take no part in transactions.
+
+use client_core::{Admin, Cluster, check};
+use wire::messages::DescribeShareGroupOffsetsRequest;
+use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use wire::{ErrorCode, Str};
+
+use crate::Error;
+use crate::manifest::{Group, GroupOffset};
+
+pub(super) async fn read(cluster: &Cluster) -> Result<Vec<Group>, Error> {
+    let mut groups = Vec::new();
+    for group in Admin::new(cluster).list_groups(&[], &[Str::from_static("share")]).await? {
+        let id = group.group_id;
+        let offsets = match start_offsets(cluster, &id).await {
+            Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => continue,
+            found => found.map_err(|error| Error::about(format!("group {id}"), error))?,
+        };
+        groups.push(Group { id: id.to_string(), is_share_group: true, offsets });
+    }
+    Ok(groups)
+}
+
+/// An offline partition has an error in place of its lag, but still has its start offset.
+async fn start_offsets(
+    cluster: &Cluster,
+    id: &Str,
+) -> Result<Vec<GroupOffset>, client_core::Error> {
+    let group = DescribeShareGroupOffsetsRequestGroup {
+        group_id: id.clone(),
+        topics: None,
+        ..Default::default()
+    };
+    let request = DescribeShareGroupOffsetsRequest { groups: vec![group], ..Default::default() };
+    let mut offsets = Vec::new();
+    for found in cluster.coordinator(id).await?.call(&request).await?.groups {
+        check(found.error_code, found.error_message.as_deref())?;
+        for topic in found.topics {
+            for partition in topic.partitions {
+                if partition.start_offset < 0 {
+                    check(partition.error_code, partition.error_message.as_deref())?;
+                    continue;
+                }
+                offsets.push(GroupOffset {
+                    topic: topic.topic_name.to_string(),
+                    partition: partition.partition_index,
+                    offset: partition.start_offset,
+                    ..GroupOffset::default()
+                });
+            }
+        }
+    }
+    Ok(offsets)
+}

@@ -1,0 +1,100 @@
+//! Decides which manifests stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use object_storage::Store;
+
+use crate::Error;
+use crate::history::History;
+use crate::manifest::{Contents, Summary};
+use crate::repository::{self, Listed, PROGRESS, no_such_backup};
+
+/// An unfinished backup can be resumed for this long.
+const RESUMABLE_MS: i64 = 7 * 86_400_000;
+
+/// Which backups stay. A backup is only replaced by newer ones of its history that cover its
+/// selection, so the newest of each cluster stays.
+#[derive(Clone, Debug, Default)]
+pub struct Retention {
+    /// This many of the newest stay.
+    pub keep_last: usize,
+    /// And those that are younger than this, in milliseconds.
+    pub keep_within_ms: i64,
+    /// If not empty, exactly the backups with these IDs are deleted.
+    pub only: Vec<String>,
+    /// The backup that a schedule has just taken. It replaces the earlier scheduled ones, whatever
+    /// their selection. All backups of other histories stay.
+    pub scheduled: Option<Summary>,
+}
+
+/// The manifests of complete and of unfinished backups.
+#[derive(Default)]
+pub(super) struct Decision {
+    pub(super) staying: Vec<Listed>,
+    /// The keys of the others.
+    pub(super) obsolete: Vec<String>,
+    /// The complete backups among those, oldest first.
+    pub(super) deleted: Vec<Summary>,
+    pub(super) kept: usize,
+}
+
+impl Retention {
+    pub(super) async fn decide(&self, store: &Store, now_ms: i64) -> Result<Decision, Error> {
+        let listed = repository::list(store).await?;
+        if let Some(id) = self.only.iter().find(|id| listed.iter().all(|it| it.id != **id)) {
+            return Err(no_such_backup(store, Some(id)));
+        }
+        let (mut decision, mut relied_on) = (Decision::default(), BTreeSet::new());
+        let mut kept = BTreeMap::<History, Vec<Summary>>::new();
+        for entry in listed.into_iter().rev() {
+            let summary = match entry.summary.clone() {
+                Err(Error::Damaged { .. }) if self.only.contains(&entry.id) => {
+                    Summary { id: entry.id.clone(), ..Summary::default() }
+                }
+                summary => summary?,
+            };
+            let newer = kept.entry(History::from(&summary)).or_default();
+            let stays = match &*self.only {
+                [] => relied_on.contains(&entry.id) || self.keeps(&summary, newer, now_ms),
+                only => !only.contains(&entry.id),
+            };
+            if !stays {
+                decision.deleted.insert(0, summary);
+                decision.obsolete.push(entry.object.key);
+                continue;
+            }
+            if summary.failed_topics > 0 || summary.has_losses {
+                let Contents { failed, losses, .. } = entry.load(store).await?.contents;
+                relied_on.extend(losses.into_keys());
+                relied_on.extend(failed.into_iter().filter_map(|topic| topic.kept_in));
+            }
+            newer.push(summary);
+            decision.staying.push(entry);
+        }
+        decision.kept = decision.staying.len();
+        let is_resumable = |it: &Summary| {
+            let mut complete = kept.get(&History::from(it)).into_iter().flatten();
+            it.time_ms > now_ms - RESUMABLE_MS
+                && !complete.any(|other| other.time_ms >= it.time_ms && other.covers(&it.selection))
+        };
+        for entry in repository::list_in(store, PROGRESS, &[]).await? {
+            if entry.summary.as_ref().is_ok_and(is_resumable) {
+                decision.staying.push(entry);
+            } else {
+                decision.obsolete.push(entry.object.key);
+            }
+        }
+        Ok(decision)
+    }
+
+    /// `newer` are the later backups of its history that stay.
+    fn keeps(&self, backup: &Summary, newer: &[Summary], now_ms: i64) -> bool {
+        let scheduled = self.scheduled.as_ref();
+        let replaces = |it: &&Summary| {
+            it.covers(&backup.selection) || (backup.is_scheduled && scheduled == Some(*it))
+        };
+        now_ms.saturating_sub(backup.time_ms) < self.keep_within_ms
+            || scheduled.is_some_and(|own| History::from(own) != History::from(backup))
+            || newer.iter().filter(replaces).count() < self.keep_last.max(1)
+    }
+}
