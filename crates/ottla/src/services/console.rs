@@ -9,7 +9,9 @@ use clap::Args;
 use client_core::{ClientConfig, Cluster, Security, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{Password, ServerConfig, StaticConfig};
-use console::{ChatEndpoint, Console, Settings, SharedWithTenants, SignOn, SignOnSettings};
+use console::{
+    BackupLocation, ChatEndpoint, Console, Settings, SharedWithTenants, SignOn, SignOnSettings,
+};
 use env::Env;
 use node::StartError;
 use node::http_address::address;
@@ -20,6 +22,7 @@ use web::{Authorization, Handler};
 
 use crate::launch::logging;
 use crate::launch::start::{LogFormat, environment, log_format_of, read};
+use crate::services::backups;
 use crate::services::rest_proxy::{registry_at, schemas_here};
 use crate::services::standalone::run_alone;
 
@@ -235,6 +238,10 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             (console, Arc::new(LoggedIn::new(users, REALM)))
         }
     };
+    if let Some(store) = backups::open_store(&own, config)? {
+        console
+            .use_backups(BackupLocation { store, options: backups::create_options(&own, config)? });
+    }
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));

@@ -18,6 +18,7 @@ use crate::call::{Call, Context, JSON};
 use crate::chat::{ChatEndpoint, Chats};
 use crate::connectors::{Connector, Connectors};
 use crate::error::Error;
+use crate::operations::{BackupLocation, Operations};
 use crate::routes::{ROUTES, schemas};
 use crate::sampler::Keeper;
 use crate::survey::{ClusterSnapshot, Survey};
@@ -65,6 +66,7 @@ struct Inner {
     /// One for all users outside tenants.
     keeper: Arc<Keeper>,
     chats: Arc<Chats>,
+    operations: Arc<Operations>,
     settings: Settings,
     is_of_tenant: bool,
     shared: OnceLock<SharedWithTenants>,
@@ -108,7 +110,8 @@ impl Console {
         let cluster = cluster(env, &settings);
         let shared = settings.node_id.map(|id| Shared::new(id, &cluster));
         let keeper = Arc::new(Keeper::new(env, settings.folder.clone(), shared));
-        Self::with_keeper(cluster, settings, keeper, Arc::default(), false)
+        let operations = Arc::new(Operations::new(&cluster));
+        Self::with_keeper(cluster, settings, keeper, (Arc::default(), operations), false)
     }
 
     /// The console as another user sees it, who logs in to brokers like `cluster` does. The same
@@ -132,7 +135,8 @@ impl Console {
             }
             None => {
                 let (keeper, chats) = (Arc::clone(&self.0.keeper), Arc::clone(&self.0.chats));
-                Self::with_keeper(own, settings, keeper, chats, false)
+                let operations = Arc::clone(&self.0.operations);
+                Self::with_keeper(own, settings, keeper, (chats, operations), false)
             }
         }
     }
@@ -143,12 +147,19 @@ impl Console {
         let cluster_name = Some(tenant.to_owned());
         let settings = Settings { folder: None, chat: None, cluster_name, ..settings };
         let keeper = Arc::new(Keeper::new(cluster.env(), None, None));
-        Self::with_keeper(cluster, settings, keeper, Arc::default(), true)
+        let operations = Arc::new(Operations::new(&cluster));
+        Self::with_keeper(cluster, settings, keeper, (Arc::default(), operations), true)
     }
 
     /// By default tenants get neither. Only the first call has an effect.
     pub fn share_with_tenants(&self, shared: SharedWithTenants) {
         _ = self.0.shared.set(shared);
+    }
+
+    /// Lets administrators back up to this location and restore from it. Only the first call has an
+    /// effect.
+    pub fn use_backups(&self, location: BackupLocation) {
+        _ = self.0.operations.location.set(location);
     }
 
     /// The servers that this console's user may get to.
@@ -174,7 +185,7 @@ impl Console {
         cluster: Cluster,
         settings: Settings,
         keeper: Arc<Keeper>,
-        chats: Arc<Chats>,
+        (chats, operations): (Arc<Chats>, Arc<Operations>),
         is_of_tenant: bool,
     ) -> Self {
         let producing = ProducerConfig {
@@ -192,6 +203,7 @@ impl Console {
             connectors: Connectors::default(),
             keeper,
             chats,
+            operations,
             cluster,
             settings,
             is_of_tenant,
@@ -240,6 +252,10 @@ impl Console {
         &self.0.keeper
     }
 
+    pub(crate) fn operations(&self) -> &Operations {
+        &self.0.operations
+    }
+
     pub(crate) fn chats(&self) -> &Chats {
         &self.0.chats
     }
@@ -261,7 +277,7 @@ impl Console {
             return page::file(&path, &request);
         }
         if path == ["api", "openapi.json"] {
-            let text = describe("Ottla Console", JSON, ROUTES, schemas());
+            let text = describe("Ottla Console", JSON, &ROUTES, schemas());
             return Ok(Response::new(200, JSON, text));
         }
         // The APIs of other servers have paths of any length.
@@ -269,7 +285,7 @@ impl Console {
             return other::pass_on(&self, server, &path, request).await;
         }
         let query = Query::read(&request.query).ok_or_else(cannot_decode)?;
-        match find(ROUTES, &request.method, &path) {
+        match find(&ROUTES, &request.method, &path) {
             Found::Route(route, arguments) => {
                 let (action, context) = (route.action, Context { console: self });
                 action(Call { context, arguments, query, body: request.body }).await

@@ -68,6 +68,27 @@ impl From<queue_admin::Error> for Error {
     }
 }
 
+impl From<backup::Error> for Error {
+    fn from(error: backup::Error) -> Self {
+        match error {
+            backup::Error::Cluster(error) => error.into(),
+            backup::Error::Rejected(text) => Self::new(409, text),
+            error => Self::new(502, error.to_string()),
+        }
+    }
+}
+
+impl From<mirror::Error> for Error {
+    fn from(error: mirror::Error) -> Self {
+        let status = match &error {
+            mirror::Error::Cluster { source, .. } => Self::from(source).status,
+            mirror::Error::Rejected(_) => 409,
+            mirror::Error::Unavailable(_) => 503,
+        };
+        Self::new(status, error.to_string())
+    }
+}
+
 fn status(code: ErrorCode) -> u16 {
     match code {
         ErrorCode::UnknownTopicOrPartition

@@ -5,7 +5,8 @@
 //! `survey` keeps a picture of the cluster while somebody looks, so that ten thousand topics are
 //! listed at once. `keeper` samples it in the background, for the charts' `metrics` and for `alerts`.
 //! `api` answers requests, and `mcp` those of assistants. `shown` turns the bytes of records into
-//! text. The files of the page are in `page`, made from `web` by `cargo xtask web`.
+//! text. `operations` plans and runs backups, restores and failovers.
+//! The files of the page are in `page`, made from `web` by `cargo xtask web`.
 
 mod alerts;
 mod api;
@@ -16,6 +17,7 @@ mod console;
 mod error;
 mod mcp;
 mod metrics;
+mod operations;
 mod page;
 mod problems;
 mod routes;
@@ -30,4 +32,5 @@ mod writers;
 pub use chat::{ChatEndpoint, ChatEndpointError};
 pub use console::{Console, Settings, SharedWithTenants};
 pub use mcp::Assistant;
+pub use operations::BackupLocation;
 pub use sign_on::{SignOn, SignOnSettings};

@@ -260,6 +260,29 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
         let subject = (Kind::Storage, "uploads");
         problems.push(Problem::new(subject, Level::Warning, title, advice, "/storage"));
     }
+    if let Some(first) = picture.storage.damage.first() {
+        let ranges = count(picture.storage.damage.len(), "damaged range", "damaged ranges");
+        let title = format!("Tiered storage has {ranges}");
+        let advice = format!("The {first}. Verify tiered storage to list all ranges.");
+        problems.push(Problem::new(
+            (Kind::Storage, "damage"),
+            Level::Error,
+            title,
+            advice,
+            "/storage",
+        ));
+    }
+    for (topic, reason) in picture.storage.backups.iter().flat_map(|backups| &backups.failed) {
+        let (title, key) =
+            (format!("The backup of topic {topic} failed"), format!("backup/{topic}"));
+        problems.push(Problem::new(
+            (Kind::Storage, &key),
+            Level::Error,
+            title,
+            reason.clone(),
+            "/storage",
+        ));
+    }
     if let Some(backups) = picture.storage.backups.as_ref().filter(|backups| backups.is_behind()) {
         let title = format!("No backup was completed for {}", duration(backups.age_ms));
         let cause = match (&backups.error, backups.is_running) {

@@ -1,5 +1,7 @@
 //! The API of the console: what the page asks, open to anybody else.
 
+use std::sync::LazyLock;
+
 use serde_json::{Value, json};
 use web::api::{About, Parameter, Route};
 
@@ -9,11 +11,15 @@ use crate::api::{
     tenants, topics,
 };
 use crate::call::Action;
-use crate::chat;
+use crate::{chat, operations};
 
 const FAILS: &[u16] = &[400, 403, 404, 409, 502, 503, 504];
 
-const fn get(path: &'static str, action: Action, summary: &'static str) -> Route<Action> {
+pub(crate) const fn get(
+    path: &'static str,
+    action: Action,
+    summary: &'static str,
+) -> Route<Action> {
     asking(path, action, summary, &[])
 }
 
@@ -28,7 +34,7 @@ const fn asking(
 }
 
 /// An operation that changes something, with a body of the schema `takes`.
-const fn change(
+pub(crate) const fn change(
     (method, path): (&'static str, &'static str),
     action: Action,
     summary: &'static str,
@@ -100,7 +106,11 @@ const RECORDS: &str = "/api/topics/{topic}/records";
 const RECORD: &str = "/api/topics/{topic}/partitions/{partition}/records/{offset}";
 
 /// All operations.
-pub(crate) const ROUTES: &[Route<Action>] = &[
+pub(crate) static ROUTES: LazyLock<Vec<Route<Action>>> = LazyLock::new(|| {
+    RESOURCES.iter().chain(operations::ROUTES).map(|route| Route { ..*route }).collect()
+});
+
+const RESOURCES: &[Route<Action>] = &[
     get(
         "/api/overview",
         |call| Box::pin(overview::show(call)),
@@ -496,6 +506,14 @@ fn reset_target() -> Value {
 
 /// What the table calls its bodies and answers.
 pub(crate) fn schemas() -> Value {
+    let mut all = resource_schemas();
+    for (name, schema) in operations::schemas() {
+        all[name] = schema;
+    }
+    all
+}
+
+fn resource_schemas() -> Value {
     let text = json!({"type": "string"});
     let integer = json!({"type": "integer"});
     let data = record_data();
@@ -571,7 +589,7 @@ mod tests {
 
     #[test]
     fn the_description_names_only_schemas_that_exist() {
-        let text = web::api::describe("Ottla Console", JSON, ROUTES, schemas());
+        let text = web::api::describe("Ottla Console", JSON, &ROUTES, schemas());
         let known = schemas();
         for name in text.split("#/components/schemas/").skip(1) {
             let name = name.split('"').next().unwrap();

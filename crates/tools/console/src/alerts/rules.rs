@@ -77,7 +77,9 @@ pub(super) fn text(settings: &Settings) -> String {
 }
 
 /// They have no setting: without tiered storage or a schedule, their metrics do not exist.
-fn storage() -> [Rule; 2] {
+fn storage() -> [Rule; 4] {
+    let damaged = "max by (topic) (ottla_remote_damaged_ranges) > 0".to_owned();
+    let failed = "max by (topic) (ottla_backup_topic_failed) > 0".to_owned();
     let uploads =
         format!("max by (topic) (ottla_remote_copy_lag_seconds) > {}", UPLOAD_LAG_MAX_MS / 1_000);
     let backups = format!(
@@ -87,7 +89,15 @@ fn storage() -> [Rule; 2] {
     let says = "Uploads of {{ $labels.topic }} to tiered storage are behind";
     [
         ("UploadsBehind", "1m", "warning", uploads, says),
+        (
+            "RemoteRecordsDamaged",
+            "1m",
+            "critical",
+            damaged,
+            "Remote records of {{ $labels.topic }} cannot be read",
+        ),
         ("BackupsBehind", "1m", "critical", backups, "Scheduled backups are behind"),
+        ("BackupLacksTopic", "1m", "critical", failed, "The backup of {{ $labels.topic }} failed"),
     ]
 }
 

@@ -7,8 +7,10 @@ use crate::error::Error;
 
 /// A right on the cluster, with Kafka's number for the operation.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Right {
+pub(crate) enum Right {
+    Alter = 7,
     Describe = 8,
+    ClusterAction = 9,
     DescribeConfigs = 10,
     AlterConfigs = 11,
 }
@@ -17,7 +19,7 @@ pub(super) enum Right {
 const BROKERS: i8 = 1;
 
 /// Whether the user has a right on the cluster.
-pub(super) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
+pub(crate) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
     // This right only shows totals, and those of a tenant's console are the tenant's.
     if matches!(right, Right::Describe) && call.console.is_of_tenant() {
         return Ok(call.cluster().own_cluster_operations().await? & (1 << right as i32) != 0);
@@ -33,7 +35,7 @@ pub(super) async fn has(call: &Call, right: Right) -> Result<bool, Error> {
 }
 
 /// Refuses users who lack a right on the cluster.
-pub(super) async fn need(call: &Call, right: Right) -> Result<(), Error> {
+pub(crate) async fn need(call: &Call, right: Right) -> Result<(), Error> {
     if has(call, right).await? {
         return Ok(());
     }
@@ -41,7 +43,9 @@ pub(super) async fn need(call: &Call, right: Right) -> Result<(), Error> {
         return Err(Error::closed_to_tenants("This feature"));
     }
     let name = match right {
+        Right::Alter => "alter",
         Right::Describe => "describe",
+        Right::ClusterAction => "cluster action",
         Right::DescribeConfigs => "describe configs",
         Right::AlterConfigs => "alter configs",
     };

@@ -3,7 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod alerts;
 pub(crate) mod assistants;
-mod authorization;
+pub(crate) mod authorization;
 pub(crate) mod brokers;
 pub(crate) mod flow;
 pub(crate) mod groups;

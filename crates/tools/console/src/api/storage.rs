@@ -22,12 +22,20 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         }))
     });
     problems::storage(picture, &mut found);
+    let mut backups = picture.storage.backups.clone();
+    if let (Some(backups), Some(created)) =
+        (&mut backups, &*call.console.operations().created.lock())
+    {
+        backups.add_created(created, picture.time_ms);
+    }
     answer(&json!({
         "time_ms": picture.time_ms,
         "failure": view.failure,
         "topics": topics.collect::<Vec<Value>>(),
-        "backups": picture.storage.backups,
-        "backups_are_behind": picture.storage.backups.as_ref().is_some_and(Backups::is_behind),
+        "damage": picture.storage.damage,
+        "backups": backups,
+        "backups_are_behind": backups.as_ref().is_some_and(Backups::is_behind),
+        "has_backup_location": call.console.operations().location.get().is_some(),
         "problems": found,
     }))
 }

@@ -53,7 +53,7 @@ fn row<'a>(topic: &'a Topic, picture: &ClusterSnapshot) -> Row<'a> {
         internal: topic.is_internal,
         partitions: topic.partitions.len(),
         replicas: topic.replicas(),
-        records: topic.records(),
+        records: topic.records().filter(|_| !topic.has_offset_gap()),
         bytes: topic.bytes,
         rate: topic.rate.map(|rate| (rate * 10.0).round() / 10.0),
         under_replicated: topic.under_replicated(),

@@ -416,7 +416,7 @@ mod tests {
             let path: Vec<String> = path.split('/').skip(1).map(str::to_owned).collect();
             let method: Method = tool.method.parse().unwrap();
             let is_elsewhere = ["registry", "connect"].contains(&&*path[1]);
-            let is_known = matches!(find(ROUTES, &method, &path), Found::Route(..));
+            let is_known = matches!(find(&ROUTES, &method, &path), Found::Route(..));
             assert!(is_known || is_elsewhere, "{}", tool.name);
         }
     }

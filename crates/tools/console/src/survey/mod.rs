@@ -262,6 +262,8 @@ impl Survey {
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut picture).await);
             picture.storage = Arc::new(storage::survey(cluster, &picture).await);
+        }
+        if is_slow_due || picture.mirrors.iter().any(mirrors::is_switching) {
             let links = mirrors::survey(cluster, &picture).await;
             note("mirror links", links.map(|links| picture.mirrors = Arc::new(links)));
         }

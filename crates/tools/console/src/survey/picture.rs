@@ -137,6 +137,13 @@ impl Topic {
         each.sum()
     }
 
+    /// Whether a partition has far more offsets than its size allows records, as after a restore.
+    pub(crate) fn has_offset_gap(&self) -> bool {
+        const GAP_MIN: i64 = 600_000_000;
+        let is_sparse = |p: &Partition| Some(p.end? - p.start? >= p.bytes?.max(GAP_MIN));
+        self.partitions.iter().any(|partition| is_sparse(partition) == Some(true))
+    }
+
     pub(crate) fn end_sum(&self) -> Option<i64> {
         self.partitions.iter().map(|partition| partition.end).sum()
     }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use backup::{Created, Summary};
 use client_core::{Admin, Cluster};
 use serde::Serialize;
+use tier_admin::Damage;
 use wire::Str;
 use wire::extension::report::STORAGE;
 
@@ -13,11 +15,15 @@ use super::picture::ClusterSnapshot;
 pub(crate) const UPLOAD_LAG_MAX_MS: u64 = 900_000;
 /// Backups are behind when the newest is older than two intervals and this.
 pub(crate) const BACKUP_GRACE_MS: u64 = 300_000;
+/// Brokers report a new backup within this time, unless it was deleted again.
+const LISTED_WITHIN_MS: i64 = 120_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Storage {
     /// The tiered topics.
     pub(crate) remote: BTreeMap<Str, Remote>,
+    /// The remote ranges that leaders cannot serve.
+    pub(crate) damage: Vec<Damage>,
     /// Why a broker refuses to use its store.
     pub(crate) refusal: Option<String>,
     /// `None` if no broker has a schedule.
@@ -42,6 +48,14 @@ pub(crate) struct Backups {
     pub(crate) count: u64,
     pub(crate) is_running: bool,
     pub(crate) error: Option<String>,
+    /// Why the newest backup lacks records, by topic.
+    pub(crate) failed: BTreeMap<String, String>,
+    /// What the schedule is waiting for.
+    pub(crate) waiting: Option<String>,
+    /// Which topics are backed up, unless all are.
+    pub(crate) selection: Option<String>,
+    /// How many backups an earlier cluster with this ID has left.
+    pub(crate) foreign: u64,
     /// Newest first.
     pub(crate) newest: Vec<Backup>,
 }
@@ -62,6 +76,30 @@ impl Remote {
 }
 
 impl Backups {
+    /// Adds a backup that was just completed, if the brokers have not listed it yet.
+    pub(crate) fn add_created(&mut self, (created, completed_ms): &(Created, i64), now_ms: i64) {
+        let Summary { ref id, time_ms, bytes, new_bytes, lacks_secrets, .. } = created.summary;
+        let is_listed = self.newest.first().is_some_and(|newest| newest.time_ms >= time_ms);
+        if is_listed || now_ms - completed_ms > LISTED_WITHIN_MS {
+            return;
+        }
+        self.newest.insert(0, Backup { id: id.clone(), time_ms, bytes, new_bytes, lacks_secrets });
+        self.failed = created.failed.iter().map(|it| (it.name.clone(), it.to_string())).collect();
+        self.age_ms = (now_ms - time_ms).try_into().unwrap_or(0);
+        self.count += 1;
+    }
+
+    fn add(&mut self, detail: &str, value: &str) {
+        let text = value.to_owned();
+        match detail {
+            "error" => self.error = Some(text),
+            "waiting" => self.waiting = Some(text),
+            "selection" => self.selection = Some(text),
+            "foreign" => self.foreign = value.parse().unwrap_or(0),
+            _ => self.failed.extend(detail.strip_prefix("failed.").map(|it| (it.to_owned(), text))),
+        }
+    }
+
     pub(crate) fn is_behind(&self) -> bool {
         self.age_ms > self.interval_ms.saturating_mul(2).saturating_add(BACKUP_GRACE_MS)
     }
@@ -114,8 +152,10 @@ impl Storage {
                 });
             } else if name == "tiering.error" {
                 self.refusal = Some(value.to_owned());
-            } else if name == "backups.error" {
-                own.as_mut()?.error = Some(value.to_owned());
+            } else if let Some(detail) = name.strip_prefix("backups.") {
+                own.as_mut()?.add(detail, value);
+            } else {
+                self.damage.extend(Damage::from_entry(name, value));
             }
         }
         // Each broker lists the location at its own time, and only one takes the backup.
@@ -128,6 +168,7 @@ impl Storage {
         }
         best.is_running |= other.is_running;
         best.error = best.error.or(other.error);
+        best.waiting = best.waiting.or(other.waiting);
         self.backups = Some(best);
         Some(())
     }
@@ -144,11 +185,13 @@ mod tests {
             ("remote.a.b", "10 1 5"),
             ("backups", "1000 20 2 false file:///a b"),
             ("backup.new", "7 9 1 false"),
+            ("backups.failed.a.b", "it has no leader"),
         ];
         let behind = [
             ("remote.a.b", "20 2 900001"),
             ("backups", "1000 302001 1 true file:///a b"),
             ("backups.error", "it is full"),
+            ("backups.failed.c", "only the older backup lacks it"),
             ("backup.old", "5 8 8 true"),
         ];
         storage.add(behind.into_iter());
@@ -163,5 +206,6 @@ mod tests {
             ("file:///a b", "new", false)
         );
         assert!(backups.is_running && backups.error.is_some());
+        assert_eq!(backups.failed.into_keys().collect::<Vec<_>>(), ["a.b"]);
     }
 }

@@ -1,5 +1,6 @@
 //! Reads ranges of offsets to their ends.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{
@@ -23,6 +24,8 @@ pub(super) struct Cursor {
     ranges: Ranges,
     /// The sum of all positions, and when it last changed.
     advanced: (i128, Instant),
+    /// For each finished range, an offset at or after its end with no record in between.
+    resumes: BTreeMap<TopicPartition, i64>,
 }
 
 /// Why ranges were not read to their ends.
@@ -49,7 +52,7 @@ impl Cursor {
             consumer.seek(at, *start);
         }
         let env = console.cluster().env().clone();
-        Self { advanced: (0, env.now()), env, consumer, ranges }
+        Self { advanced: (0, env.now()), env, consumer, ranges, resumes: BTreeMap::new() }
     }
 
     /// The next records, perhaps none yet. `None` at the end of all ranges.
@@ -61,6 +64,7 @@ impl Cursor {
             is_endless |= end == NO_END;
             if position >= end {
                 self.consumer.release(&at);
+                self.resumes.entry(at).or_insert(position);
             }
         }
         if self.consumer.assignment().is_empty() {
@@ -74,8 +78,25 @@ impl Cursor {
         }
         let polled = self.consumer.poll(POLL_TIMEOUT).await;
         let mut records = polled.map_err(|error| Incomplete::Failed(error.into()))?;
-        records.retain(|it| it.offset < self.end(&(it.topic.clone(), it.partition)));
+        records.retain(|it| {
+            let at = (it.topic.clone(), it.partition);
+            let is_within = it.offset < self.end(&at);
+            if !is_within {
+                self.resumes.entry(at).or_insert(it.offset);
+            }
+            is_within
+        });
         Ok(Some(records))
+    }
+
+    /// Where reading goes on after a finished range. That is past its end if a gap follows.
+    pub(super) fn resume_offset(&self, at: &TopicPartition) -> Option<i64> {
+        self.resumes.get(at).copied()
+    }
+
+    /// Reads no more of a range.
+    pub(super) fn release(&mut self, at: &TopicPartition) {
+        self.consumer.release(at);
     }
 
     fn end(&self, at: &TopicPartition) -> i64 {

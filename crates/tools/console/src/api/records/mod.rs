@@ -7,6 +7,7 @@ mod export;
 mod field;
 mod filter;
 mod format;
+mod gap;
 mod hidden;
 mod one;
 mod range;

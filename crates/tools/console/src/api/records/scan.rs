@@ -17,7 +17,7 @@ use super::cursor::{Cursor, Incomplete, NO_END};
 use super::format::Reader;
 use super::hidden::hidden;
 use super::range::{From, Ranges, ranges};
-use super::{line, size};
+use super::{gap, line, size};
 use crate::call::Call;
 use crate::console::Console;
 use crate::error::Error;
@@ -110,7 +110,7 @@ struct Scan<'a> {
     bytes: u64,
     /// Live records that were not shown.
     skipped: u64,
-    /// Offsets in all ranges.
+    /// Offsets in all ranges, without the gaps that were found.
     total: i64,
     /// When progress was last sent.
     reported: Option<Instant>,
@@ -222,30 +222,55 @@ impl Scan<'_> {
                     *start += length;
                 }
             }
-            let mut found = Vec::new();
-            let read = self.read_window(window, is_backward, &mut found).await;
+            let (mut cursor, mut found) = (Cursor::new(self.console, window), Vec::new());
+            let read = self.read_window(&mut cursor, is_backward, &mut found).await;
             keep_first(&mut found, self.limit - self.found, is_backward);
             self.found += found.len();
             self.send(found.into_iter().map(|found| found.line).collect()).await?;
-            read?;
+            let firsts = read?;
             if self.found >= self.limit {
                 return Ok("limit");
             }
+            self.skip_gaps(&mut left, (&cursor, &firsts), is_backward).await?;
             step = step.saturating_mul(4).min((WINDOW_MAX / partitions).max(1));
         }
     }
 
+    /// Removes the offsets without records that border on the window just read.
+    async fn skip_gaps(
+        &mut self,
+        left: &mut Ranges,
+        (window, firsts): (&Cursor, &HashMap<i32, i64>),
+        is_backward: bool,
+    ) -> Result<(), Stop> {
+        let mut suspects = left.clone();
+        suspects.retain(|at, (_, end)| is_backward && firsts.get(&at.1) != Some(end));
+        let gaps = gap::starts(self.console, suspects).await.map_err(Stop::Incomplete)?;
+        for (at, (start, end)) in left {
+            let length = *end - *start;
+            if is_backward {
+                *end = gaps.get(at).copied().unwrap_or(*end);
+            } else {
+                *start = window.resume_offset(at).unwrap_or(*start).min(*end);
+            }
+            self.total -= length - (*end - *start);
+        }
+        Ok(())
+    }
+
+    /// Returns the offset of each partition's first record in the window.
     async fn read_window(
         &mut self,
-        window: Ranges,
+        cursor: &mut Cursor,
         is_backward: bool,
         found: &mut Vec<Found>,
-    ) -> Result<(), Stop> {
-        let mut cursor = Cursor::new(self.console, window);
+    ) -> Result<HashMap<i32, i64>, Stop> {
+        let mut firsts = HashMap::new();
         let wanted = self.limit - self.found;
         let mut latest: HashMap<i32, i64> = HashMap::new();
         while let Some(records) = cursor.next().await.map_err(Stop::Incomplete)? {
             for record in &records {
+                firsts.entry(record.partition).or_insert(record.offset);
                 if !self.selects(record).await {
                     continue;
                 }
@@ -260,7 +285,7 @@ impl Scan<'_> {
             }
             self.send(String::new()).await?;
         }
-        Ok(())
+        Ok(firsts)
     }
 }
 

@@ -1,7 +1,10 @@
 // Mirror links.
 
 import type { JSX } from "preact";
-import { bytes, Card, type Column, Command, count, duration, EmptyState, Facts, Heading, Notice, State, Table, Title, to, Trouble, useData, Waiting } from "../ui";
+import { useState } from "preact/hooks";
+import { Button, bytes, Card, type Column, count, duration, EmptyState, Facts, Heading, Notice, plural, State, Table, Title, to, Trouble, useData, Waiting } from "../ui";
+import { type LinkCommand, LinkDialog, VERBS } from "./mirror-dialogs";
+import { OperationList, useOperations } from "./operations";
 
 interface MirrorTopic {
   name: string;
@@ -10,6 +13,7 @@ interface MirrorTopic {
   lag_ms: number;
   is_first_copy: boolean;
   is_recreated: boolean;
+  is_promoted: boolean;
   stopped_partitions: number[];
 }
 
@@ -26,10 +30,14 @@ interface Link {
   topics: MirrorTopic[];
   problems: string[];
   not_copied: string[];
+  standby: string[];
+  is_switching_part: boolean;
+  contact_ms: number | null;
   waiting_for: string | null;
 }
 
 interface Mirrors {
+  time_ms: number;
   failure: string | null;
   links: Link[];
 }
@@ -45,8 +53,20 @@ const PHASES: Record<Phase, string> = {
   reversed: "Reversed",
 };
 
+const COMMANDS: Record<Phase, LinkCommand[]> = {
+  starting: ["pause", "promote", "failover"],
+  mirroring: ["pause", "promote", "failover"],
+  paused: ["resume", "promote", "failover"],
+  promoting: ["resume", "failover"],
+  stopping: [],
+  promoted: ["reverse"],
+  failed_over: ["reverse"],
+  reversed: [],
+};
+
 function TopicState({ topic }: { topic: MirrorTopic }): JSX.Element {
   if (topic.stopped_partitions.length > 0) return <State tone="bad">{count(topic.stopped_partitions.length)} stopped</State>;
+  if (topic.is_promoted) return <State tone="quiet">Promoted</State>;
   if (topic.is_recreated) return <State tone="bad">Re-created in the source</State>;
   if (topic.is_first_copy) return <State tone="warn">First copy</State>;
   if (topic.lag_records > 0 || topic.lag_ms > 0) return <State tone="warn">{duration(topic.lag_ms)} behind</State>;
@@ -60,30 +80,40 @@ const COLUMNS: Column<MirrorTopic>[] = [
   { id: "state", title: "State", by: (row) => row.lag_ms, show: (row) => <TopicState topic={row} /> },
 ];
 
-function LinkSection({ link }: { link: Link }): JSX.Element {
+function LinkSection({ link, now, mayStart, onChange }: { link: Link; now: number; mayStart: boolean; onChange: () => void }): JSX.Element {
+  const [command, setCommand] = useState<LinkCommand>();
+  const close = (): void => setCommand(undefined);
+  const phase = link.is_switching_part && link.phase === "mirroring" ? "promoting" : link.phase;
+  const isFirstCopy = link.topics.some((topic) => topic.is_first_copy);
   const hasEnded = ["promoted", "failed_over", "reversed"].includes(link.phase);
   return (
     <div class="stack">
-      <h2>{link.name}</h2>
+      <div class="title-row">
+        <h2>{link.name}</h2>
+        {mayStart && COMMANDS[phase].map((it) => <Button key={it} variant={it === "failover" ? "danger" : undefined} onClick={() => setCommand(it)}>{it === "resume" && phase === "promoting" ? "Cancel promotion" : VERBS[it]}</Button>)}
+      </div>
       {link.problems.map((text) => <Notice key={text} tone="bad">{text}</Notice>)}
       {link.waiting_for && <Notice tone="warn">The promotion is waiting for {link.waiting_for}.</Notice>}
       <Facts
         facts={[
-          { name: "State", value: PHASES[link.phase], note: link.options.throttle ? `At most ${bytes(link.options.throttle)}/s` : undefined },
-          { name: "Source", value: link.source },
-          { name: hasEnded ? "Missing records" : "Lag", value: count(link.lag_records), note: link.topics.some((topic) => topic.is_first_copy) ? "First copy unfinished" : link.lag_ms > 0 ? duration(link.lag_ms) : undefined },
+          { name: "State", value: PHASES[phase], note: link.options.throttle ? `At most ${bytes(link.options.throttle)}/s` : undefined },
+          { name: "Source", value: link.source, note: hasEnded ? undefined : link.contact_ms === null ? "No contact yet" : `Last contact ${duration(now - link.contact_ms)} ago` },
+          { name: hasEnded ? "Missing" : "A failover now loses", value: link.contact_ms === null ? "Unknown" : plural(link.lag_records, "record"), tone: link.lag_records > 0 ? "warn" : undefined, note: "Plus any since the last contact" },
+          { name: "Time lag", value: isFirstCopy ? "Unknown" : duration(link.lag_ms), note: isFirstCopy ? "First copy unfinished" : undefined },
           { name: "Groups", value: count(link.groups) },
         ]}
       />
       <Table name={`Topics of ${link.name}`} columns={COLUMNS} rows={link.topics} id={({ name }) => name} sort="-lag" localSort empty="No topic of the source matches the link." />
       {link.not_copied.length > 0 && <Card title="Not copied"><ul>{link.not_copied.map((text) => <li key={text}>{text}</li>)}</ul></Card>}
-      {link.phase !== "reversed" && <Card title={hasEnded ? "Plan the way back" : "Plan a promotion"}><Command text={`ottla mirror ${hasEnded ? "reverse" : "promote"} ${link.name}`} /></Card>}
+      {link.standby.length > 0 && <Card title="On standby"><ul>{link.standby.map((text) => <li key={text}>{text}</li>)}</ul></Card>}
+      {command && <LinkDialog name={link.name} source={link.source} command={command} onClose={close} onDone={() => { close(); onChange(); }} />}
     </div>
   );
 }
 
 export function MirrorsPage(): JSX.Element {
-  const { data, error } = useData<Mirrors>("mirrors", 5000);
+  const { data, error, reload } = useData<Mirrors>("mirrors", 2000);
+  const { mayStart, operations } = useOperations("reverse");
   const title = <Title><Heading text="Mirrors" /></Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   return (
@@ -91,7 +121,10 @@ export function MirrorsPage(): JSX.Element {
       {title}
       <Trouble error={error} has />
       {data.failure && <Notice tone="bad">The cluster is unreachable; showing the last known state. {data.failure}</Notice>}
-      {data.links.map((link) => <LinkSection key={link.name} link={link} />)}
+      <div class="stack">
+        <OperationList operations={operations} />
+        {data.links.map((link) => <LinkSection key={link.name} link={link} now={data.time_ms} mayStart={mayStart} onChange={reload} />)}
+      </div>
       {data.links.length === 0 && (
         <Card flush>
           <EmptyState icon="copy" title="No mirror links" command="ottla mirror create dr --from kafka:9092">

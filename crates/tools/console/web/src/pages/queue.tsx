@@ -112,6 +112,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
       <Trouble error={error} has />
       <div class="stack">
         {[...queue.errors, ...queue.warnings].map((text) => <Notice key={text} tone="warn">{text}</Notice>)}
+        {status?.state === "standby" && <Notice>The push subscription is on standby: {status.error}.</Notice>}
         {status && ["failing", "blocked"].includes(status.state) && <Notice tone="bad">The push subscription is {status.state}: {status.error}.</Notice>}
         <Facts
           facts={[

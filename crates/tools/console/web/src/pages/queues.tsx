@@ -50,6 +50,7 @@ const PUSH_STATES: Record<string, [Tone, string]> = {
   paused: ["quiet", "Push paused"],
   failing: ["bad", "Push failing"],
   blocked: ["bad", "Push blocked"],
+  standby: ["quiet", "Push on standby"],
 };
 const ERRORS_SHOWN = 3;
 

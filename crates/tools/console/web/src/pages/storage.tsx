@@ -1,8 +1,11 @@
 // Tiered storage and scheduled backups.
 
 import type { JSX } from "preact";
-import { bytes, Card, type Column, Command, count, duration, EmptyState, Facts, Heading, Notice, type Problem, State, Table, Tag, time, Title, to, Trouble, useData, utc, Waiting } from "../ui";
+import { useState } from "preact/hooks";
+import { Button, bytes, Card, type Column, Command, count, duration, EmptyState, Facts, Heading, Notice, plural, type Problem, State, Table, Tag, time, Title, to, Trouble, useData, utc, Waiting } from "../ui";
+import { OperationList, useOperations } from "./operations";
 import { ProblemList } from "./problems";
+import { BackUp, CheckTier, Restore } from "./storage-dialogs";
 
 interface TieredTopic {
   name: string;
@@ -28,6 +31,10 @@ interface Backups {
   count: number;
   is_running: boolean;
   error: string | null;
+  failed: Record<string, string>;
+  waiting: string | null;
+  selection: string | null;
+  foreign: number;
   newest: Backup[];
 }
 
@@ -36,6 +43,7 @@ interface Storage {
   topics: TieredTopic[];
   backups: Backups | null;
   backups_are_behind: boolean;
+  has_backup_location: boolean;
   problems: Problem[];
 }
 
@@ -65,26 +73,34 @@ function TieredTopics({ topics }: { topics: TieredTopic[] }): JSX.Element {
 
 function Schedule({ backups, isBehind }: { backups: Backups; isBehind: boolean }): JSX.Element {
   const [newest] = backups.newest;
+  const failed = Object.keys(backups.failed).length;
   return (
-    <>
+    <div class="stack">
       {backups.error && <Notice tone="bad">The last attempt failed: {backups.error}</Notice>}
+      {backups.waiting && <Notice tone="warn">The backup is waiting: {backups.waiting}</Notice>}
+      {backups.selection && <Notice>Only selected topics are backed up: {backups.selection}</Notice>}
+      {backups.foreign > 0 && <Notice>The location also has {plural(backups.foreign, "backup")} of an earlier cluster with this cluster ID.</Notice>}
       {newest?.lacks_secrets && <Notice tone="warn">Users and connectors are not backed up. Set <code>backup.passphrase</code> to store them encrypted.</Notice>}
       <Facts
         facts={[
-          { name: "Last backup", value: newest ? `${duration(backups.age_ms)} ago` : "None yet", tone: isBehind ? "bad" : undefined, note: backups.is_running ? "One is running" : undefined },
+          { name: "Last backup", value: newest ? time(newest.time_ms).slice(0, 16) : "None yet", tone: isBehind ? "bad" : undefined, note: backups.is_running ? "One is running" : undefined },
+          { name: "Not backed up", value: newest ? `The last ${duration(backups.age_ms)}` : "Everything", tone: isBehind || failed > 0 ? "bad" : undefined, note: failed > 0 ? `And more of ${plural(failed, "failed topic")}` : "Lost if the cluster fails now" },
           { name: "Interval", value: duration(backups.interval_ms) },
           { name: "Retained", value: count(backups.count) },
           { name: "Size", value: bytes(newest?.bytes) },
         ]}
       />
       <Table name="Backups" columns={BACKUP_COLUMNS} rows={backups.newest} id={({ id }) => id} sort="-id" localSort empty="The first backup is taken once the cluster has a topic." />
-      <Card title="Plan a restore"><Command text={`ottla backup restore ${backups.location}`} /></Card>
-    </>
+      <Card title="Restore from the command line"><Command text={`ottla backup restore ${backups.location}`} /></Card>
+    </div>
   );
 }
 
 export function StoragePage(): JSX.Element {
-  const { data, error } = useData<Storage>("storage", 5000);
+  const { data, error } = useData<Storage>("storage", 2000);
+  const { mayStart, operations, reload } = useOperations("backup", "restore", "tier");
+  const [dialog, setDialog] = useState<"backup" | "restore" | "verify" | "rebuild">();
+  const events = { onClose: () => setDialog(undefined), onDone: () => { setDialog(undefined); reload(); } };
   const title = <Title><Heading text="Storage" /></Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   return (
@@ -93,16 +109,30 @@ export function StoragePage(): JSX.Element {
       <Trouble error={error} has />
       {data.failure && <Notice tone="bad">The cluster is unreachable; showing the last known state. {data.failure}</Notice>}
       {data.problems.length > 0 && <Card flush><ProblemList problems={data.problems} /></Card>}
-      <h2>Tiered storage</h2>
-      <TieredTopics topics={data.topics} />
-      <h2>Backups</h2>
-      {data.backups ? <Schedule backups={data.backups} isBehind={data.backups_are_behind} /> : (
-        <Card flush>
-          <EmptyState icon="clock" title="No scheduled backups" command="ottla start --override backup.url=s3://bucket/prefix">
-            With <code>backup.url</code>, the cluster backs itself up every hour.
-          </EmptyState>
-        </Card>
-      )}
+      <OperationList operations={operations} />
+      <section>
+        <div class="title-row">
+          <h2>Tiered storage</h2>
+          {mayStart && data.topics.length > 0 && <><Button icon="check" onClick={() => setDialog("verify")}>Verify</Button><Button icon="refresh" onClick={() => setDialog("rebuild")}>Rebuild metadata</Button></>}
+        </div>
+        <TieredTopics topics={data.topics} />
+      </section>
+      <section>
+        <div class="title-row">
+          <h2>Backups</h2>
+          {mayStart && data.has_backup_location && <><Button icon="reset" onClick={() => setDialog("restore")}>Restore</Button><Button icon="database" variant="main" onClick={() => setDialog("backup")}>Back up now</Button></>}
+        </div>
+        {data.backups ? <Schedule backups={data.backups} isBehind={data.backups_are_behind} /> : (
+          <Card flush>
+            <EmptyState icon="clock" title="No scheduled backups" command="ottla start --override backup.url=s3://bucket/prefix">
+              With <code>backup.url</code>, the cluster backs itself up every hour.
+            </EmptyState>
+          </Card>
+        )}
+      </section>
+      {dialog === "backup" && <BackUp {...events} />}
+      {dialog === "restore" && <Restore backups={data.backups?.newest.map(({ id }) => id) ?? []} {...events} />}
+      {(dialog === "verify" || dialog === "rebuild") && <CheckTier isRebuild={dialog === "rebuild"} {...events} />}
     </>
   );
 }

@@ -1,0 +1,88 @@
+//! Pauses, resumes, promotes and fails over mirror links. The brokers do the work, and the link's
+//! report shows the progress.
+
+use mirror::{Command, LinkReport, Links, Phase, Scope};
+use serde::Deserialize;
+use web::Response;
+
+use super::{Mode, Plan};
+use crate::api::authorization::{Right, need};
+use crate::call::{Call, json as answer};
+use crate::error::Error;
+use crate::words::{count, duration};
+
+/// A misspelled field must not turn the switch of one topic into that of the whole link.
+#[derive(Default, PartialEq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Request {
+    topics: Vec<String>,
+    groups: Vec<String>,
+    fence: bool,
+}
+
+/// Reads the links for an administrator, with the report of the one in the path.
+pub(super) async fn open(call: &Call) -> Result<(Links, LinkReport), Error> {
+    need(call, Right::Alter).await?;
+    let links = Links::open(call.cluster()).await?;
+    let link = links.report(call.argument(0)).map_err(|it| Error::not_found(it.to_string()))?;
+    Ok((links, link))
+}
+
+pub(super) async fn command(mut call: Call, mode: Mode) -> Result<Response, Error> {
+    let command = match call.argument(1) {
+        "pause" => Command::Pause,
+        "resume" => Command::Resume,
+        "promote" => Command::Promote,
+        "failover" => Command::Failover,
+        other => return Err(Error::not_found(format!("a mirror link has no command '{other}'"))),
+    };
+    let (links, link) = open(&call).await?;
+    let request: Request = call.json().await?;
+    let is_switch = matches!(command, Command::Promote | Command::Failover);
+    if !is_switch && request != Request::default() {
+        return Err(Error::bad_request("only promote and failover take topics, groups and fence"));
+    }
+    let scope = Scope { topics: request.topics, groups: request.groups, fence: request.fence };
+    match mode {
+        Mode::Plan if is_switch => {
+            let mut plan = links.plan(&link.name, command, &scope)?;
+            plan.warnings.extend((command == Command::Failover).then(|| loss(&link, &plan.topics)));
+            plan.warnings.extend(link.problems);
+            plan.warnings.extend(link.not_copied.iter().map(|it| format!("Not copied: {it}")));
+            return answer(&Plan { steps: plan.steps, warnings: plan.warnings, ..Plan::default() });
+        }
+        Mode::Plan => return answer(&pause_or_resume(&link, command)),
+        Mode::Execute if is_switch => links.switch(&link.name, command, &scope).await?,
+        Mode::Execute => links.command(&link.name, command).await?,
+    }
+    // The command is stored even if the page's picture cannot be refreshed.
+    _ = call.console.survey().after_change().await;
+    answer(&links.report(&link.name)?)
+}
+
+/// What a failover of these topics loses.
+fn loss(link: &LinkReport, names: &[String]) -> String {
+    let topics = || link.topics.iter().filter(|topic| names.contains(&topic.name));
+    let records = count(topics().map(|it| it.lag_records).sum::<i64>(), "record", "records");
+    let lag = duration(topics().map(|it| it.lag_ms.unsigned_abs()).max().unwrap_or(0));
+    format!("This loses {records} (time lag {lag}), plus any written since the last contact.")
+}
+
+fn pause_or_resume(link: &LinkReport, command: Command) -> Plan {
+    let (mut plan, source) = (Plan::default(), &link.source);
+    if link.phase == Phase::Stopping || link.phase.has_ended() {
+        plan.blocked = Some(format!("The link is {}, which is final.", link.phase.name()));
+        return plan;
+    }
+    if link.phase == Phase::Promoting || link.is_switching_part {
+        plan.steps.push("Cancel the promotion that is waiting.".to_owned());
+    }
+    if command == Command::Pause {
+        plan.steps.push(format!("Stop copying from {source}. The mirror topics stay read-only."));
+        let warning = "Until the link is resumed, a failover loses everything written from now on.";
+        plan.warnings.push(warning.to_owned());
+    } else {
+        plan.steps.push(format!("Continue copying from {source}."));
+    }
+    plan
+}

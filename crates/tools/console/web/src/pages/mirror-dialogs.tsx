@@ -1,0 +1,65 @@
+// The forms of the commands for a mirror link.
+
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { type DialogEvents, PlanDialog, words } from "./operations";
+
+export const VERBS = { pause: "Pause", resume: "Resume", promote: "Promote", failover: "Fail over", reverse: "Reverse" };
+export type LinkCommand = keyof typeof VERBS;
+
+type Common = DialogEvents & { title: string; verb: string; path: string; confirmation: string };
+
+function Switch(common: Common): JSX.Element {
+  const [topics, setTopics] = useState("");
+  const [groups, setGroups] = useState("");
+  const [fence, setFence] = useState(false);
+  return (
+    <PlanDialog {...common} request={{ topics: words(topics), groups: words(groups), fence }} eager>
+      <p>To move only a part of the link, enter regular expressions, separated by spaces.</p>
+      <div class="pair">
+        <label>Topics<input value={topics} onInput={(event) => setTopics(event.currentTarget.value)} /></label>
+        <label>Groups<input value={groups} onInput={(event) => setGroups(event.currentTarget.value)} /></label>
+      </div>
+      <label class="check"><input type="checkbox" checked={fence} onChange={() => setFence(!fence)} />Fence the source: make these topics read-only there</label>
+    </PlanDialog>
+  );
+}
+
+const NO_LOGIN = { user: "", password: "", mechanism: "SCRAM-SHA-512", tls: false };
+type Login = typeof NO_LOGIN;
+
+function LoginFields({ legend, login, onChange }: { legend: string; login: Login; onChange: (login: Login) => void }): JSX.Element {
+  return (
+    <fieldset>
+      <legend>{legend}</legend>
+      <div class="pair">
+        <label>User<input autocomplete="off" placeholder="No authentication" value={login.user} onInput={(event) => onChange({ ...login, user: event.currentTarget.value })} /></label>
+        <label>Password<input type="password" autocomplete="new-password" value={login.password} onInput={(event) => onChange({ ...login, password: event.currentTarget.value })} /></label>
+      </div>
+      <div class="title-row">
+        <select aria-label="SASL mechanism" disabled={login.user === ""} value={login.mechanism} onChange={(event) => onChange({ ...login, mechanism: event.currentTarget.value })}>
+          {["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"].map((name) => <option key={name}>{name}</option>)}
+        </select>
+        <label class="check"><input type="checkbox" checked={login.tls} onChange={() => onChange({ ...login, tls: !login.tls })} />TLS</label>
+      </div>
+    </fieldset>
+  );
+}
+
+function Reverse({ source, ...common }: Common & { source: string }): JSX.Element {
+  const [old, setOld] = useState(NO_LOGIN);
+  const [own, setOwn] = useState(NO_LOGIN);
+  return (
+    <PlanDialog {...common} request={{ old_source: old, this_cluster: own }}>
+      <LoginFields legend={`An administrator of the old source, ${source}`} login={old} onChange={setOld} />
+      <LoginFields legend="A user of this cluster, for the new link to store" login={own} onChange={setOwn} />
+    </PlanDialog>
+  );
+}
+
+export function LinkDialog({ name, source, command, ...events }: DialogEvents & { name: string; source: string; command: LinkCommand }): JSX.Element {
+  const common = { title: `${VERBS[command]} link ${name}`, verb: VERBS[command], path: `mirrors/${encodeURIComponent(name)}/${command}`, ...events };
+  if (command === "reverse") return <Reverse {...common} confirmation={name} source={source} />;
+  if (command === "promote" || command === "failover") return <Switch {...common} confirmation={name} />;
+  return <PlanDialog {...common} request={{}} eager />;
+}

@@ -1,0 +1,230 @@
+"""Backups, restores and failovers through the console, with logins and an authorizer."""
+
+import base64
+import json
+import os
+import subprocess
+import time
+import urllib.error
+import urllib.request
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion
+
+import console
+from harness import browser, nodes
+from harness.eventually import eventually
+from harness.local_cluster import ottla, start
+from harness.waiting import TIMEOUT_SECONDS, succeed, until
+
+#: It needs escapes in a JAAS line.
+PASSWORD = 'a "long" \\ password'
+LOGINS = {side: {"user": "root", "password": PASSWORD} for side in ["old_source", "this_cluster"]}
+PATHS = [f"storage/{name}" for name in ["backup", "restore", "verify", "rebuild"]] + [
+    f"mirrors/dr/{name}" for name in ["pause", "resume", "promote", "failover", "reverse"]
+]
+
+
+class Site:
+    """A node whose console asks for a login. `root` is a super user."""
+
+    def __init__(self, stack: ExitStack, directory: Path, settings: dict[str, object] | None = None) -> None:
+        self.url = f"http://127.0.0.1:{nodes.free_port()}"
+        self.node = nodes.Ottla(directory, {
+            **nodes.NO_HTTP, "console.listeners": self.url, "authentication.method": "BASIC",
+            "offsets.topic.num.partitions": 1, **(settings or {}),
+        })
+        self.logins = console.with_logins(self.node)
+        self.node.settings["super.users"] += ";User:root"
+        start(stack, self.node)
+        self.add_user("root")
+
+    def ottla(self, *words: object) -> str:
+        return ottla(*words, "--server", self.node.bootstrap)
+
+    def tool(self, name: str, *words: object) -> str:
+        return ottla(name, "--bootstrap-server", self.node.bootstrap, *words)
+
+    def add_user(self, name: str) -> None:
+        admin = AdminClient({"bootstrap.servers": self.node.bootstrap})
+        info = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
+        admin.alter_user_scram_credentials([UserScramCredentialUpsertion(name, info, PASSWORD.encode())])[name].result()
+        eventually(f"{name} logs in", lambda: succeed(lambda: self.send("overview", user=name))[0], 200)
+
+    def allow(self, user: str, operation: str, *resource: str) -> None:
+        self.tool("kafka-acls", "--add", "--allow-principal", f"User:{user}", "--operation", operation, *resource)
+
+    def fill(self, topic: str, numbers: range) -> None:
+        producer = Producer({"bootstrap.servers": self.node.bootstrap, "batch.num.messages": 20})
+        for number in numbers:
+            producer.produce(topic, str(number).encode())
+        assert producer.flush(TIMEOUT_SECONDS) == 0
+
+    def send(self, path: str, body: object = None, user: str = "root") -> tuple[int, str]:
+        headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()}
+        data = None if body is None else json.dumps(body).encode()
+        try:
+            request = urllib.request.Request(f"{self.url}/api/{path}", data, headers)
+            with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code, error.read().decode()
+
+    def call(self, path: str, body: object = None, user: str = "root") -> Any:
+        status, text = self.send(path, body, user)
+        assert status == 200, text
+        return json.loads(text)
+
+    def run(self, path: str, body: dict[str, Any], user: str = "root", state: str = "succeeded") -> Any:
+        """Plans an operation, executes the plan, and returns the result."""
+        self.call(path, body | self.call(f"{path}/plan", body, user)["pinned"], user)
+        until("the operation ends", lambda: self.call("operations")["operations"][0]["state"] != "running")
+        operation = self.call("operations")["operations"][0]
+        assert operation["state"] == state, operation
+        return operation
+
+    def values(self, topic: str, query: str = "from=earliest&limit=10000") -> list[Any]:
+        lines = [json.loads(line) for line in self.send(f"topics/{topic}/records?{query}")[1].splitlines()]
+        assert lines[-1]["end"]["reason"] in ["end", "limit"], lines[-1]
+        return [json.loads(line["record"]["value"]["text"]) for line in lines if "record" in line]
+
+    def link(self) -> Any:
+        return json.loads(self.ottla("mirror", "status", "dr", "--format", "json"))
+
+    def mirror(self, source: "Site", *topics: str) -> None:
+        for topic in topics:
+            source.fill(topic, range(5))
+        login = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="root" password='
+        line = f"{login}{json.dumps(PASSWORD)};".replace("\\", "\\\\")
+        file = self.node.folder / "source.properties"
+        file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config={line}\n")
+        self.ottla("mirror", "create", "dr", "--from", source.logins, "--from-config", file)
+        copied = [False] * len(topics)
+        eventually("the first copy", lambda: [it["is_first_copy"] for it in self.link()["topics"]], copied)
+
+
+def backups(directory: Path) -> dict[str, object]:
+    return {"backup.url": (directory / "backups").as_uri(), "backup.passphrase": "correct horse battery staple"}
+
+
+def test_restores_and_browsing_across_their_gap(stack: ExitStack, directory: Path) -> None:
+    old = Site(stack, directory / "old", backups(directory))
+    old.add_user("ann")
+    old.fill("orders", range(300))
+    old.run("storage/backup", {})
+    between = time.time_ns() // 1_000_000
+    old.run("storage/backup", {"full": True})
+    old.fill("orders", range(300, 600))
+    created = old.run("storage/backup", {})["message"]
+    assert until("the schedule's report", lambda: old.call("storage")["backups"])["newest"][0]["id"] in created
+    conflict = old.call("storage/restore/plan", {"topic": "orders"})
+    assert conflict["blocked"] and old.send("storage/restore", {"topic": "orders"} | conflict["pinned"])[0] == 409
+    old.run("storage/restore", {"topic": "orders", "new_name": "earlier", "at_ms": between})
+    assert old.values("earlier") == list(range(300))
+    old.node.stop()
+
+    new = Site(stack, directory / "new", backups(directory))
+    new.call("storage/restore/plan", {})
+    assert "orders" not in new.tool("kafka-topics", "--list")
+    new.run("storage/restore", {})
+    assert new.send("overview", user="ann")[0] == 200
+    assert int(new.tool("kafka-get-offsets", "--topic", "orders").split(":")[2]) > 100_000_000
+    assert new.values("orders", "limit=50") == list(range(599, 549, -1))
+    assert new.values("orders") == list(range(600))
+    new.fill("orders", range(600, 610))
+    assert new.values("orders", "limit=50") == list(range(609, 559, -1))
+    assert new.values("orders", "limit=1000") == list(range(609, -1, -1))
+    assert new.values("orders", "from=offset&at=595&limit=10") == list(range(595, 605))
+    assert new.values("orders", "search=123") == [123]
+
+
+def test_permissions_and_audit_log(stack: ExitStack, directory: Path) -> None:
+    site = Site(stack, directory / "node", backups(directory) | {"audit.log.topic": "audit"})
+    site.ottla("tenant", "create", "acme", "--save", directory / "acme.properties")
+    for user in ["ann", "acme/admin"]:
+        site.add_user(user)
+    site.fill("orders", range(3))
+    site.run("storage/backup", {})
+    for user in ["ann", "acme/admin"]:
+        assert {site.send(path + end, {}, user)[0] for path in PATHS for end in ["", "/plan"]} == {403}
+        assert site.call("operations", user=user) == {"may_start": False, "operations": []}
+    for body in [{}, {"backup": "x", "url": directory.as_uri()}, {"backup": "x", "new_name": "y"}]:
+        assert site.send("storage/restore", body)[0] == 400
+
+    site.allow("ann", "Alter", "--cluster", "--operation", "DescribeConfigs")
+    until("the passphrase is withheld", lambda: "cluster action" in site.send("storage/backup", {}, "ann")[1])
+    site.allow("ann", "Describe", "--topic", "*", "--operation", "DescribeConfigs")
+    until("ann can plan", lambda: site.send("storage/restore/plan", {}, "ann")[0] == 200)
+    assert "3 users" in site.call("storage/restore/plan", {})["steps"][-1]
+    assert "users" not in site.call("storage/restore/plan", {}, "ann")["steps"][-1]
+    site.run("storage/restore", {"topic": "orders", "new_name": "copy"}, "ann", "failed")
+    assert "copy" not in site.tool("kafka-topics", "--list")
+    site.tool("kafka-acls", "--add", "--deny-principal", "User:ann", "--topic", "orders")
+    site.allow("ann", "ClusterAction", "--cluster")
+    until("a partial backup is rejected", lambda: "may not describe" in site.send("storage/backup", {}, "ann")[1])
+
+    def audited() -> set[tuple[object, ...]]:
+        return {(it["principal"], it.get("path"), it.get("status")) for it in site.values("audit")}
+
+    expected = {("User:root", "/api/storage/backup", 200), ("User:ann", "/api/mirrors/dr/failover", 403)}
+    eventually("what the audit log lacks", lambda: expected - audited(), set())
+
+
+def test_partial_promotion_and_a_reversal_with_records_to_save(stack: ExitStack, directory: Path) -> None:
+    a, b = Site(stack, directory / "a"), Site(stack, directory / "b")
+    b.mirror(a, "clicks", "orders")
+    assert b.send("storage/backup", {})[0] == 409
+    assert b.send("mirrors/other/pause", {})[0] == 404
+    assert b.send("mirrors/dr/failover", {"topic": ["clicks"]})[0] == 400
+    assert b.send("mirrors/dr/pause", {"topics": ["clicks"]})[0] == 400
+    assert "This loses 0 records" in str(b.call("mirrors/dr/failover/plan", {})["warnings"])
+    assert b.link()["phase"] == "mirroring"
+    b.call("mirrors/dr/promote", {"topics": ["cl.*"], "fence": True})
+    eventually("the promoted topics", lambda: [it["is_promoted"] for it in b.link()["topics"]], [True, False])
+    until("the promotion ends", lambda: not b.link()["is_switching_part"])
+    b.call("mirrors/dr/failover", {})
+    eventually("the phase", lambda: b.call("mirrors")["links"][0]["phase"], "failed_over")
+    wrong = LOGINS | {"this_cluster": {"user": "root", "password": "wrong"}}
+    assert "cannot connect" in b.call("mirrors/dr/reverse/plan", wrong)["blocked"]
+    assert b.send("mirrors/dr/reverse/plan", LOGINS | {"to": a.logins})[0] == 400
+    assert not b.call("mirrors/dr/reverse/plan", LOGINS)["blocked"]
+    a.fill("orders", range(5, 7))
+    assert b.send("mirrors/dr/reverse", LOGINS)[0] == 409
+    assert b.call("mirrors/dr/reverse/plan", LOGINS)["command"] == "ottla mirror reverse dr"
+    assert a.values("orders") == list(range(7))
+
+
+def test_tiered_storage_is_verified(stack: ExitStack, directory: Path) -> None:
+    store = directory / "tier"
+    site = Site(stack, directory / "node", {
+        "remote.log.storage.url": store.as_uri(), "remote.log.manager.task.interval.ms": 200,
+        "remote.log.metadata.topic.num.partitions": 1,
+    })
+    site.send("topics", {"name": "years", "settings": {"remote.storage.enable": "true", "local.retention.ms": "1"}})
+    site.fill("years", range(1))
+    until("the upload", lambda: any(topic["remote_bytes"] for topic in site.call("storage")["topics"]))
+    assert site.run("storage/verify", {"read_data": True})["message"] == "Checked 1 segment in 1 partition."
+    assert site.call("storage/rebuild/plan", {})["blocked"]
+    assert site.send("storage/verify", {"topics": ["yeras"]})[0] == 404
+    next(store.rglob("*.log")).unlink()
+    assert "years-0" in site.run("storage/verify", {"topics": ["years"]}, state="failed")["warnings"][0]
+    assert "rebuilt 0 ranges" in site.run("storage/rebuild", {}, state="failed")["message"]
+
+
+@pytest.mark.requires("node", "npm", "Chromium")
+def test_in_the_browser(stack: ExitStack, directory: Path) -> None:
+    a, b = Site(stack, directory / "a"), Site(stack, directory / "b", backups(directory))
+    b.mirror(a, "orders")
+    b.fill("notes", range(3))
+    shots = nodes.fresh(nodes.CACHE / "console" / "shots" / "operations")
+    shots.mkdir(parents=True)
+    programs = browser.copy_with_packages(Path(__file__).parent, directory / "programs")
+    command = ["node", programs / "operations.mjs", b.url, shots, "root", PASSWORD]
+    subprocess.run(command, env=os.environ | {"CHROMIUM": browser.chromium()}, check=True)
+    assert b.values("old-notes") == [0, 1, 2]
+    b.fill("orders", range(5, 8))
+    eventually("the old source follows", lambda: a.values("orders"), list(range(8)))
