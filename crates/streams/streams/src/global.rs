@@ -7,6 +7,7 @@ use client_core::{Consumer, Isolation, OffsetReset, PartitionRecords, Str, Topic
 use env::Instant;
 use streams_core::{BoxError, Collector, OutputRecord, Subtopology, Task, TaskId};
 
+use crate::epochs::Extent;
 use crate::error::Fault;
 use crate::offsets::{self, Offsets};
 use crate::state::Account;
@@ -155,7 +156,7 @@ impl GlobalThread {
     async fn apply(&mut self, fetched: Vec<PartitionRecords>) -> Result<(), Fault> {
         let instance = Arc::clone(&self.session.instance);
         let (now, now_ms) = (instance.env().now(), instance.env().clock().wall_ms());
-        for PartitionRecords { partition: at, records, next_offset, .. } in fetched {
+        for PartitionRecords { partition: at, records, next_offset, leader_epoch } in fetched {
             let found = self.tasks.iter_mut().find(|global| global.partitions.contains(&at));
             let Some(GlobalTask { task, stores, .. }) = found else { continue };
             for record in records {
@@ -164,6 +165,7 @@ impl GlobalThread {
                 }
             }
             task.flush(now_ms, &mut NoOutput)?;
+            stores.local[0].extend(at.1, Extent { epoch: leader_epoch, end: next_offset });
             stores.local[0].commit(Some((at.1, next_offset)));
             self.checkpoint_due.get_or_insert(now + instance.config.checkpoint_interval);
         }

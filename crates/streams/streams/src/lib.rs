@@ -6,6 +6,7 @@
 
 mod application;
 mod config;
+mod epochs;
 mod error;
 mod global;
 mod group;

@@ -13,8 +13,8 @@ use wire::offset_spec::{EARLIEST, LATEST};
 /// The version of Kafka Streams' `TopicPartitionMetadata`.
 const METADATA_VERSION: u8 = 2;
 
-/// The entry among the processors' times that identifies the task's changelog topics.
-pub(crate) const CHANGELOGS: &str = "#changelogs";
+/// The entry among the processors' times that counts the task's changelogs with records.
+pub(crate) const FILLED_CHANGELOGS: &str = "#filled-changelogs";
 
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -136,6 +136,20 @@ mod tests {
         let full = TaskTimes { stream_time: 7, processors: [("store".to_owned(), 5)].into() };
         let texts = ["", "not base64!", &plain.encode(), &full.encode()];
         assert_eq!(TaskTimes::latest(texts.into_iter()), full);
+    }
+
+    #[test]
+    fn a_copy_differs_only_in_the_name_of_the_changelogs_entry() {
+        use system_topics::commit_metadata::{CHANGELOGS, COPIED_CHANGELOGS, for_copy};
+
+        let with = |name: &str| {
+            let processors = [("!", 1), (name, -2), ("store", 5)].map(|(k, v)| (k.to_owned(), v));
+            TaskTimes { stream_time: 7, processors: processors.into() }.encode().to_string()
+        };
+        assert_eq!(for_copy(&with(CHANGELOGS)), with(COPIED_CHANGELOGS));
+        for other in ["", "not base64!", "AgAAAAAAAAAB", &with("other"), &with(COPIED_CHANGELOGS)] {
+            assert_eq!(for_copy(other), other);
+        }
     }
 
     #[test]

@@ -7,4 +7,5 @@ mod faults;
 mod outputs;
 mod processing;
 mod queries;
+mod recovery;
 mod world;

@@ -17,6 +17,7 @@ use super::checkpoint::Checkpoint;
 use super::contents::{Contents, TAIL};
 use super::database::{Batch, Database, KEY_BYTES_MAX, LARGE_BATCH_BYTES, Table};
 use crate::StreamsError;
+use crate::epochs::Extent;
 
 /// The pause while compaction catches up.
 const STALL: Duration = Duration::from_millis(20);
@@ -78,6 +79,17 @@ impl LocalStore {
     /// Returns the changelog offset up to which the committed state is complete.
     pub(crate) fn offset(&self, partition: i32) -> Option<i64> {
         self.read().committed.offsets.get(&partition).copied()
+    }
+
+    pub(crate) fn extent(&self, partition: i32) -> Option<Extent> {
+        self.read().committed.extents.get(&partition).copied()
+    }
+
+    /// Raises the epoch and the end of an extent to at least these.
+    pub(crate) fn extend(&self, partition: i32, Extent { epoch, end }: Extent) {
+        let mut contents = self.write();
+        let known = contents.committed.extents.entry(partition).or_default();
+        *known = Extent { epoch: epoch.max(known.epoch), end: end.max(known.end) };
     }
 
     /// Returns the wall time of the checkpoint, if the state has not been written to since.

@@ -9,7 +9,8 @@ use streams_core::{Error, StateStore, Task, TaskCounters, TaskId};
 
 use super::TaskStores;
 use super::input::Input;
-use crate::offsets::{CHANGELOGS, TaskTimes};
+use crate::epochs::Extent;
+use crate::offsets::TaskTimes;
 use crate::thread::{Output, TaskOutput};
 use crate::{PartitionLag, TaskRole};
 
@@ -44,6 +45,8 @@ pub(crate) struct ActiveTask {
     inputs: Vec<Input>,
     /// By store: whether it has written to its changelog since the last commit.
     has_logged: Vec<bool>,
+    /// By store: when the leader epoch of its changelog was last asked for.
+    epoch_checks: Vec<Option<Instant>>,
     needs_commit: bool,
     /// Since when records wait for another input that has none (`max.task.idle.ms`).
     waits_since: Option<Instant>,
@@ -75,6 +78,7 @@ impl ActiveTask {
             task,
             inputs: start.inputs.into_iter().map(input).collect(),
             has_logged: vec![false; stores.local.len()],
+            epoch_checks: vec![None; stores.local.len()],
             needs_commit: true,
             waits_since: None,
             advanced: instance.env().now(),
@@ -199,10 +203,10 @@ impl ActiveTask {
         offsets: &mut CommittedOffsets,
     ) -> Result<(), Error> {
         self.task.flush(clock.wall_ms, &mut TaskOutput::new(output, &mut self.has_logged))?;
-        let (stream_time, mut processors) =
-            (self.task.stream_time(), self.task.processor_metadata());
-        processors.extend(self.stores.changelogs_id().map(|id| (CHANGELOGS.to_owned(), id)));
-        let metadata = TaskTimes { stream_time, processors }.encode();
+        let (stream_time, processors) = (self.task.stream_time(), self.task.processor_metadata());
+        let mut times = TaskTimes { stream_time, processors };
+        self.stores.describe_changelogs(&self.has_logged, &mut times);
+        let metadata = times.encode();
         for (partition, offset) in self.positions() {
             let offset =
                 CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(offset) };
@@ -211,9 +215,30 @@ impl ActiveTask {
         Ok(())
     }
 
+    /// Returns the changelogs with records since the last commit, each after the index of its store.
+    fn logged(&self) -> impl Iterator<Item = (usize, TopicPartition)> {
+        self.stores.changelogs().filter(|(store, _)| self.has_logged[*store])
+    }
+
+    /// Returns those of them whose leader epoch was not asked for within `interval`.
+    pub(crate) fn take_epoch_checks(
+        &mut self,
+        now: Instant,
+        interval: Duration,
+    ) -> Vec<TopicPartition> {
+        let is_due = |store: usize| self.epoch_checks[store].is_none_or(|at| now - at >= interval);
+        let (stores, due): (Vec<_>, _) = self.logged().filter(|it| is_due(it.0)).unzip();
+        stores.into_iter().for_each(|store| self.epoch_checks[store] = Some(now));
+        due
+    }
+
     /// Commits the stores. Their changelog records must be acknowledged, and committed if they are
     /// transactional.
-    pub(crate) fn commit_stores(&mut self) {
+    pub(crate) fn commit_stores(&mut self, output: &Output) {
+        for (store, at) in self.logged() {
+            let end = output.last_offset(&at).map_or(0, |last| last + 1);
+            self.stores.local[store].extend(at.1, Extent { epoch: 0, end });
+        }
         self.stores.local.iter().for_each(|store| store.commit(None));
         self.needs_commit = false;
     }
@@ -222,7 +247,7 @@ impl ActiveTask {
     /// accepted the offsets: a zombie's last record can follow records of its successor, which it
     /// must not skip when it restores again.
     pub(crate) fn advance_changelogs(&mut self, output: &Output) {
-        for (store, at) in self.stores.changelogs().filter(|(store, _)| self.has_logged[*store]) {
+        for (store, at) in self.logged() {
             self.stores.local[store].commit(output.last_offset(&at).map(|last| (at.1, last + 1)));
         }
         self.has_logged.fill(false);

@@ -4,6 +4,7 @@ use client_core::{Consumer, PartitionRecords, TopicPartition};
 use streams_core::StateStore;
 
 use super::{Start, TaskStores, raw_record};
+use crate::epochs::Extent;
 use crate::error::Fault;
 use crate::offsets::Offsets;
 use crate::{PartitionLag, TaskRole};
@@ -60,7 +61,12 @@ impl RestoringTask {
         }
         writer.checkpoint()?;
         changelog.position = fetched.next_offset;
-        self.stores.local[changelog.store].commit(Some((fetched.partition.1, fetched.next_offset)));
+        let local = &self.stores.local[changelog.store];
+        local.extend(
+            fetched.partition.1,
+            Extent { epoch: fetched.leader_epoch, end: fetched.next_offset },
+        );
+        local.commit(Some((fetched.partition.1, fetched.next_offset)));
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! The local stores of a task, which stay open while the task changes its role or recovers.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,9 +8,12 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use client_core::{Str, TopicPartition};
 use streams_core::{StateStore, StoreDescriptor, Subtopology, TaskId};
+use system_topics::commit_metadata::{CHANGELOGS, COPIED_CHANGELOGS};
 
+use crate::epochs::{self, Extent};
+use crate::error::Fault;
 use crate::instance::{Instance, OpenTask};
-use crate::offsets::{CHANGELOGS, Offsets, TaskTimes};
+use crate::offsets::{FILLED_CHANGELOGS, Offsets, TaskTimes};
 use crate::state::LocalStore;
 use crate::supervisor::Session;
 use crate::topics::Layout;
@@ -93,21 +97,52 @@ impl TaskStores {
     }
 
     /// Returns a number that changes when a changelog is added, removed or created again.
-    pub(crate) fn changelogs_id(&self) -> Option<i64> {
+    fn changelogs_id(&self) -> Option<i64> {
         let ids = self.changelogs().filter_map(|(store, _)| self.origins[store].first_chunk());
         ids.map(|id| i64::from_be_bytes(*id)).reduce(|all, id| all ^ id)
     }
 
+    /// Adds what [`check_changelogs`](Self::check_changelogs) needs to the metadata of a commit.
+    /// `has_logged` tells for each store whether it has written since the last commit.
+    pub(crate) fn describe_changelogs(&self, has_logged: &[bool], times: &mut TaskTimes) {
+        let Some(id) = self.changelogs_id() else { return };
+        let filled = self.changelogs().filter(|(store, at)| {
+            has_logged[*store] || self.local[*store].offset(at.1).is_some_and(|it| it > 0)
+        });
+        times.processors.insert(CHANGELOGS.to_owned(), id);
+        times.processors.insert(FILLED_CHANGELOGS.to_owned(), filled.count() as i64);
+    }
+
     /// Fails if the task has processed records whose state its changelogs cannot have.
-    pub(crate) fn check_changelogs(&self, committed: &TaskTimes) -> Result<(), StreamsError> {
-        let ids = committed.processors.get(CHANGELOGS).zip(self.changelogs_id());
-        let is_lost = committed.stream_time >= 0 && ids.is_some_and(|(then, now)| *then != now);
+    pub(crate) fn check_changelogs(
+        &self,
+        committed: &TaskTimes,
+        ends: &Offsets,
+    ) -> Result<(), StreamsError> {
+        let Some(id) = self.changelogs_id() else { return Ok(()) };
+        let entry = |name: &str| committed.processors.get(name).copied();
+        let is_replaced = entry(CHANGELOGS).is_some_and(|then| then != id);
+        // Restored and mirrored changelogs have other IDs. One that was not copied is empty.
+        let filled = self.changelogs().filter(|(_, at)| ends[at] > 0).count() as i64;
+        // Older releases committed no count. Records in any partition then show that it is a copy.
+        let has_records = |topic: &Str| ends.iter().any(|(at, end)| at.0 == *topic && *end > 0);
+        let is_left_out = entry(COPIED_CHANGELOGS).is_some()
+            && match entry(FILLED_CHANGELOGS) {
+                Some(then) => then > filled,
+                None => !self.changelogs().any(|(_, at)| has_records(&at.0)),
+            };
+        let is_lost = committed.stream_time >= 0 && (is_replaced || is_left_out);
         if !is_lost || self.instance.config.may_update_topology {
             return Ok(());
         }
         let topics: Vec<_> = self.changelogs().map(|(_, (topic, _))| topic.to_string()).collect();
+        let cause = if is_replaced {
+            "was deleted or renamed after the last commit"
+        } else {
+            "was deleted, or was not restored or mirrored with the group's offsets"
+        };
         Err(StreamsError::MissingTopic(format!(
-            "a changelog of task {} ({}) was deleted or renamed after the last commit, so state \
+            "a changelog of task {} ({}) {cause}, so state \
              is missing. Reset the application with kafka-streams-application-reset to process \
              the input again, or set topology.update.enable=true to continue without that state",
             self.id,
@@ -122,7 +157,7 @@ impl TaskStores {
         store: usize,
         partitions: &[TopicPartition],
         (starts, ends): (&Offsets, &Offsets),
-    ) -> Result<Offsets, StreamsError> {
+    ) -> Result<Offsets, Fault> {
         let (local, env) = (&self.local[store], self.instance.env());
         let age_ms = local.checkpoint_ms().map_or(0, |written| env.clock().wall_ms() - written);
         let can_continue = |at: &TopicPartition| {
@@ -132,17 +167,43 @@ impl TaskStores {
                 (starts[at]..=ends[at]).contains(&offset) && !has_missed
             })
         };
-        if !partitions.iter().all(can_continue) {
+        if !partitions.iter().all(can_continue) || self.is_ahead(local, partitions, ends).await? {
             let (application, name) = (self.instance.id(), &self.descriptors[store].name);
             tracing::warn!(
                 "application {application} restores store {name} of task {} from the start: its \
-                 topic no longer has all records after the local checkpoint",
+                 topic was truncated, or no longer has all records after the local checkpoint",
                 self.id
             );
             local.wipe(env).await?;
         }
         let position = |at: &TopicPartition| local.offset(at.1).unwrap_or_else(|| starts[at]);
         Ok(partitions.iter().map(|at| (at.clone(), position(at))).collect())
+    }
+
+    /// Whether a store has records that were since truncated from its topic.
+    async fn is_ahead(
+        &self,
+        local: &LocalStore,
+        partitions: &[TopicPartition],
+        ends: &Offsets,
+    ) -> Result<bool, client_core::Error> {
+        for at in partitions {
+            let Some(extent) = local.extent(at.1) else { continue };
+            let has_diverged = epochs::has_diverged(&self.instance.cluster, at, extent);
+            if extent.end > ends[at] || Box::pin(has_diverged).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Records the leader epochs of changelogs that have just accepted the stores' records.
+    pub(crate) fn note_epochs(&self, epochs: &BTreeMap<TopicPartition, i32>) {
+        for (store, at) in self.changelogs() {
+            if let Some(&epoch) = epochs.get(&at) {
+                self.local[store].extend(at.1, Extent { epoch, end: 0 });
+            }
+        }
     }
 
     pub(crate) fn writers(&self) -> Result<Vec<StateStore>, streams_core::Error> {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, CommittedOffsets};
+use client_core::{Admin, CommittedOffsets, TopicPartition};
 use env::Instant;
 
 use super::StreamThread;
+use crate::epochs;
 use crate::error::Fault;
 use crate::instance::Instance;
 use crate::offsets::Offsets;
@@ -14,6 +15,8 @@ use crate::task::Clock;
 
 /// How often a busy thread updates metrics and lags.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(100);
+/// How often commits ask for the leader epoch of a changelog, and how long they wait for it.
+const EPOCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What is due when. An idle thread has nothing due.
 #[derive(Default)]
@@ -108,20 +111,35 @@ impl StreamThread {
             output.producer.begin_transaction()?;
         }
         for task in tasks {
-            task.commit_stores();
+            task.commit_stores(output);
             task.stores.checkpoint_unlogged().await?;
         }
         self.publish();
         if !instance.is_transactional() {
             self.member.commit(&offsets).await?;
         }
+        let tasks = self.tasks.active.values_mut();
+        let written: Vec<_> =
+            tasks.flat_map(|task| task.take_epoch_checks(clock.now, EPOCH_INTERVAL)).collect();
         if let Some(output) = &self.output {
             self.tasks.active.values_mut().for_each(|task| task.advance_changelogs(output));
         }
         self.schedule.is_committing = false;
         instance.count(|metrics| metrics.commit_total += 1);
         self.note_committed(offsets);
+        self.note_epochs(&written).await;
         Ok(())
+    }
+
+    /// A produce response has no leader epoch. Without an answer here, the stores keep an older one.
+    async fn note_epochs(&mut self, written: &[TopicPartition]) {
+        if written.is_empty() {
+            return;
+        }
+        let asked = Box::pin(epochs::current(&self.instance.cluster, written));
+        if let Some(Ok(epochs)) = self.instance.within(EPOCH_INTERVAL, asked).await {
+            self.tasks.active.values().for_each(|task| task.stores.note_epochs(&epochs));
+        }
     }
 
     fn note_committed(&mut self, offsets: CommittedOffsets) {

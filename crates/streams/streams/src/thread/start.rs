@@ -52,7 +52,7 @@ pub(super) async fn restoring(
         Start { inputs: own().map(input).collect(), times: TaskTimes::latest(metadata) }
     };
     for (id, stores) in stopped.iter() {
-        stores.check_changelogs(&start(*id).times)?;
+        stores.check_changelogs(&start(*id).times, &ends)?;
     }
     let task = |(id, stores)| {
         let start = target.active.contains(&id).then(|| start(id));

@@ -1,0 +1,71 @@
+//! Detects by leader epochs that a topic was truncated below what a local store has (KIP-320).
+//!
+//! Offsets alone do not show that: after a failback the log grows again, with other records.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client_core::{Cluster, Error, ErrorCode, TopicPartition, check};
+use wire::messages::OffsetForLeaderEpochRequest;
+use wire::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+
+/// The replica ID of a consumer.
+const CONSUMER: i32 = -1;
+
+/// A store has no record from `end` on, and the log had all of its records in leader epoch `epoch`.
+/// An epoch that is too old is safe: the store is then restored without need.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Extent {
+    pub(crate) epoch: i32,
+    pub(crate) end: i64,
+}
+
+/// Returns the leader epochs of these partitions.
+pub(crate) async fn current(
+    cluster: &Cluster,
+    partitions: &[TopicPartition],
+) -> Result<BTreeMap<TopicPartition, i32>, Error> {
+    let wanted: BTreeSet<_> = partitions.iter().collect();
+    let names: BTreeSet<_> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
+    let (names, mut epochs) = (Vec::from_iter(names), BTreeMap::new());
+    for topic in cluster.metadata(Some(&names)).await?.topics {
+        let name = topic.name.unwrap_or_default();
+        for partition in topic.partitions {
+            epochs.insert((name.clone(), partition.partition_index), partition.leader_epoch);
+        }
+    }
+    epochs.retain(|at, _| wanted.contains(at));
+    Ok(epochs)
+}
+
+/// Whether a later leader epoch begins inside the extent.
+pub(crate) async fn has_diverged(
+    cluster: &Cluster,
+    at: &TopicPartition,
+    extent: Extent,
+) -> Result<bool, Error> {
+    let end = cluster.retrying(|| end_of(cluster, at, extent.epoch)).await?;
+    // The end is negative if the log has only earlier epochs.
+    Ok((0..extent.end).contains(&end))
+}
+
+async fn end_of(cluster: &Cluster, at: &TopicPartition, leader_epoch: i32) -> Result<i64, Error> {
+    let no_leader = || Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
+    let partitions = cluster.partitions(&at.0, false).await?;
+    let led = partitions.iter().find(|it| it.partition_index == at.1 && it.leader_id >= 0);
+    let led = led.ok_or_else(no_leader)?;
+    let partitions = vec![OffsetForLeaderPartition {
+        partition: at.1,
+        current_leader_epoch: led.leader_epoch,
+        leader_epoch,
+        ..Default::default()
+    }];
+    let topics =
+        vec![OffsetForLeaderTopic { topic: at.0.clone(), partitions, ..Default::default() }];
+    let request =
+        OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics, ..Default::default() };
+    let response = cluster.broker(led.leader_id).await?.call(&request).await?;
+    let end = response.topics.first().and_then(|it| it.partitions.first()).ok_or_else(no_leader)?;
+    check(end.error_code, None).map(|()| end.end_offset)
+}
