@@ -89,6 +89,13 @@ impl Task {
         };
         let ids = place.topic_id.zip(text(&keys[1], "state"));
         let is_own = ids.is_none_or(|(id, stored)| id.to_string() == stored);
+        if !is_own {
+            tracing::warn!(
+                "the exactly-once state of {} is of another topic ID; after a restore or an \
+                 unplanned failover, records from the group's offset on may be inserted twice",
+                keys[0]
+            );
+        }
         let number = |name: &str| text(&keys[0], name)?.parse().ok();
         let done = text(&keys[0], "state") == Some("AFTER_PROCESSING");
         let range = number("first").zip(number("last")).filter(|_| is_own);

@@ -80,9 +80,11 @@ impl Object {
     }
 
     /// Takes the other name if the usual one is taken, and returns what the bucket has under its name.
-    async fn choose_name(&mut self, store: &Bucket) -> Result<Head, Failure> {
+    /// `is_whole` says that the unsent bytes are the whole object.
+    async fn choose_name(&mut self, store: &Bucket, is_whole: bool) -> Result<Head, Failure> {
         let head = store.head(&self.name).await?;
-        let is_taken = self.is_taken(&head);
+        let is_repeat = |origin: &Origin| is_whole && origin.is_stored_as(&head, &self.unsent);
+        let is_taken = self.is_taken(&head) && !self.origin.as_ref().is_some_and(is_repeat);
         let Some(other) = self.other_name.take_if(|_| is_taken) else { return Ok(head) };
         tracing::warn!(
             "{} has records of another topic, or of a former one; writing {other}",
@@ -125,7 +127,7 @@ impl Object {
             Some(upload) => upload,
             None => {
                 let was_free =
-                    self.choose_name(store).await? == Head::Missing && config.conditional;
+                    self.choose_name(store, false).await? == Head::Missing && config.conditional;
                 let id = store.begin(&self.name, &self.attributes).await?;
                 Upload { id, parts: Vec::new(), bytes: 0, was_free }
             }
@@ -185,7 +187,7 @@ impl Object {
 
     async fn put_after_check(&mut self, store: &Bucket, assigned_ms: i64) -> Result<(), Failure> {
         if self.origin.is_some() {
-            let head = self.choose_name(store).await?;
+            let head = self.choose_name(store, true).await?;
             if is_superseded(&self.name, &head, self.unsent.len() as u64, assigned_ms) {
                 return Ok(());
             }
@@ -201,7 +203,7 @@ impl Object {
         };
         // An object of the same origin is what a task wrote before it could commit its offsets. If its
         // records differ, they are in this object or in a later one.
-        let head = self.choose_name(store).await?;
+        let head = self.choose_name(store, true).await?;
         let (name, body) = (&self.name, &self.unsent);
         let mode = match head {
             Head::Found { e_tag: Some(tag), .. }

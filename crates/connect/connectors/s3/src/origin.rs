@@ -38,6 +38,14 @@ impl Origin {
         attributes.insert(METADATA, self.text.clone().into());
     }
 
+    /// Returns whether an object has exactly this body, from another copy of this partition: the one
+    /// before a restore or a failover.
+    pub(crate) fn is_stored_as(&self, head: &Head, body: &[u8]) -> bool {
+        let Head::Found { attributes, e_tag: Some(tag), .. } = head else { return false };
+        attributes.get(&METADATA).is_some_and(|it| without_id(it) == without_id(&self.text))
+            && tag.trim_matches('"') == hex::encode(Md5::digest(body))
+    }
+
     /// Returns whether an object begins with another record. One without the metadata, as other
     /// connectors write them, does if it is older than this record.
     pub(crate) fn differs_from(&self, head: &Head) -> bool {
@@ -47,4 +55,9 @@ impl Origin {
             None => modified_ms.saturating_add(TIME_PRECISION_MS) <= self.timestamp,
         }
     }
+}
+
+fn without_id(origin: &str) -> Option<(&str, &str)> {
+    let (topic, rest) = origin.split_once('/')?;
+    Some((topic, rest.split_once('/')?.1))
 }

@@ -166,6 +166,33 @@ fn a_task_that_was_replaced_does_not_shorten_the_object_of_its_successor() {
 }
 
 #[test]
+fn an_identical_object_from_before_a_restore_is_not_stored_twice() {
+    // The ETag is the MD5 of "v\n".
+    const HEAD: &str = "etag: \"e734a88a1110fa3d657454b2dd348822\"\r\ncontent-length: 2\r\n\
+                        last-modified: Mon, 01 Jan 1990 00:00:00 GMT\r\n";
+    for (value, topic, is_repeat) in [("v", "t", true), ("w", "t", false), ("v", "u", false)] {
+        for conditional in ["true", "false"] {
+            let found = format!("{HEAD}{}", OWN.replace("t//", &format!("{topic}/former/")));
+            let server = Server::new(move |request| match &request.line {
+                line if !line.contains("0000000000.bin") => accept(request),
+                line if line.starts_with("HEAD") => (200, found.clone()),
+                _ if request.headers.contains_key("if-none-match") => {
+                    error(412, "PreconditionFailed")
+                }
+                _ => accept(request),
+            });
+            server.run(async |env| {
+                let (mut task, _) =
+                    start(&env, &[BYTES, ("enable.conditional.writes", conditional)]).await;
+                task.put(&[text(0, value)]).await.unwrap();
+            });
+            let has_suffix = server.seen().iter().any(|it| it.line.contains("0000000000-"));
+            assert_eq!(has_suffix, !is_repeat, "{value} {topic} {conditional}");
+        }
+    }
+}
+
+#[test]
 fn an_object_of_another_origin_is_kept() {
     let older_than_the_record = "last-modified: Mon, 01 Jan 1990 00:00:00 GMT\r\n".to_owned();
     let other_topic =

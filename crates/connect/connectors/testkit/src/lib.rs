@@ -95,7 +95,8 @@ async fn serve(
         } else {
             format!("content-length: {length}\r\n\r\n{body}")
         };
-        let response = format!("HTTP/1.1 {status} X\r\n{place}etag: \"1\"\r\n{rest}");
+        let etag = if rest.starts_with("etag:") { "" } else { "etag: \"1\"\r\n" };
+        let response = format!("HTTP/1.1 {status} X\r\n{place}{etag}{rest}");
         if writer.write_all(response.as_bytes()).await.is_err() {
             return;
         }
