@@ -313,3 +313,19 @@ def test_kills(directory: pathlib.Path, stack: contextlib.ExitStack, settings: S
         numbers = [number for number in received() if number % keys == key]
         assert numbers == sorted(numbers), f"key {key} is out of order: {numbers}"
     print(f"{len(received()) - 3 * records} of {3 * records} records came twice, and none out of order")
+
+
+def test_a_mirror_topic_is_not_pushed(stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    start(stack, node)
+    alter = partial(ottla, "kafka-configs", "--bootstrap-server", node.bootstrap, "--alter", "--topic", "jobs")
+    queue(node, "create", "jobs")
+    produce(node.bootstrap, "jobs", [{"value": b"one"}])
+    alter("--add-config", "mirror.link=dr")
+    queue(node, "push", "set", "jobs", f"{target.url}/hooks/a", "--payload", "raw")
+    eventually("the state", lambda: status(node, "jobs", "state"), "standby")
+    assert "mirror.link=dr" in status(node, "jobs", "error")
+    assert not target.requests
+    alter("--delete-config", "mirror.link")
+    eventually("the requests", lambda: [request.body for request in target.requests], [b"one"])
+    alter("--add-config", "mirror.link=dr")
+    eventually("the group has members", lambda: bool(show(node, "jobs")["consumers"]), False, seconds=20)

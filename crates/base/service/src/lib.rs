@@ -5,14 +5,18 @@
 
 mod access;
 mod audit;
+mod cluster_instance;
 mod contract;
+mod holds;
 mod hosting;
 mod running;
 mod tenant_instances;
 mod users;
 
 pub use access::{Access, BEARER, own_client, requires_certificate};
+pub use cluster_instance::{ClusterInstance, ClusterService};
 pub use contract::{Host, Service, start_error};
+pub use holds::{Hold, Holds, Permit};
 pub use hosting::Services;
 pub use running::Running;
 pub use tenant_instances::{TenantInstances, TenantService};

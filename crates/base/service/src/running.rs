@@ -7,6 +7,7 @@ use client_core::BoxFuture;
 use env::{Env, ListenOptions, Task};
 use node::http_address::resolve_any;
 use node::{StartError, settings};
+use tokio::sync::oneshot;
 use web::{Guard, Handler, Limits, Options};
 
 use crate::Host;
@@ -94,6 +95,24 @@ impl Running {
         self.on_stop.push(Box::new(|| Box::pin(finish())));
     }
 
+    /// Spawns a task that is not aborted, but told to finish when this is stopped or dropped.
+    /// [`stop`](Self::stop) waits for it.
+    pub fn until_stop<F>(
+        &mut self,
+        env: &Env,
+        name: &'static str,
+        run: impl FnOnce(oneshot::Receiver<()>) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let (stop, stopped) = oneshot::channel();
+        let task = env.spawn(name, Box::pin(run(stopped)));
+        self.on_stop(|| async move {
+            drop(stop);
+            _ = task.await;
+        });
+    }
+
     /// Closes the listeners, then lets the service finish its work.
     pub async fn stop(mut self) {
         let on_stop = std::mem::take(&mut self.on_stop);
@@ -126,7 +145,7 @@ impl Running {
         let options = options(address);
         let handler = Audited { audit: self.audit.clone(), handler: Arc::clone(handler) };
         let (serving, handler) = (env.clone(), Arc::new(handler));
-        let (told, listening) = tokio::sync::oneshot::channel();
+        let (told, listening) = oneshot::channel();
         // It has to listen on the thread that serves.
         self.tasks.push(env.spawn("http", async move {
             let listener = match port.listen() {

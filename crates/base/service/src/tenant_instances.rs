@@ -1,7 +1,8 @@
 //! Runs one more instance of a service for each tenant that uses it.
 //!
 //! An instance starts with the tenant's first request. Once it has created its internal topic, it
-//! runs on every node, and again after a restart, for as long as the tenant is active.
+//! runs on every node, and again after a restart, for as long as the tenant is active and that topic is
+//! not held.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,12 +13,14 @@ use metadata::{Image, TenantState};
 use node::BrokerView;
 use parking_lot::Mutex;
 
-use crate::Running;
+use crate::{Holds, Host, Permit, Running};
 
 /// An instance without an internal topic is dropped after this time without a request.
 const IDLE_MAX: Duration = Duration::from_mins(10);
 /// While there are instances, how often they are checked without a change of the metadata.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The same after a check has found an instance starting or stopping.
+const BUSY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A service that can run for a tenant.
 pub trait TenantService: Send + Sync + 'static {
@@ -54,6 +57,7 @@ struct Entry<S: TenantService> {
     instance: S::Instance,
     settings: S::Settings,
     last_used: Instant,
+    _permit: Permit,
 }
 
 /// Locked while its instance starts or stops, so that a tenant never has two.
@@ -63,15 +67,17 @@ pub struct TenantInstances<S: TenantService> {
     env: Env,
     view: BrokerView,
     service: S,
+    holds: Holds,
     /// `None` once the node stops.
     slots: Mutex<Option<BTreeMap<String, Slot<S>>>>,
 }
 
 impl<S: TenantService> TenantInstances<S> {
     /// Follows the cluster's tenants until `running` stops.
-    pub fn start(env: &Env, view: &BrokerView, service: S, running: &mut Running) -> Arc<Self> {
+    pub fn start(env: &Env, host: Host<'_>, service: S, running: &mut Running) -> Arc<Self> {
         let slots = Mutex::new(Some(BTreeMap::new()));
-        let instances = Arc::new(Self { env: env.clone(), view: view.clone(), service, slots });
+        let (view, holds) = (host.view.clone(), Holds::new(host));
+        let instances = Arc::new(Self { env: env.clone(), view, service, holds, slots });
         let stopped = Arc::clone(&instances);
         running.also(env.spawn("tenant services", Arc::clone(&instances).follow()));
         running.on_stop(move || stopped.stop());
@@ -134,14 +140,17 @@ impl<S: TenantService> TenantInstances<S> {
         let is_wanted = image.tenants.get(tenant).is_some_and(|it| it.is_active())
             && (is_requested || has_topic || slot.as_ref().is_some_and(is_recent));
         let settings = S::settings(&image, tenant);
-        if let Some(entry) = slot.take_if(|entry| !is_wanted || entry.settings != settings) {
+        let admitted = self.holds.admit(&system_topics::for_tenant(S::TOPIC, tenant));
+        let may_run = is_wanted && admitted.is_ok();
+        if let Some(entry) = slot.take_if(|entry| !may_run || entry.settings != settings) {
             self.service.stop(entry.instance).await;
         }
-        match slot {
-            Some(entry) if is_requested => entry.last_used = now,
-            None if is_wanted => {
+        match (slot.as_mut(), admitted) {
+            (_, Err(hold)) if is_requested => return Err(hold.message(S::TITLE)),
+            (Some(entry), _) if is_requested => entry.last_used = now,
+            (None, Ok(permit)) if is_wanted => {
                 let instance = self.service.create(tenant, &settings).await?;
-                *slot = Some(Entry { instance, settings, last_used: now });
+                *slot = Some(Entry { instance, settings, last_used: now, _permit: permit });
             }
             _ => {}
         }
@@ -169,18 +178,26 @@ impl<S: TenantService> TenantInstances<S> {
             }
             drop(image);
             let has_instances = !due.is_empty();
-            due.into_iter().for_each(|tenant| self.check(tenant));
+            let mut interval = CHECK_INTERVAL;
+            for tenant in due {
+                if !self.check(tenant) {
+                    interval = BUSY_INTERVAL;
+                }
+            }
             tokio::select! {
                 biased;
                 changed = changes.changed() => if changed.is_err() { return },
-                () = self.env.sleep(CHECK_INTERVAL), if has_instances => {}
+                () = self.env.sleep(interval), if has_instances => {}
             }
         }
     }
 
-    /// Settles a tenant in the background, so that a slow one delays no other.
-    fn check(self: &Arc<Self>, tenant: String) {
-        let Some(Ok(mut slot)) = self.slot(&tenant).map(|it| it.try_lock_owned()) else { return };
+    /// Settles a tenant in the background, so that a slow one delays no other. Returns false if its
+    /// instance is busy.
+    fn check(self: &Arc<Self>, tenant: String) -> bool {
+        let Some(Ok(mut slot)) = self.slot(&tenant).map(|it| it.try_lock_owned()) else {
+            return false;
+        };
         let own = Arc::clone(self);
         drop(self.env.spawn("tenant service", async move {
             let settled = own.settle(&tenant, &mut slot, false).await;
@@ -192,5 +209,6 @@ impl<S: TenantService> TenantInstances<S> {
                 tracing::error!("cannot start {} of tenant {tenant}: {error}", S::TITLE);
             }
         }));
+        true
     }
 }

@@ -8,7 +8,9 @@ use config::ServerConfig;
 use env::{Env, ListenOptions};
 use node::StartError;
 use node::http_address::resolve_any;
-use service::{Access, Host, Running, Service, own_client, start_error};
+use service::{
+    Access, ClusterInstance, ClusterService, Host, Running, Service, own_client, start_error,
+};
 
 const CLIENT_ID: &str = "ottla-amqp";
 const LISTENERS: &str = "amqp.listeners";
@@ -97,15 +99,43 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             listening.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
         listeners.push((url, listener, tls));
     }
-    let server = Server::start(&Cluster::new(&own, system), access, server_config);
+    let system = Cluster::new(&own, system);
+    let standby = Server::standby(&system, access.clone(), server_config.clone());
+    let (instance, topic) = (ClusterInstance::default(), system_topics::AMQP_CATALOG.to_owned());
+    instance.run(host, (Amqp { system, access, config: server_config }, topic), running).await?;
+    let current = move || {
+        instance.current().unwrap_or_else(|reason| {
+            standby.hold(&reason);
+            standby.clone()
+        })
+    };
     for (url, listener, tls) in listeners {
         running.urls.push(url);
-        running.also(own.spawn("amqp", server.clone().serve(listener, tls)));
+        running.also(own.spawn("amqp", Server::serve(own.clone(), listener, tls, current.clone())));
     }
-    let reported = server.clone();
-    view.add_metrics(move |text| reported.write_metrics(text));
-    running.on_stop(move || async move {
-        _ = own.spawn("amqp stop", server.stop()).await;
-    });
+    view.add_metrics(move |text| current().write_metrics(text));
     Ok(())
+}
+
+struct Amqp {
+    system: Cluster,
+    access: amqp_server::Access,
+    config: Config,
+}
+
+impl ClusterService for Amqp {
+    type Instance = Server;
+
+    async fn start(&self, running: &mut Running) -> Result<Server, String> {
+        let server = Server::start(&self.system, self.access.clone(), self.config.clone());
+        let (env, stopped) = (self.system.env().clone(), server.clone());
+        running.on_stop(move || async move {
+            _ = env.spawn("amqp stop", stopped.stop()).await;
+        });
+        Ok(server)
+    }
+
+    async fn hold(&self, server: &Server, reason: &str) {
+        server.hold(reason);
+    }
 }

@@ -3,18 +3,19 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{ClientConfig, Cluster};
-use config::ServerConfig;
-use connect::{Api, Attached, Caller, Catalogue, Herder, Mode, Worker, WorkerSettings};
+use connect::{Api, Attached, Caller, Catalogue, Herder, Mode, Tenancy, Worker, WorkerSettings};
 use connector_exec::Programs;
-use env::Env;
+use env::{Backoff, Env};
 use node::StartError;
-use node::schema_checks::{own_connector, own_credentials};
+use node::schema_checks::own_credentials;
 use schema_client::SchemaRegistry;
-use service::{Access, Host, Running, Service, TenantInstances, start_error};
+use service::{
+    Access, ClusterInstance, ClusterService, Host, Running, Service, TenantInstances, start_error,
+};
 use tokio::sync::OnceCell;
 use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
@@ -23,6 +24,7 @@ use crate::services::connect_loggers::ConnectLoggers;
 use crate::services::connect_tenants::ConnectTenants;
 use crate::services::connect_users::{Tenants, is_signed, with_login};
 use crate::services::connect_worker::catalogue;
+use crate::services::rest_proxy::schemas_here;
 
 const LISTENERS: &str = "connect.listeners";
 const CLIENT_ID: &str = "connect";
@@ -52,15 +54,26 @@ pub(crate) const SERVICE: Service = Service {
     start: |host, running| Box::pin(start(host, running)),
 };
 
-/// How other workers call those of this node; known once it listens.
-pub(crate) type WorkerId = Arc<OnceLock<String>>;
+/// What all workers of a node have in common.
+#[derive(Clone)]
+pub(crate) struct NodeSettings {
+    env: Env,
+    /// How other workers call those of this node.
+    id: String,
+    /// The settings of the node's own worker.
+    pub(crate) values: BTreeMap<String, String>,
+    client: ClientConfig,
+    /// The node's own registry, with the node's login.
+    schema_registry: Option<SchemaRegistry>,
+}
+
 /// Makes the plugins of a worker for the thread that it runs on.
 pub(crate) type Plugins = Arc<dyn Fn(&Env) -> Catalogue + Send + Sync>;
 
 /// The worker of a node, or of one of its tenants.
 pub(crate) struct Beside {
     env: Env,
-    id: WorkerId,
+    id: String,
     settings: WorkerSettings,
     loggers: Option<Arc<ConnectLoggers>>,
     /// The topic that exists once there has been a connector.
@@ -97,17 +110,17 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
         Access::Open(client) => (client, None),
         Access::Users { own, users, logins } => (own, Some((users, logins))),
     };
-    let (id, schema_registry) = (WorkerId::default(), schemas_here(config, schemas));
-    let adapt =
-        |settings: &mut WorkerSettings| settings.schema_registry.clone_from(&schema_registry);
+    // The node's registry knows the node's own user.
+    let schema_registry = (!schemas.addresses.is_empty()).then(|| SchemaRegistry {
+        credentials: own_credentials(config),
+        ..schemas_here(config, schemas)
+    });
     let programs = Programs::for_worker(env, &values).await;
     let plugins: Plugins = Arc::new(move |env| catalogue(env, &programs));
-    let loggers = Some(ConnectLoggers::new(loggers));
-    let beside = Beside::new(env, (&id, &client), (values.clone(), adapt), plugins, loggers).await;
-    let beside = beside.map_err(start_error)?;
-    let mut running = Running::in_node(host);
-    let served: Arc<dyn Handler> = Arc::new(Served(Arc::clone(&beside)));
-    let served = Attached::to(env, served, &beside.settings.attached);
+    let settings = WorkerSettings::new(values.clone()).map_err(start_error)?;
+    let topic = config_topic(&settings).map_err(start_error)?.to_owned();
+    let (mut running, worker) = (Running::in_node(host), ClusterInstance::default());
+    let served = Attached::to(env, Arc::new(Served(worker.clone())), &settings.attached);
     let routed = Tenants::default();
     let handler = match users.clone() {
         None => served,
@@ -115,32 +128,52 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     };
     running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await?;
     let port = running.addresses.first().map(SocketAddr::port).unwrap_or_default();
-    _ = id.set(advertised(&values, listeners, port));
-    running.also(env.spawn("connect", look(Arc::clone(&beside))));
-    // Stopping the connectors commits their offsets.
-    running.on_stop(|| async move {
-        if let Some(Some(active)) = beside.active.get() {
-            active.herder.shut_down().await;
-        }
-    });
+    let id = advertised(&values, listeners, port);
+    let node = NodeSettings { env: env.clone(), id, values, client, schema_registry };
+    let own = OwnWorker { node: node.clone(), plugins, loggers: ConnectLoggers::new(loggers) };
+    worker.run(host, (own, topic), &mut running).await?;
     if users.is_some() {
-        let service =
-            ConnectTenants { env: env.clone(), id, of_node: values, client, schema_registry };
-        _ = routed.set(TenantInstances::start(env, host.view, service, &mut running));
+        _ = routed.set(TenantInstances::start(env, host, ConnectTenants(node), &mut running));
     }
     *started = running;
     Ok(())
 }
 
-/// The registry of this node, which knows the node's own user.
-fn schemas_here(config: &ServerConfig, schemas: &Running) -> Option<SchemaRegistry> {
-    let (address, url) = schemas.addresses.first().zip(schemas.urls.first())?;
-    Some(SchemaRegistry {
-        host: "127.0.0.1".to_owned(),
-        port: address.port(),
-        tls: url.starts_with("https").then(|| own_connector(config, true)),
-        credentials: own_credentials(config),
-    })
+fn config_topic(settings: &WorkerSettings) -> Result<&str, &'static str> {
+    match &settings.mode {
+        Mode::Distributed(group) => Ok(&group.configs.name),
+        Mode::Standalone { .. } => Err("connect.group.id is empty"),
+    }
+}
+
+/// Starts the node's own worker.
+struct OwnWorker {
+    node: NodeSettings,
+    plugins: Plugins,
+    loggers: Arc<ConnectLoggers>,
+}
+
+impl ClusterService for OwnWorker {
+    type Instance = Arc<Beside>;
+
+    async fn start(&self, running: &mut Running) -> Result<Arc<Beside>, String> {
+        let (plugins, loggers) = (Arc::clone(&self.plugins), Some(Arc::clone(&self.loggers)));
+        let beside =
+            Beside::new(&self.node, self.node.values.clone(), None, plugins, loggers).await?;
+        running.also(self.node.env.spawn("connect", look(Arc::clone(&beside))));
+        let stopped = Arc::clone(&beside);
+        // Stopping the connectors commits their offsets.
+        running.on_stop(|| async move {
+            if let Some(Some(active)) = stopped.active.get() {
+                active.herder.shut_down().await;
+            }
+        });
+        Ok(beside)
+    }
+
+    async fn hold(&self, worker: &Arc<Beside>, _: &str) {
+        worker.leave().await;
+    }
 }
 
 /// The address at which other workers and people know this one.
@@ -154,42 +187,44 @@ fn advertised(settings: &BTreeMap<String, String>, listeners: &[String], port: u
 
 /// Starts the worker once there are connectors: those of before, or another node's.
 async fn look(beside: Arc<Beside>) {
+    let mut backoff = Backoff::new(Duration::from_millis(500), POLL_INTERVAL);
     while beside.active.get().is_none() {
+        let mut pause = POLL_INTERVAL;
         if beside.has_connectors().await
             && let Err(error) = beside.active().await
         {
             tracing::error!("Kafka Connect failed to start: {error}");
+            pause = backoff.next(beside.env.random());
         }
-        beside.env.sleep(POLL_INTERVAL).await;
+        beside.env.sleep(pause).await;
     }
 }
 
 impl Beside {
-    /// Starts no thread and sends no request. `adapt` completes the settings that `values` give.
+    /// Starts no thread and sends no request.
     pub(crate) async fn new(
-        env: &Env,
-        (id, client): (&WorkerId, &ClientConfig),
-        (values, adapt): (BTreeMap<String, String>, impl Fn(&mut WorkerSettings)),
+        node: &NodeSettings,
+        values: BTreeMap<String, String>,
+        tenancy: Option<Tenancy>,
         plugins: Plugins,
         loggers: Option<Arc<ConnectLoggers>>,
     ) -> Result<Arc<Self>, String> {
+        let NodeSettings { env, id, client, schema_registry, .. } = node;
         let settings = |values| {
             let mut read = WorkerSettings::new(values).map_err(|error| error.to_string())?;
             read.way_to_brokers = Some(client.clone());
-            adapt(&mut read);
+            read.schema_registry.clone_from(schema_registry);
+            read.tenancy.clone_from(&tenancy);
             Ok::<_, String>(read)
         };
         let mut alone = values.clone();
         alone.remove("group.id");
         let (alone, settings) = (settings(alone)?, settings(values)?);
-        let Mode::Distributed(group) = &settings.mode else {
-            return Err("connect.group.id is empty".to_owned());
-        };
-        let topic = Str::copy_from(&group.configs.name);
+        let topic = Str::copy_from(config_topic(&settings)?);
         let idle = start_herder(env, (String::new(), alone), &plugins, loggers.clone()).await?;
         Ok(Arc::new(Beside {
             env: env.clone(),
-            id: Arc::clone(id),
+            id: id.clone(),
             settings,
             loggers,
             topic,
@@ -205,10 +240,22 @@ impl Beside {
         found.is_ok_and(|found| found.topics.iter().any(|topic| topic.error_code == 0))
     }
 
-    pub(crate) async fn active(&self) -> Result<&Active, String> {
+    pub(crate) async fn active(self: &Arc<Self>) -> Result<&Active, String> {
+        if !self.active.initialized() {
+            // In a task, since a cancelled request would leave a worker that nothing can stop.
+            let started = self.env.spawn("connect", Arc::clone(self).activate()).await;
+            started.map_err(|error| error.to_string())??;
+        }
+        self.active
+            .get()
+            .and_then(Option::as_ref)
+            .ok_or_else(|| "the worker has stopped".to_owned())
+    }
+
+    async fn activate(self: Arc<Self>) -> Result<(), String> {
         let start = async || {
             let env = self.env.separate("connect").map_err(|error| error.to_string())?;
-            let settings = (self.id.get().cloned().unwrap_or_default(), self.settings.clone());
+            let settings = (self.id.clone(), self.settings.clone());
             let (own, plugins, loggers) =
                 (env.clone(), Arc::clone(&self.plugins), self.loggers.clone());
             // It is built on its own thread, whose timers and sockets it uses.
@@ -218,8 +265,7 @@ impl Beside {
             let api = Api::new(&herder);
             Ok::<_, String>(Some(Active { env, herder, api }))
         };
-        let active = self.active.get_or_try_init(start).await?;
-        active.as_ref().ok_or_else(|| "the worker has stopped".to_owned())
+        self.active.get_or_try_init(start).await.map(drop)
     }
 
     /// Stops the worker for good, while the node goes on.
@@ -230,7 +276,11 @@ impl Beside {
     }
 
     /// Answers requests: those that need no connector at once, all others on the worker's thread.
-    pub(crate) async fn answer(&self, request: Request, caller: Option<Caller>) -> Response {
+    pub(crate) async fn answer(
+        self: &Arc<Self>,
+        request: Request,
+        caller: Option<Caller>,
+    ) -> Response {
         let reads = request.method == Method::GET || request.method == Method::HEAD;
         // A request that only a worker can sign starts nothing: it may come from anybody.
         let may_be_idle = reads || is_signed(&request.method, &request.path);
@@ -277,11 +327,16 @@ async fn start_herder(
 }
 
 /// The node's own worker.
-struct Served(Arc<Beside>);
+struct Served(ClusterInstance<Arc<Beside>>);
 
 impl Handler for Served {
     fn answer(&self, request: Request) -> Answering {
-        let beside = Arc::clone(&self.0);
-        Box::pin(async move { beside.answer(request, None).await })
+        let worker = self.0.clone();
+        Box::pin(async move {
+            match worker.get().await {
+                Ok(worker) => worker.answer(request, None).await,
+                Err(reason) => Response::error(503, &reason),
+            }
+        })
     }
 }

@@ -1,18 +1,15 @@
 //! The Kafka Connect workers of a node's tenants.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client_core::ClientConfig;
 use config::tenant::{CONNECTOR_HOSTS, CONNECTOR_TASKS, setting_name};
-use connect::{Catalogue, Tenancy, WorkerSettings};
+use connect::{Catalogue, Tenancy};
 use env::{AllowedHosts, Env};
 use metadata::{Image, ResourceType};
-use schema_client::SchemaRegistry;
 use service::TenantService;
 use system_topics::for_tenant;
 
-use crate::services::connect_beside::{Beside, WorkerId};
+use crate::services::connect_beside::{Beside, NodeSettings};
 
 /// The settings of the node's worker that those of tenants have too. Others may name secrets.
 const INHERITED: &[&str] = &[
@@ -28,15 +25,7 @@ const INHERITED: &[&str] = &[
     "task.shutdown.graceful.timeout.ms",
 ];
 
-pub(crate) struct ConnectTenants {
-    pub(crate) env: Env,
-    pub(crate) id: WorkerId,
-    /// The settings of the node's worker.
-    pub(crate) of_node: BTreeMap<String, String>,
-    pub(crate) client: ClientConfig,
-    /// The node's own registry, with the node's login.
-    pub(crate) schema_registry: Option<SchemaRegistry>,
-}
+pub(crate) struct ConnectTenants(pub(crate) NodeSettings);
 
 /// What the operator allows a tenant's connectors.
 #[derive(PartialEq)]
@@ -74,7 +63,7 @@ impl TenantService for ConnectTenants {
             tracing::error!("{} allows no host: {error}", setting_name(tenant, CONNECTOR_HOSTS));
             AllowedHosts::default()
         });
-        let mut values = self.of_node.clone();
+        let mut values = self.0.values.clone();
         values.retain(|name, _| INHERITED.contains(&name.as_str()));
         let own = [
             ("group.id", for_tenant("_connect", tenant)),
@@ -85,17 +74,14 @@ impl TenantService for ConnectTenants {
             ("status.storage.partitions", "1".to_owned()),
         ];
         values.extend(own.map(|(name, value)| (name.to_owned(), value)));
-        let adapt = |settings: &mut WorkerSettings| {
-            settings.schema_registry.clone_from(&self.schema_registry);
-            settings.tenancy = Some(Tenancy {
-                name: tenant.to_owned(),
-                tasks_max: limits.tasks_max,
-                is_open: connectors::is_open_to_tenants,
-                check_setting: connectors::check_tenant_setting,
-            });
+        let tenancy = Tenancy {
+            name: tenant.to_owned(),
+            tasks_max: limits.tasks_max,
+            is_open: connectors::is_open_to_tenants,
+            check_setting: connectors::check_tenant_setting,
         };
         let plugins = Arc::new(move |env: &Env| catalogue(env, &hosts));
-        Beside::new(&self.env, (&self.id, &self.client), (values, adapt), plugins, None).await
+        Beside::new(&self.0, values, Some(tenancy), plugins, None).await
     }
 
     async fn resume(&self, worker: &Arc<Beside>) -> Result<(), String> {

@@ -10,7 +10,7 @@ use metadata::Image;
 use node::{BrokerView, StartError};
 use push::Scheduler;
 use security::{Principal, Resource};
-use service::{Host, Running, Service, own_client};
+use service::{Holds, Host, Running, Service, own_client};
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::PUSH,
@@ -25,6 +25,7 @@ struct Broker {
     config: ServerConfig,
     addresses: Vec<(String, SocketAddr)>,
     view: BrokerView,
+    holds: Holds,
 }
 
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
@@ -34,17 +35,20 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         config: config.clone(),
         addresses: addresses.to_vec(),
         view: view.clone(),
+        holds: Holds::new(host),
     };
     let scheduler = Arc::new(Scheduler::new(env, Box::new(broker)));
-    let [measured, reported, scheduling] = [(); 3].map(|()| Arc::clone(&scheduler));
+    let [measured, reported] = [(); 2].map(|()| Arc::clone(&scheduler));
     view.add_metrics(move |text| measured.write_metrics(text));
     view.add_report(wire::extension::report::PUSH, move |group| reported.report(group));
     let changes = view.changes.clone();
-    let task = env.spawn("push subscriptions", async move { scheduling.run(changes).await });
-    // Open requests finish while the broker still takes their acknowledgements.
-    running.on_stop(|| async move {
-        task.abort();
-        _ = task.await;
+    running.until_stop(env, "push subscriptions", |stop| async move {
+        tokio::select! {
+            biased;
+            _ = stop => {}
+            () = scheduler.run(changes) => {}
+        }
+        // Open requests finish while the broker still takes their acknowledgements.
         scheduler.stop().await;
     });
     Ok(())
@@ -57,6 +61,10 @@ impl push::Host for Broker {
 
     fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool {
         self.view.allows_read(principal, host, resource)
+    }
+
+    fn admit(&self, topic: &str) -> Result<push::Permit, String> {
+        Ok(Box::new(self.holds.admit(topic).map_err(|hold| hold.to_string())?))
     }
 
     fn connect(&self) -> BoxFuture<'_, Result<Cluster, String>> {

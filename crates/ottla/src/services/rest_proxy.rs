@@ -165,5 +165,7 @@ pub(crate) fn schemas_here(config: &ServerConfig, schemas: &Running) -> SchemaRe
     let port = schemas.addresses.first().map_or(SCHEMAS, SocketAddr::port);
     let is_tls = schemas.urls.first().is_some_and(|url| url.starts_with("https"));
     let tls = is_tls.then(|| own_connector(config, true));
-    SchemaRegistry { host: "127.0.0.1".to_owned(), port, tls, credentials: None }
+    let bound = schemas.addresses.first().map(SocketAddr::ip).filter(|ip| !ip.is_unspecified());
+    let host = bound.map_or_else(|| "127.0.0.1".to_owned(), |ip| ip.to_string());
+    SchemaRegistry { host, port, tls, credentials: None }
 }

@@ -1,15 +1,15 @@
 //! The registry of schemas: beside a broker, or by itself as `ottla registry`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use clap::Args;
 use client_core::{Cluster, Users};
 use config::{RegistryConfig, StaticConfig};
 use env::Env;
-use node::StartError;
-use node::settings;
+use node::{BrokerView, StartError, settings};
 use registry::{Registry, Settings};
-use service::{Access, Host, LoggedIn, REALM, Running, Service, start_error};
+use service::{Access, Hold, Host, LoggedIn, REALM, Running, Service, start_error};
 use web::Handler;
 
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};
@@ -151,6 +151,29 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let mut running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
+    running.also(own.spawn("schemas", reload_tenants(host.view.clone(), registry)));
     *started = running;
     Ok(())
+}
+
+/// Reloads a tenant's registry when a hold on its topic begins or ends. During a hold, a new leader
+/// epoch may stand for a truncation.
+async fn reload_tenants(mut view: BrokerView, registry: Registry) {
+    let mut known = BTreeMap::new();
+    while let Some(image) = view.image() {
+        for tenant in image.tenants.iter() {
+            let name = system_topics::for_tenant(system_topics::SCHEMAS, &tenant.name);
+            let held =
+                Hold::of(&image, &name).zip(image.topics.by_name(&name)).map(|(hold, topic)| {
+                    (hold, topic.id, topic.partition(0).map(|it| it.leader_epoch))
+                });
+            if known.insert(name, held.clone()).flatten() != held {
+                registry.reload_tenant(&tenant.name);
+            }
+        }
+        drop(image);
+        if view.changes.changed().await.is_err() {
+            return;
+        }
+    }
 }

@@ -12,7 +12,10 @@ use node::StartError;
 use node::http_address::{any_address, resolve_any};
 use node::schema_checks::{own_connector, own_credentials};
 use schema_client::Client;
-use service::{Access, Host, REALM, Running, Service, start_error};
+use service::{
+    Access, ClusterInstance, ClusterService, Host, REALM, Running, Service, TenantInstances,
+    start_error,
+};
 use sql_server::{Config, Endpoint, MakeRegistry, Options, SqlServer};
 use web::Handler;
 use web::client::Target;
@@ -20,7 +23,7 @@ use web::client::Target;
 use crate::launch::start::read;
 use crate::services::rest_proxy::{is_here, schemas_here};
 use crate::services::sql_authors::is_denied;
-use crate::services::sql_tenants::{self, SqlTenants};
+use crate::services::sql_tenants::{self, SqlTenants, Tenants};
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};
 
 const CLIENT_ID: &str = "ksql";
@@ -119,6 +122,7 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
                 host_name,
             };
             address = listen.start(&env, &server, &mut running).await?;
+            listen_postgres(&env, &server, &mut running).await?;
         }
         attach(&env, server, address, &mut running);
         Ok(running)
@@ -253,7 +257,6 @@ impl Listen<'_> {
         running
             .listen_at(env, (self.setting, self.listeners), (&hosts, self.origins), &handler)
             .await?;
-        listen_postgres(env, server, running).await?;
         let Some(bound) = running.addresses.first().filter(|_| advertised.is_none()) else {
             return Ok(advertised);
         };
@@ -290,6 +293,28 @@ fn attach(env: &Env, server: SqlServer, address: Option<(String, u16)>, running:
     running.on_stop(move || server.stop());
 }
 
+/// Starts the cluster's own server behind the node's listeners.
+struct OwnServer {
+    env: Env,
+    of_node: SqlServer,
+    options: Options,
+    address: Option<(String, u16)>,
+}
+
+impl ClusterService for OwnServer {
+    type Instance = SqlServer;
+
+    async fn start(&self, running: &mut Running) -> Result<SqlServer, String> {
+        let server = self.of_node.for_cluster(self.options.clone()).map_err(|it| it.to_string())?;
+        attach(&self.env, server.clone(), self.address.clone(), running);
+        Ok(server)
+    }
+
+    async fn hold(&self, server: &SqlServer, reason: &str) {
+        server.close_sessions(reason);
+    }
+}
+
 /// Starts the server of a node, on a thread of its own with low priority.
 async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
     let Host { env, config: node, listeners, .. } = host;
@@ -320,7 +345,6 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let beside_logs =
         node.log_manager.dirs().first().map(|dir| format!("{}-sql", dir.trim_end_matches('/')));
     let defaults = || beside_logs.map(PathBuf::from).into_iter().chain([temporary_dir()]).collect();
-    let advertised = config.advertised_listener().map(str::to_owned);
     let options = Options {
         is_denied: is_denied(&own, host, &client).filter(|_| logins.is_some()),
         client,
@@ -335,21 +359,40 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         state_dirs: config.state_dir().map_or_else(defaults, |dir| vec![dir]),
         config,
     };
+    serve_in_node(host, &own, options, running).await
+}
+
+/// Listens, and runs the servers of the cluster and of its tenants on `env`.
+async fn serve_in_node(
+    host: Host<'_>,
+    env: &Env,
+    options: Options,
+    running: &mut Running,
+) -> Result<(), StartError> {
+    let Host { config: node, listeners, .. } = host;
     let of_tenants = options.logins.is_some().then(|| options_of_tenants(host, &options));
-    let server = SqlServer::hosting_tenants(&own, options, registry_here(node, schemas));
-    let server = server.map_err(start_error)?;
+    let (instance, tenants) = (ClusterInstance::default(), Tenants::default());
+    let router = sql_tenants::router(instance.clone(), Arc::clone(&tenants));
+    let registry = registry_here(node, host.needed(&system_topics::REGISTRY));
+    let server = SqlServer::routing(env, options.clone(), registry, router).map_err(start_error)?;
+    let advertised = options.config.advertised_listener().map(str::to_owned);
     let of_brokers =
         node.listeners.advertised.iter().find(|it| it.listener == node.listeners.inter_broker);
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
-    let address = listen.start(&own, &server, running).await?;
-    attach(&own, server.clone(), address.clone(), running);
+    let mut listening = Running::in_node(host);
+    let address = listen.start(env, &server, &mut listening).await?;
+    *running = listening;
+    let topic = options.config.command_topic();
+    let own =
+        OwnServer { env: env.clone(), of_node: server.clone(), options, address: address.clone() };
+    instance.run(host, (own, topic), running).await?;
     if let Some(options) = of_tenants.transpose()? {
-        let credentials = own_credentials(node);
-        SqlTenants { env: own, of_node: server, options, credentials, address }
-            .start(host.view, running);
+        let (of_node, credentials) = (server.clone(), own_credentials(node));
+        let service = SqlTenants { env: env.clone(), of_node, options, credentials, address };
+        _ = tenants.set(Arc::downgrade(&TenantInstances::start(env, host, service, running)));
     }
-    Ok(())
+    listen_postgres(env, &server, running).await
 }
 
 /// The Kafka Connect of this node, if it runs.

@@ -1,14 +1,13 @@
 //! The SQL servers of a node's tenants.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 use client_core::impersonating;
 use env::{Env, Task};
 use metadata::Image;
-use node::BrokerView;
-use service::{Running, TenantInstances, TenantService};
-use sql_server::{Config, MakeRegistry, Options, SqlServer, TenantNames};
+use service::{ClusterInstance, TenantInstances, TenantService};
+use sql_server::{Config, MakeRegistry, Options, Router, SqlServer, TenantNames};
 use web::Authorization;
 
 /// The beginnings of the node's settings that the servers of tenants have too: limits and tuning.
@@ -52,21 +51,23 @@ pub(crate) struct SqlTenants {
     pub(crate) address: Option<(String, u16)>,
 }
 
-impl SqlTenants {
-    /// Lets the node's server hand the users of tenants to their own.
-    pub(crate) fn start(self, view: &BrokerView, running: &mut Running) {
-        let (env, of_node) = (self.env.clone(), self.of_node.clone());
-        let instances = TenantInstances::start(&env, view, self, running);
-        let instances = Arc::downgrade(&instances);
-        of_node.route_tenants(Arc::new(move |tenant| {
-            let instances = instances.upgrade();
-            Box::pin(async move {
-                let instances = instances.ok_or("The server is shutting down")?;
-                Ok(instances.get(&tenant).await?.0.clone())
-            })
-        }));
-    }
+/// The servers of tenants. They are there once the node listens.
+pub(crate) type Tenants = Arc<OnceLock<Weak<TenantInstances<SqlTenants>>>>;
 
+/// Hands each user to the server of its tenant, or to the cluster's own.
+pub(crate) fn router(own: ClusterInstance<SqlServer>, tenants: Tenants) -> Router {
+    Arc::new(move |tenant| {
+        let (own, tenants) = (own.clone(), tenants.get().map(Weak::upgrade));
+        Box::pin(async move {
+            let Some(tenant) = tenant else { return own.get().await };
+            let tenants = tenants.ok_or("The server is starting")?;
+            let tenants = tenants.ok_or("The server is shutting down")?;
+            Ok(tenants.get(&tenant).await?.0.clone())
+        })
+    })
+}
+
+impl SqlTenants {
     fn state_dirs(&self, tenant: &str) -> Vec<PathBuf> {
         self.options.state_dirs.iter().map(|dir| dir.join(format!("tenant-{tenant}"))).collect()
     }

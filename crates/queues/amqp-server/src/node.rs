@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use amqp_core::queue::Budget;
 use amqp_core::topology::{Home, Incarnation, Queue, Route};
-use amqp_core::{Message, Schedule};
+use amqp_core::{Code, Exception, Message, Schedule};
 use client_core::Cluster;
 use env::{Env, Instant};
 use parking_lot::Mutex;
@@ -41,6 +41,8 @@ pub(crate) struct Node {
     pub(crate) transits: Transits,
     /// Bounded by the budget and the record locks, which its messages hold on to.
     pub(crate) dead_letters: mpsc::UnboundedSender<DeadLetter>,
+    /// Why the server is on standby, if it is.
+    pub(crate) standby: Mutex<Option<String>>,
     /// Lock it before the catalog, never after.
     locals: Mutex<BTreeMap<Uuid, Local>>,
     name_locks: [tokio::sync::Mutex<()>; NAME_LOCKS],
@@ -65,6 +67,7 @@ impl Node {
             cleanup: PendingCleanup::default(),
             transits: Transits::default(),
             dead_letters,
+            standby: Mutex::default(),
             locals: Mutex::default(),
             name_locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
             last_id: AtomicU64::new(0),
@@ -72,6 +75,11 @@ impl Node {
             config,
             env,
         }
+    }
+
+    /// Fails on standby, where the topology belongs to another cluster or to a restore.
+    pub(crate) fn check_active(&self) -> Result<(), Exception> {
+        self.standby.lock().as_ref().map_or(Ok(()), |it| Err(Code::ConnectionForced.because(it)))
     }
 
     /// Monotonic time for the state machines.

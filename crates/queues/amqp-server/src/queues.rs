@@ -213,6 +213,7 @@ impl Node {
     /// Deletes a queue with its messages and bindings. The topic goes first: a queue without its
     /// topic is found and removed, but a topic without its queue would revive old messages.
     pub(crate) async fn remove_queue(&self, account: &Account, queue: &Queue) -> Result<()> {
+        self.check_active()?;
         match queue.topic() {
             Some(topic) => {
                 let id = self.topic_id(queue, topic).await?;

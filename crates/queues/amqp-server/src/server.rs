@@ -6,11 +6,12 @@ use std::time::Duration;
 use amqp_core::Exception;
 use amqp_core::definitions::Definitions;
 use client_core::{ClientConfig, Cluster, UserLogins, Users};
-use env::{Backoff, Listener, Task};
+use env::{Backoff, Env, Listener, Task};
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::account::Account;
+use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result};
 use crate::janitor::Janitor;
 use crate::local::Local;
@@ -45,6 +46,7 @@ pub struct Config {
 }
 
 /// How clients' operations reach the brokers.
+#[derive(Clone)]
 pub enum Access {
     /// Any name and password are accepted, and all clients have the permissions of this Kafka
     /// client.
@@ -85,6 +87,33 @@ impl Server {
     /// Starts in the background; connections wait until the topology is loaded. `system` has the
     /// node's own principal.
     pub fn start(system: &Cluster, access: Access, config: Config) -> Self {
+        let (sender, letters) = mpsc::unbounded_channel();
+        let server = Self::new(system, (access, config), sender, Phase::Starting);
+        server.spawn(
+            "amqp dead letters",
+            dead_letters::route_all(Arc::clone(&server.0.node), letters),
+        );
+        server.spawn("amqp start", server.clone().run());
+        server
+    }
+
+    /// A server that loads and runs nothing. It closes each connection after the login, with the
+    /// reason of [`hold`](Self::hold).
+    pub fn standby(system: &Cluster, access: Access, config: Config) -> Self {
+        Self::new(system, (access, config), mpsc::unbounded_channel().0, Phase::Stopping)
+    }
+
+    /// Accepts no more connections and deletes no more queues. Clients get this reason.
+    pub fn hold(&self, reason: &str) {
+        *self.0.node.standby.lock() = Some(reason.to_owned());
+    }
+
+    fn new(
+        system: &Cluster,
+        (access, config): (Access, Config),
+        sender: mpsc::UnboundedSender<DeadLetter>,
+        phase: Phase,
+    ) -> Self {
         let env = system.env();
         let bounded = |config: ClientConfig| ClientConfig { api_timeout: API_TIMEOUT, ..config };
         let accounts = match access {
@@ -96,19 +125,12 @@ impl Server {
                 Accounts::Users(Box::new(users.with_tenants()))
             }
         };
-        let (sender, letters) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(config.connections_max as usize));
         let system = Cluster::new(env, bounded(system.config().clone()));
         let node = Arc::new(Node::new(&system, config, sender));
-        let phase = watch::Sender::new(Phase::Starting);
+        let phase = watch::Sender::new(phase);
         let (start_error, tasks) = Default::default();
-        let server = Self(Arc::new(Frontend { node, accounts, phase, start_error, room, tasks }));
-        server.spawn(
-            "amqp dead letters",
-            dead_letters::route_all(Arc::clone(&server.0.node), letters),
-        );
-        server.spawn("amqp start", server.clone().run());
-        server
+        Self(Arc::new(Frontend { node, accounts, phase, start_error, room, tasks }))
     }
 
     fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
@@ -135,7 +157,11 @@ impl Server {
             "amqp transit",
             dead_letters::read_transit(Arc::clone(node), dead_letters::TOPIC),
         );
-        self.0.phase.send_replace(Phase::Serving);
+        self.0.phase.send_modify(|phase| {
+            if *phase == Phase::Starting {
+                *phase = Phase::Serving;
+            }
+        });
         janitor.run().await;
     }
 
@@ -159,15 +185,21 @@ impl Server {
         inbox::open(node).await
     }
 
-    /// Accepts connections until the future is dropped. With `tls`, they must use TLS.
-    pub async fn serve(self, listener: Listener, tls: Option<Arc<tls::Acceptor>>) {
-        let env = &self.0.node.env;
+    /// Accepts connections until the future is dropped, each for the server that `current` returns.
+    /// With `tls`, they must use TLS.
+    pub async fn serve(
+        env: Env,
+        listener: Listener,
+        tls: Option<Arc<tls::Acceptor>>,
+        current: impl Fn() -> Self,
+    ) {
         loop {
             let Ok((socket, peer)) = listener.accept().await else {
                 env.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            let Ok(permit) = Arc::clone(&self.0.room).try_acquire_owned() else {
+            let Self(frontend) = current();
+            let Ok(permit) = Arc::clone(&frontend.room).try_acquire_owned() else {
                 tracing::warn!("closing the AMQP connection of {peer}: see amqp.max.connections");
                 continue;
             };
@@ -176,7 +208,7 @@ impl Server {
                 None => Ok(socket.split()),
             };
             let Ok(halves) = halves else { continue };
-            let serving = Box::pin(connection::serve(Arc::clone(&self.0), halves, peer));
+            let serving = Box::pin(connection::serve(frontend, halves, peer));
             drop(env.spawn("amqp connection", async move {
                 serving.await;
                 drop(permit);

@@ -88,6 +88,7 @@ impl Node {
                 Ok(())
             }
             Local::Stored(_) => {
+                self.check_active()?;
                 self.catalog.write(vec![Change::presence(id, self.incarnation, presence)]).await
             }
         }

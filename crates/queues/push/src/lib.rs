@@ -12,4 +12,4 @@ mod status;
 mod subscription;
 mod window;
 
-pub use scheduler::{Host, Scheduler};
+pub use scheduler::{Host, Permit, Scheduler};

@@ -24,6 +24,9 @@ use crate::subscription::{Stopped, Subscription, URL, owner};
 const DELAY: Duration = Duration::from_millis(50);
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
+/// Tells the host that a subscription has ended, by being dropped.
+pub type Permit = Box<dyn Send>;
+
 /// The broker that runs the scheduler.
 pub trait Host: Send + Sync {
     /// The metadata and the settings in force; `None` once the broker has stopped.
@@ -31,6 +34,12 @@ pub trait Host: Send + Sync {
 
     /// Whether the current ACLs let a principal read a resource from a host.
     fn allows_read(&self, principal: Principal, host: IpAddr, resource: Resource<'_>) -> bool;
+
+    /// Lets a subscription to the topic run. It keeps the permit until it has left its group.
+    ///
+    /// # Errors
+    /// Why this cluster must not deliver the topic's records.
+    fn admit(&self, topic: &str) -> Result<Permit, String>;
 
     /// Returns a client that may read everything. It is first called for the first subscription.
     fn connect(&self) -> BoxFuture<'_, Result<Cluster, String>>;
@@ -56,7 +65,7 @@ struct Running {
     task: Task<()>,
 }
 
-type Plan = Vec<(Str, Result<Subscription, Stopped>)>;
+type Plan = Vec<(Str, Result<(Subscription, Permit), Stopped>)>;
 
 impl Scheduler {
     pub fn new(env: &Env, host: Box<dyn Host>) -> Self {
@@ -114,7 +123,11 @@ impl Scheduler {
                 && owner(image, group) == Some(config.node.node_id)
             {
                 let read = Subscription::read(&*self.host, (image, allowed), group, settings);
-                plan.push((group.clone(), read));
+                let admitted = read.and_then(|subscription| {
+                    let permit = self.host.admit(&subscription.topic).map_err(Stopped::Standby)?;
+                    Ok((subscription, permit))
+                });
+                plan.push((group.clone(), admitted));
             }
         }
         // A new subscription does not displace one that runs.
@@ -133,7 +146,9 @@ impl Scheduler {
         let mut before = std::mem::take(&mut *entries);
         for (group, planned) in plan {
             let mut entry = before.remove(&group).unwrap_or_default();
-            entry.running.take_if(|running| planned.as_ref().ok() != Some(&running.subscription));
+            entry
+                .running
+                .take_if(|running| !planned.as_ref().is_ok_and(|it| it.0 == running.subscription));
             let stopped = match (planned, client) {
                 (Err(stopped), _) => Some(stopped),
                 (Ok(_), Err(error)) => Some(Stopped::Blocked(error.clone())),
@@ -167,7 +182,7 @@ impl Scheduler {
 }
 
 fn start(
-    subscription: Subscription,
+    (subscription, permit): (Subscription, Permit),
     (cluster, tls): &(Cluster, Connector),
     status: &SharedStatus,
 ) -> Running {
@@ -179,7 +194,10 @@ fn start(
         status: status.clone(),
     };
     let (stop, stopped) = oneshot::channel();
-    let task = cluster.env().spawn("push subscription", runner.run(stopped));
+    let task = cluster.env().spawn("push subscription", async move {
+        runner.run(stopped).await;
+        drop(permit);
+    });
     Running { subscription, _stop: stop, task }
 }
 

@@ -76,6 +76,7 @@ impl Status {
         let is_recent = self.last_error.as_ref().is_some_and(|(at, _)| now_ms - at < FAILING_MS);
         match self.stopped {
             Some(Stopped::Paused) => "paused",
+            Some(Stopped::Standby(_)) => "standby",
             Some(Stopped::Blocked(_)) => "blocked",
             None if self.failures >= FAILURES_MAX && (is_recent || self.in_flight > 0) => "failing",
             None => "running",
@@ -89,7 +90,9 @@ impl Status {
             ("failed", self.requests[1..].iter().sum::<u64>().to_string()),
         ];
         match (&self.stopped, &self.last_error) {
-            (Some(Stopped::Blocked(reason)), _) => entries.push(("error", reason.clone())),
+            (Some(Stopped::Blocked(reason) | Stopped::Standby(reason)), _) => {
+                entries.push(("error", reason.clone()))
+            }
             (_, Some((at_ms, error))) => {
                 entries.extend([("error", error.clone()), ("error.ms", at_ms.to_string())]);
             }

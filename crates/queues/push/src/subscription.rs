@@ -36,6 +36,8 @@ pub(crate) struct Subscription {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stopped {
     Paused,
+    /// Its topic is a mirror, or is being restored.
+    Standby(String),
     Blocked(String),
 }
 

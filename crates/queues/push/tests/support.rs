@@ -65,6 +65,10 @@ impl Host for Broker {
         self.0.allows_read(principal, host, resource)
     }
 
+    fn admit(&self, _: &str) -> Result<push::Permit, String> {
+        Ok(Box::new(()))
+    }
+
     fn connect(&self) -> BoxFuture<'_, Result<Cluster, String>> {
         Box::pin(async { Ok(self.1.clone()) })
     }

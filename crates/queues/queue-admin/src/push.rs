@@ -33,7 +33,7 @@ pub struct Push {
 #[derive(Clone, Debug, Serialize)]
 pub struct PushStatus {
     pub broker: i32,
-    /// `running`, `failing`, `blocked` or `paused`.
+    /// `running`, `failing`, `blocked`, `paused` or `standby`.
     pub state: String,
     pub acknowledged: i64,
     pub failed: i64,

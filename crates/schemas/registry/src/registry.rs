@@ -31,7 +31,8 @@ pub struct Registry {
 struct Inner {
     cluster: Cluster,
     settings: Arc<Settings>,
-    store: OnceCell<Store>,
+    /// Replaced when the topic has to be read again.
+    store: Mutex<Arc<OnceCell<Arc<Store>>>>,
     /// `None` for a registry that takes no part in the leader election.
     listener: OnceLock<Listener>,
     election: OnceCell<Election>,
@@ -71,7 +72,7 @@ impl Registry {
             relay: Relay::new(&cluster, &settings, Self::on_request(Weak::clone(inner))),
             cluster,
             settings,
-            store: OnceCell::new(),
+            store: Mutex::default(),
             listener: OnceLock::new(),
             writes: Arc::default(),
             election: OnceCell::new(),
@@ -121,6 +122,13 @@ impl Registry {
         registry.clone()
     }
 
+    /// Drops what a tenant's registry has read, because its topic may have been rewritten.
+    pub fn reload_tenant(&self, tenant: &Str) {
+        if let Some(registry) = self.inner.of_tenants.lock().get(tenant) {
+            *registry.inner.store.lock() = Arc::default();
+        }
+    }
+
     pub(crate) fn rights(&self) -> Option<&Rights> {
         self.rights.as_deref()
     }
@@ -161,13 +169,12 @@ impl Registry {
         self.store().await.map(|_| ()).map_err(|error| error.to_string())
     }
 
-    pub(crate) async fn store(&self) -> Result<&Store, Error> {
+    pub(crate) async fn store(&self) -> Result<Arc<Store>, Error> {
         // So that it is decided when the first change comes.
         self.election().await;
-        self.inner
-            .store
-            .get_or_try_init(|| Store::open(&self.inner.cluster, &self.inner.settings))
-            .await
+        let store = Arc::clone(&self.inner.store.lock());
+        let open = || async { Store::open(self.cluster(), self.settings()).await.map(Arc::new) };
+        store.get_or_try_init(open).await.cloned()
     }
 
     async fn election(&self) -> Option<&Election> {
@@ -218,7 +225,7 @@ impl Registry {
 
     /// The offset in `_schemas` up to which this registry has read.
     pub(crate) fn applied(&self) -> i64 {
-        self.inner.store.get().map_or(0, |store| *store.applied().borrow())
+        self.inner.store.lock().get().map_or(0, |store| *store.applied().borrow())
     }
 
     /// Keeps this registry from rejoining its group while the guard lives, so that the next leader

@@ -445,7 +445,7 @@ impl Config {
         self.optional(STATE_DIR).map(PathBuf::from)
     }
 
-    pub(crate) fn command_topic(&self) -> String {
+    pub fn command_topic(&self) -> String {
         SQL_COMMANDS.replace('*', &self.service_id)
     }
 

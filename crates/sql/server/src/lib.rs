@@ -30,5 +30,5 @@ mod user;
 pub use authors::IsDenied;
 pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
-pub use server::{Endpoint, MakeRegistry, Options, SqlServer};
-pub use tenancy::{TenantNames, TenantRouter};
+pub use server::{Endpoint, MakeRegistry, Options, Router, SqlServer};
+pub use tenancy::TenantNames;

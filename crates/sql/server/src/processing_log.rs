@@ -1,7 +1,7 @@
 //! The processing log: errors of single records, as JSON in a topic.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -92,7 +92,10 @@ impl LogWriter {
         let entry = Bytes::from(entry.to_string());
         let queue = self.queue.get_or_init(|| {
             let (queue, entries) = mpsc::unbounded_channel();
-            drop(env.spawn("processing log", Arc::clone(self).write(entries)));
+            drop(env.spawn(
+                "processing log",
+                Self::write(Arc::downgrade(self), self.topic.cluster().clone(), entries),
+            ));
             queue
         });
         self.queued_bytes.fetch_add(entry.len(), Ordering::Relaxed);
@@ -105,23 +108,30 @@ impl LogWriter {
         has_room
     }
 
-    async fn write(self: Arc<Self>, mut entries: mpsc::UnboundedReceiver<Bytes>) {
+    /// Ends when the writer is dropped.
+    async fn write(
+        writer: Weak<Self>,
+        cluster: Cluster,
+        mut entries: mpsc::UnboundedReceiver<Bytes>,
+    ) {
         let config = ProducerConfig {
             buffer_memory: 4 << 20,
             may_create_topics: false,
             ..ProducerConfig::default()
         };
-        let producer = Producer::new(self.topic.cluster(), config);
+        let producer = Producer::new(&cluster, config);
         let mut batch = Vec::new();
-        while entries.recv_many(&mut batch, 4_096).await > 0 {
-            let mut is_open = self.ensure_topic().await.is_ok();
+        while entries.recv_many(&mut batch, 4_096).await > 0
+            && let Some(writer) = writer.upgrade()
+        {
+            let mut is_open = writer.ensure_topic().await.is_ok();
             for entry in batch.drain(..) {
-                self.queued_bytes.fetch_sub(entry.len(), Ordering::Relaxed);
-                let topic = self.topic.name().clone();
+                writer.queued_bytes.fetch_sub(entry.len(), Ordering::Relaxed);
+                let topic = writer.topic.name().clone();
                 let record =
                     ProducerRecord { topic, value: Some(entry), ..ProducerRecord::default() };
                 is_open = is_open && producer.send(record).await.is_ok();
-                self.dropped.add(u64::from(!is_open));
+                writer.dropped.add(u64::from(!is_open));
             }
         }
     }

@@ -1,7 +1,6 @@
 //! One SQL server: what its requests and queries share, and its start and stop.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use client_core::{Admin, BoxFuture, ClientConfig, Cluster, LoginError, UserLogin
 use env::{Env, OsOptions};
 use ottla_streams::LocalState;
 use system_topics::SQL_PREFIX;
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::{Mutex, OnceCell, watch};
 use web::Authorization;
 use web::client::Target;
 
@@ -23,7 +22,7 @@ use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
 use crate::session::Session;
-use crate::tenancy::{self, TenantNames, TenantRouter};
+use crate::tenancy::{self, TenantNames};
 use crate::user::User;
 
 /// How often an unused server looks whether another one has created the command topic, and a used
@@ -45,6 +44,10 @@ pub type MakeRegistry = Arc<
         + Send
         + Sync,
 >;
+
+/// Returns the server of a tenant or, for `None`, the cluster's own; or why there is none.
+pub type Router =
+    Arc<dyn Fn(Option<String>) -> BoxFuture<'static, Result<SqlServer, String>> + Send + Sync>;
 
 /// What a server is given by the program that hosts it.
 #[derive(Clone)]
@@ -90,14 +93,14 @@ pub(crate) struct Server {
     pub(crate) log: Arc<LogWriter>,
     pub(crate) counters: Counters,
     pub(crate) is_of_tenant: bool,
-    /// Whether the users of tenants log in here, and are served by the servers of `router`.
-    is_host: bool,
-    router: OnceLock<TenantRouter>,
+    /// If present, users only log in here, and are served by the servers that this returns.
+    router: Option<Router>,
     users: Option<Arc<Users<Arc<User>>>>,
     state_dirs: Vec<PathBuf>,
     workers: OnceCell<Workers>,
     cluster_id: OnceLock<String>,
-    is_stopping: AtomicBool,
+    /// Once the server stops, the reason for its clients.
+    stopping: watch::Sender<Option<String>>,
 }
 
 /// The threads of the queries, and what they share.
@@ -116,22 +119,29 @@ impl SqlServer {
         Server::new(env, options, Role::Plain).map(|server| Self(Arc::new(server)))
     }
 
-    /// A server that also lets in the users of tenants, with this Schema Registry. They are served
-    /// once [`route_tenants`](Self::route_tenants) is called.
+    /// A server that only authenticates users and hands them to other servers, so that those can be
+    /// replaced behind its listeners. `registry` is for the users of tenants.
     ///
     /// # Errors
     /// As [`new`](Self::new).
-    pub fn hosting_tenants(
+    pub fn routing(
         env: &Env,
         options: Options,
         registry: MakeRegistry,
+        router: Router,
     ) -> Result<Self, StartError> {
-        Server::new(env, options, Role::Host(registry)).map(|server| Self(Arc::new(server)))
+        let server = Server::new(env, options, Role::Host(registry))?;
+        Ok(Self(Arc::new(Server { router: Some(router), ..server })))
     }
 
-    /// Only the first call has an effect.
-    pub fn route_tenants(&self, router: TenantRouter) {
-        _ = self.0.router.set(router);
+    /// Makes the cluster's own server, for the router.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn for_cluster(&self, options: Options) -> Result<Self, StartError> {
+        let role = Role::Cluster(self.0.host.clone());
+        let server = Server::new(&self.0.env, Options { logins: None, ..options }, role)?;
+        Ok(Self(Arc::new(Server { users: self.0.users.clone(), ..server })))
     }
 
     /// Makes the server of a tenant, for the router. The client of `options` is the node's own.
@@ -179,11 +189,16 @@ impl SqlServer {
         })
     }
 
+    /// Ends the sessions with this reason. Only the first call has an effect.
+    pub fn close_sessions(&self, reason: &str) {
+        self.0.stopping.send_modify(|known| _ = known.get_or_insert_with(|| reason.to_owned()));
+    }
+
     /// Refuses further statements, and closes the queries, which commit their work.
     pub fn stop(&self) -> BoxFuture<'static, ()> {
+        self.close_sessions("The server is shutting down");
         let server = Arc::clone(&self.0);
         Box::pin(async move {
-            server.is_stopping.store(true, Ordering::Relaxed);
             server.queries.shut_down().await;
         })
     }
@@ -193,6 +208,8 @@ impl SqlServer {
 enum Role {
     Plain,
     Host(MakeRegistry),
+    /// Behind a host, whose user-defined functions it shares.
+    Cluster(sql::Host),
     Tenant(TenantNames),
 }
 
@@ -214,14 +231,17 @@ fn users(
 impl Server {
     fn new(env: &Env, options: Options, role: Role) -> Result<Self, StartError> {
         let Options { config, client, logins, registry, .. } = options;
-        let host = crate::queries::host(env, crate::extensions::functions(env.files(), &config)?);
+        let host = match &role {
+            Role::Cluster(host) => host.clone(),
+            _ => crate::queries::host(env, crate::extensions::functions(env.files(), &config)?),
+        };
         let of_host = Cluster::new(env, client);
         let (cluster, command_topic, is_of_tenant) = match &role {
             Role::Tenant(TenantNames { command_topic, service_user }) => {
                 let inside = of_host.config().impersonating(service_user);
                 (Cluster::new(env, inside), command_topic.clone(), true)
             }
-            Role::Plain | Role::Host(_) => (of_host.clone(), config.command_topic(), false),
+            _ => (of_host.clone(), config.command_topic(), false),
         };
         let own = User::new(None, cluster, registry(env, None).map_err(StartError::Invalid)?);
         let cluster = config.queries_file().is_none().then_some(&of_host);
@@ -236,10 +256,9 @@ impl Server {
             counters: Counters::default(),
             workers: OnceCell::new(),
             cluster_id: OnceLock::new(),
-            is_stopping: AtomicBool::new(false),
+            stopping: watch::Sender::new(None),
             users: logins.map(|logins| users(logins, &own.cluster, (&registry, &role))),
-            router: OnceLock::new(),
-            is_host: matches!(role, Role::Host(_)),
+            router: None,
             is_of_tenant,
             commands,
             config,
@@ -255,13 +274,11 @@ impl Server {
 
     /// Begins a session on the server that serves the user.
     pub(crate) async fn session(self: &Arc<Self>, user: Arc<User>) -> Result<Session> {
-        let Some(tenant) = user.cluster.known_tenant().filter(|_| self.is_host) else {
-            return Ok(Session::new(self, user));
-        };
-        let not_ready = |reason: String| ApiError::new(Code::NotReady, reason);
-        let route = self.router.get().ok_or_else(|| not_ready("The server is starting".into()))?;
-        let server = route(tenant.to_string()).await.map_err(not_ready)?;
-        Ok(Session::new(&server.0, user))
+        let Some(route) = &self.router else { return Ok(Session::new(self, user)) };
+        let routed = route(user.cluster.known_tenant().map(ToString::to_string)).await;
+        let SqlServer(server) = routed.map_err(|reason| ApiError::new(Code::NotReady, reason))?;
+        let user = if Arc::ptr_eq(&user, &self.own) { Arc::clone(&server.own) } else { user };
+        Ok(Session::new(&server, user))
     }
 
     /// Tells the other servers of a tenant that they can trust this one's address.
@@ -292,7 +309,7 @@ impl Server {
 
     /// Starts and stops persistent queries to match the catalog.
     pub(crate) fn reconcile(self: &Arc<Self>) {
-        if self.commands.is_replayed() && !self.is_stopping() {
+        if self.commands.is_replayed() && self.check_running().is_ok() {
             self.queries.reconcile(self);
         }
     }
@@ -305,8 +322,9 @@ impl Server {
         Ok(())
     }
 
-    pub(crate) fn is_stopping(&self) -> bool {
-        self.is_stopping.load(Ordering::Relaxed)
+    pub(crate) fn check_running(&self) -> Result<()> {
+        let reason = self.stopping.borrow().clone();
+        reason.map_or(Ok(()), |reason| Err(ApiError::new(Code::ShuttingDown, reason)))
     }
 
     /// Returns the user with these credentials, or the server's own if nobody logs in.
@@ -321,8 +339,19 @@ impl Server {
         })
     }
 
+    /// Returns when a user's session has to end.
+    pub(crate) async fn session_ended(&self, user: &User) -> ApiError {
+        let mut stopping = self.stopping.subscribe();
+        let stopped = async { stopping.wait_for(Option::is_some).await.ok()?.clone() };
+        tokio::select! {
+            biased;
+            error = self.revoked(user) => error,
+            Some(reason) = stopped => ApiError::new(Code::ShuttingDown, reason),
+        }
+    }
+
     /// Returns when the brokers no longer accept a user's password.
-    pub(crate) async fn revoked(&self, user: &User) -> ApiError {
+    async fn revoked(&self, user: &User) -> ApiError {
         match (&self.users, &user.credentials) {
             (Some(users), Some(it)) => users.revoked(&it.authorization).await,
             _ => std::future::pending().await,

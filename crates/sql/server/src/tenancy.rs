@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use client_core::{BoxFuture, ClientConfig, Cluster};
+use client_core::{ClientConfig, Cluster};
 use env::Env;
 use parking_lot::Mutex;
 use security::Operation;
@@ -14,7 +14,7 @@ use sql::PersistentQuery;
 
 use crate::authors::IsDenied;
 use crate::error::{ApiError, Code, Result};
-use crate::server::{Server, SqlServer};
+use crate::server::Server;
 use crate::user::{User, allows, topic_metadata};
 
 /// Above this number of authors, their connections are dropped.
@@ -25,10 +25,6 @@ pub struct TenantNames {
     pub command_topic: String,
     pub service_user: String,
 }
-
-/// Returns the server of a tenant, or why there is none.
-pub type TenantRouter =
-    Arc<dyn Fn(String) -> BoxFuture<'static, Result<SqlServer, String>> + Send + Sync>;
 
 /// Asks the brokers as the author. Without an answer the query stops: otherwise a tenant at its
 /// connection limit would keep permissions that it has lost.

@@ -7,12 +7,13 @@ use bytes::Bytes;
 use client_core::{
     Cluster, Error, GroupChange, GroupConfig, GroupProtocol, JoinedMembers, Membership,
 };
+use env::Env;
 use parking_lot::{Mutex, MutexGuard};
 use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};
 use super::protocol::{Assignment, PROTOCOLS, Unit, Units, WorkerState};
-use super::{Group, MemberStatus};
+use super::{Group, MemberStatus, Phase};
 use crate::herder::Herder;
 
 const PROTOCOL_TYPE: Str = Str::from_static("connect");
@@ -64,7 +65,7 @@ struct State {
     owners: BTreeMap<Unit, String>,
 }
 
-/// Takes part in the group until the task that runs this ends.
+/// Takes part in the group until the worker leaves it.
 pub(crate) async fn take_part(
     herder: Herder,
     group: Group,
@@ -73,13 +74,29 @@ pub(crate) async fn take_part(
 ) {
     let mut membership = Membership::new(&cluster, settings.config.clone());
     let protocol = Protocol { herder, settings, state: Mutex::default() };
-    let env = cluster.env().clone();
+    tokio::select! {
+        biased;
+        () = group.reached(Phase::Leaving) => {}
+        () = follow_assignments(cluster.env(), &protocol, &group, &mut membership) => {}
+    }
+    if let Err(error) = membership.leave("the worker is stopping").await {
+        tracing::debug!("cannot leave group {}: {error}", membership.group_id());
+    }
+    group.phase.send_replace(Phase::Left);
+}
+
+async fn follow_assignments(
+    env: &Env,
+    protocol: &Protocol,
+    group: &Group,
+    membership: &mut Membership,
+) {
     loop {
-        let assignment = match membership.join(&protocol).await {
+        let assignment = match membership.join(protocol).await {
             Ok(assignment) => assignment,
             Err(error) => {
                 tracing::warn!("cannot join group {}: {error}", membership.group_id());
-                protocol.give_up(&group).await;
+                protocol.give_up(group).await;
                 env.sleep(PAUSE * 5).await;
                 continue;
             }
@@ -94,7 +111,7 @@ pub(crate) async fn take_part(
             }
         };
         let is_eager = &*assignment.protocol == "default";
-        let delay = match protocol.apply(&group, &membership, decoded, is_eager).await {
+        let delay = match protocol.apply(group, membership, decoded, is_eager).await {
             After::JoinAgain => continue,
             After::Stay(delay) => delay,
         };
@@ -112,7 +129,7 @@ pub(crate) async fn take_part(
         };
         // What others may have been given by now must not run here, too.
         if is_eager || matches!(change, GroupChange::Lost | GroupChange::Unconfirmed) {
-            protocol.give_up(&group).await;
+            protocol.give_up(group).await;
         }
     }
 }

@@ -15,6 +15,8 @@ pub(crate) use member::{MemberSettings, take_part};
 pub(crate) use protocol::{Unit, Units};
 pub(crate) use session_key::{ALGORITHM, ALGORITHM_HEADER, SIGNATURE_HEADER, SessionKey};
 
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// What this worker is in its group at present.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MemberStatus {
@@ -30,22 +32,37 @@ pub(crate) struct MemberStatus {
     pub(crate) owners: BTreeMap<Unit, String>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Member,
+    /// It stops its tasks. No other worker may get them yet.
+    Stopping,
+    Leaving,
+    Left,
+}
+
 /// This worker's place in its group, as the rest of the worker sees it.
 #[derive(Clone)]
 pub(crate) struct Group {
     standing: Arc<watch::Sender<MemberStatus>>,
     /// Asks for a new round, since there is more or less to run.
     rejoin: Arc<Notify>,
+    phase: watch::Sender<Phase>,
 }
 
 impl Group {
     pub(crate) fn new() -> Self {
         let standing = Arc::new(watch::Sender::new(MemberStatus::default()));
-        Group { standing, rejoin: Arc::new(Notify::new()) }
+        Group {
+            standing,
+            rejoin: Arc::new(Notify::new()),
+            phase: watch::Sender::new(Phase::Member),
+        }
     }
 
     pub(crate) fn standing(&self) -> MemberStatus {
-        self.standing.borrow().clone()
+        let is_member = *self.phase.borrow() == Phase::Member;
+        if is_member { self.standing.borrow().clone() } else { MemberStatus::default() }
     }
 
     /// Waits until this worker is a member, for no longer than `limit`.
@@ -67,8 +84,19 @@ impl Group {
         _ = self.standing.subscribe().wait_for(has_departed).await;
     }
 
-    pub(crate) fn leave(&self) {
-        self.standing.send_replace(MemberStatus::default());
+    /// From now on this worker has nothing to run, whatever it is assigned.
+    pub(crate) fn resign(&self) {
+        self.phase.send_replace(Phase::Stopping);
+    }
+
+    /// Tells the coordinator, so that the next rebalance does not wait for this worker.
+    pub(crate) async fn leave(&self) {
+        self.phase.send_replace(Phase::Leaving);
+        _ = tokio::time::timeout(LEAVE_TIMEOUT, self.reached(Phase::Left)).await;
+    }
+
+    async fn reached(&self, phase: Phase) {
+        _ = self.phase.subscribe().wait_for(|now| *now == phase).await;
     }
 
     /// Lets all workers share anew.

@@ -290,11 +290,26 @@ impl Herder {
         running.tasks.iter().map(|(id, task)| (id.clone(), Arc::clone(&task.counts))).collect()
     }
 
+    /// The connector and the error of each task that has failed on this worker.
+    pub async fn failures(&self) -> Vec<(String, String)> {
+        let running = self.0.running.lock().await;
+        let ended = running.tasks.iter().filter(|(_, task)| task.has_ended());
+        let failures = ended.filter_map(|(id, _)| {
+            let status =
+                self.worker().statuses().task(id).filter(|it| it.state == State::Failed)?;
+            Some((id.connector.clone(), status.trace.unwrap_or_default()))
+        });
+        failures.collect()
+    }
+
     /// Stops everything that runs here and takes no more part in the group, while the process goes on.
     pub async fn leave(&self) {
-        self.0.member_tasks.get().into_iter().flatten().for_each(Task::abort);
-        self.0.group.iter().for_each(Group::leave);
+        self.0.group.iter().for_each(Group::resign);
         self.shut_down().await;
+        if let Some(group) = &self.0.group {
+            group.leave().await;
+        }
+        self.0.member_tasks.get().into_iter().flatten().for_each(Task::abort);
     }
 
     /// Stops everything that runs here, when the process ends.

@@ -130,6 +130,10 @@ impl RunningTask {
         Ok(RunningTask { settings, counts, command: sender, done })
     }
 
+    pub(crate) fn has_ended(&self) -> bool {
+        self.done.is_finished()
+    }
+
     /// Tells the task what to do.
     pub(crate) fn command(&self, command: Command) {
         self.command.send_if_modified(|now| std::mem::replace(now, command) != command);

@@ -4,6 +4,7 @@ mod bearer;
 mod declarations;
 mod hosting;
 mod permissions;
+mod standby;
 mod tenant_services;
 mod tenants;
 

@@ -15,7 +15,7 @@ const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule req
                      username=node password=\"of node\" user_node=\"of node\" user_eve=pw \
                      \"user_acme/admin\"=pw \"user_acme/bob\"=pw \"user_acme/_service\"=pw \
                      \"user_globex/admin\"=pw;";
-const ACME: &str = "acme/admin:pw";
+pub(super) const ACME: &str = "acme/admin:pw";
 const BOB: &str = "acme/bob:pw";
 const GLOBEX: &str = "globex/admin:pw";
 
@@ -27,7 +27,7 @@ async fn set(world: &World, settings: &[(&'static str, &'static str)]) {
     world.env.sleep(Duration::from_secs(1)).await;
 }
 
-fn with_tenants(test: impl AsyncFnOnce(World)) {
+pub(super) fn with_tenants(test: impl AsyncFnOnce(World)) {
     let sim = Sim::new(44);
     let broker = sim.node("broker");
     sim.block_on(async {
@@ -45,7 +45,12 @@ fn with_tenants(test: impl AsyncFnOnce(World)) {
 }
 
 /// Sends `METHOD PATH` to a service, and checks the status and a part of the response.
-async fn expect(world: &World, (user, request): (&str, &str), body: Value, expected: (u16, &str)) {
+pub(super) async fn expect(
+    world: &World,
+    (user, request): (&str, &str),
+    body: Value,
+    expected: (u16, &str),
+) {
     let (method, path) = request.split_once(' ').expect("a path");
     let port = world.port(if path == "/ksql" { "sql" } else { "connect" });
     let method: Method = method.parse().expect("a method");
@@ -53,7 +58,7 @@ async fn expect(world: &World, (user, request): (&str, &str), body: Value, expec
     assert!(status == expected.0 && text.contains(expected.1), "{user} {request}: {status} {text}");
 }
 
-fn sink(more: &[(&str, &str)]) -> Value {
+pub(super) fn sink(more: &[(&str, &str)]) -> Value {
     let mut config = json!({
         "connector.class": "io.aiven.kafka.connect.http.HttpSinkConnector",
         "topics": "t",

@@ -217,6 +217,7 @@ impl Handshake<'_> {
         };
         self.await_start().await?;
         let node = &self.frontend.node;
+        node.check_active()?;
         let vhost = crate::tenants::virtual_host(node, account, virtual_host)?;
         self.output.method(0, &Method::ConnectionOpenOk);
         Ok(Client::new(node, account, vhost))

@@ -170,11 +170,12 @@ fn interruption(frontend: Arc<Frontend>, terms: &Terms) -> BoxFuture<'static, Ex
                 Accounts::Open(_) => std::future::pending().await,
             }
         };
-        Code::ConnectionForced.because(tokio::select! {
+        let reason = tokio::select! {
             biased;
             _ = phase.wait_for(|phase| *phase == Phase::Stopping) => "broker forced connection closure with reason 'shutdown'",
             () = revoked => "the user's credentials are no longer valid",
-        })
+        };
+        frontend.node.check_active().err().unwrap_or_else(|| Code::ConnectionForced.because(reason))
     })
 }
 

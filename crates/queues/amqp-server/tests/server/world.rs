@@ -161,5 +161,5 @@ async fn live(env: Env, plan: Plan, id: usize, shared: Arc<Mutex<Option<Server>>
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");
     let server = Server::start(&Cluster::new(&env, client(9092)), access, config);
     *shared.lock().expect("a lock") = Some(server.clone());
-    server.serve(port.listen().expect("a listener"), None).await;
+    Server::serve(env, port.listen().expect("a listener"), None, || server.clone()).await;
 }

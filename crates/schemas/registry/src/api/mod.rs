@@ -99,7 +99,7 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     let store = registry.store().await?;
     follow_alias(&mut call, &store.state(), &path);
     if let Some(rights) = registry.rights() {
-        access::check(rights, store, &method, &path, &mut call).await?;
+        access::check(rights, &store, &method, &path, &mut call).await?;
     }
     if let Some(head) = head {
         return forward::to_leader(registry, action, &head, call).await;

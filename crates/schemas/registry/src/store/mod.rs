@@ -122,9 +122,24 @@ impl Store {
             follower,
         };
         let mut writer = store.writer.lock().await;
-        store.catch_up(&mut writer.last, FIRST_READING_MAX).await?;
+        match store.catch_up(&mut writer.last, FIRST_READING_MAX).await {
+            Err(Error::Store { source, .. }) if is_read_only(&source) => {
+                store.read_mirror().await?
+            }
+            result => result?,
+        }
         drop(writer);
         Ok(store)
+    }
+
+    /// Waits until the state has every record of a topic that only a mirror link writes to.
+    async fn read_mirror(&self) -> Result<(), Error> {
+        let ends = self.topic.cluster().retrying(|| self.topic.end_offsets(vec![0], false)).await;
+        let ends = ends.map_err(|source| Error::Store {
+            what: "cannot find the end of the schemas topic",
+            source: Arc::new(source),
+        })?;
+        self.reach(ends.get(&0).map_or(-1, |end| end - 1), FIRST_READING_MAX).await
     }
 
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
@@ -298,6 +313,10 @@ impl Store {
 
 /// The broker's own bound decides; this is only to let larger ones through that were raised.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
+
+fn is_read_only(error: &client_core::Error) -> bool {
+    matches!(error, client_core::Error::Refused { code: wire::ErrorCode::PolicyViolation, .. })
+}
 
 fn too_large(source: &client_core::Error) -> Error {
     Error::TooLarge(format!("Register operation failed because schema is too large: {source}"))

@@ -68,7 +68,7 @@ pub(super) async fn respond(mut session: Session, request: Request) -> Result<Re
         let mut acks = Acks { pieces, is_array, count: 0 };
         let error = tokio::select! {
             biased;
-            error = session.server.revoked(&session.user) => Some(error),
+            error = session.server.session_ended(&session.user) => Some(error),
             result = insert(&inserter, &mut lines, &mut acks) => result.err(),
         };
         if let Some(ApiError { code, message, .. }) = error {

@@ -32,6 +32,7 @@ enum Route {
     Info,
     Health,
     Live,
+    Ready,
     Metadata,
     MetadataId,
     Statements,
@@ -62,7 +63,7 @@ const ROUTES: &[(&str, &str, Route)] = &[
     ("GET", "", Route::Root),
     ("GET", "/info", Route::Info),
     ("GET", "/healthcheck", Route::Health),
-    ("GET", "/chc/ready", Route::Live),
+    ("GET", "/chc/ready", Route::Ready),
     ("GET", "/chc/live", Route::Live),
     ("GET", "/v1/metadata", Route::Metadata),
     ("GET", "/v1/metadata/id", Route::MetadataId),
@@ -131,18 +132,20 @@ async fn respond(
     name: &mut Option<String>,
 ) -> Result<Response> {
     let (route, rest) = route(&request)?;
-    if server.is_stopping() {
-        return Err(ApiError::new(Code::ShuttingDown, "The server is shutting down"));
-    }
+    server.check_running()?;
     // As in ksqlDB, probes need no login.
     let user = match route {
-        Route::Health | Route::Live | Route::Metadata | Route::MetadataId => {
+        Route::Health | Route::Live | Route::Ready | Route::Metadata | Route::MetadataId => {
             Arc::clone(&server.own)
         }
         _ => server.log_in(request.authorization()).await?,
     };
     *name = user.name().map(str::to_owned);
-    let session = server.session(user).await?;
+    let session = match server.session(Arc::clone(&user)).await {
+        // A server on standby is alive, and has the metrics of one without queries.
+        Err(_) if matches!(route, Route::Live | Route::Metrics) => Session::new(server, user),
+        session => session?,
+    };
     match route {
         Route::Query | Route::QueryStream => {
             query::respond(session, request, route == Route::Query).await
@@ -191,7 +194,7 @@ async fn respond_to_others(
             json!([])
         }
         Route::Info => status::info(&server).await?,
-        Route::Live => json!({}),
+        Route::Live | Route::Ready => json!({}),
         Route::Metadata | Route::MetadataId => {
             status::metadata(&server, route == Route::MetadataId).await?
         }

@@ -47,7 +47,7 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket) -> Result<()>
     let error = match opened {
         Ok(None) => return Ok(()),
         Ok(Some((session, registration))) => {
-            let user = Arc::clone(&session.user);
+            let (server, user) = (Arc::clone(&session.server), Arc::clone(&session.user));
             let mut connection = Connection {
                 wire: &mut wire,
                 cancelled: &registration.cancelled,
@@ -61,7 +61,7 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket) -> Result<()>
                     Ok(()) => return Ok(()),
                     Err(error) => error,
                 },
-                error = frontend.server.revoked(&user) => error.into(),
+                error = server.session_ended(&user) => error.into(),
             }
         }
         Err(error) => error,

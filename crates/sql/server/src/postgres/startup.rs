@@ -103,7 +103,7 @@ fn check(startup: &Startup, wire: &mut Wire) -> Result<()> {
 async fn log_in(frontend: &Frontend, wire: &mut Wire, startup: &Startup) -> Result<Session> {
     let server = &frontend.server;
     if let Ok(own) = server.log_in(None).await {
-        return Ok(Session::new(server, own));
+        return Ok(server.session(own).await?);
     }
     wire.send(&Authentication::CleartextPassword)?;
     wire.flush().await?;

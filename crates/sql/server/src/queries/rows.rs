@@ -11,7 +11,7 @@ use super::pull::Pull;
 use super::transient::{Registration, Transient};
 use super::{local, print};
 use crate::commands::Snapshot;
-use crate::error::{ApiError, Code, Result};
+use crate::error::{ApiError, Result};
 use crate::http::Kind;
 use crate::limits::Admission;
 use crate::session::{Parsed, Session, statements};
@@ -123,8 +123,8 @@ impl Rows {
                 };
                 tokio::select! {
                     biased;
-                    () = registration.query.closed.notified() => if server.is_stopping() {
-                        Err(ApiError::new(Code::ShuttingDown, "The server is shutting down"))
+                    () = registration.query.closed.notified() => if let Err(error) = server.check_running() {
+                        Err(error)
                     } else {
                         Ok(None)
                     },
@@ -237,7 +237,7 @@ impl Session {
         env.spawn("sql transient query", async move {
             tokio::select! {
                 biased;
-                error = server.revoked(&user) => Err(error),
+                error = server.session_ended(&user) => Err(error),
                 ending = work => ending,
             }
         })

@@ -33,6 +33,7 @@ pub(super) async fn run(session: Session, parsed: Parsed) -> Result<Json> {
     let accepted = {
         server.limits.admit_command(server.config.command_timeout).await?;
         let _one_at_a_time = server.command_lock.lock().await;
+        server.check_running()?;
         if server.commands.snapshot().version == 0 {
             declare_processing_log(&session, &parsed).await?;
         }

@@ -100,7 +100,9 @@ async fn topics(session: &Session, with_hidden: bool, is_extended: bool) -> Resu
     let readers = if is_extended { readers(&admin).await? } else { BTreeMap::new() };
     let hidden = &session.server.config.hidden_topics;
     let topics = admin.list_topics().await?.into_iter().filter_map(|topic| {
-        let name = topic.name.filter(|name| with_hidden || !hidden.contains(name))?;
+        let name = topic.name.filter(|name| {
+            with_hidden || !(hidden.contains(name) || is_internal_of_tenant(name))
+        })?;
         let replicas: Json = topic.partitions.iter().map(|it| it.replica_nodes.len()).collect();
         let mut json = json!({"name": &*name, "replicaInfo": replicas});
         if is_extended {
@@ -112,6 +114,12 @@ async fn topics(session: &Session, with_hidden: bool, is_extended: bool) -> Resu
     });
     let kind = if is_extended { "kafka_topics_extended" } else { "kafka_topics" };
     Ok(entity(kind, json!({"topics": topics.collect::<Json>()})))
+}
+
+/// Whether a service keeps the topic for a tenant, outside the tenant's prefix or inside.
+fn is_internal_of_tenant(name: &str) -> bool {
+    system_topics::tenant_of(name).is_some()
+        || name.split_once('.').is_some_and(|(_, own)| own.starts_with(system_topics::SQL_PREFIX))
 }
 
 /// For each topic, the groups that have committed offsets in it, and their members.

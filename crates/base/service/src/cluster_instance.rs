@@ -1,0 +1,140 @@
+//! Runs the cluster's own instance of a service, except while the topic that defines its jobs is held.
+//!
+//! Each hold is followed by a new instance, because the topics may have been rewritten under the same
+//! IDs. The listeners belong to the service, and stay open.
+
+use std::time::Duration;
+
+use env::Env;
+use node::StartError;
+use tokio::sync::{oneshot, watch};
+
+use crate::{Holds, Host, Permit, Running, start_error};
+
+/// Without an instance, how often a start is tried even if the metadata does not change.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A service with jobs that only one copy of a cluster may run.
+pub trait ClusterService: Send + Sync + 'static {
+    type Instance: Clone + Send + Sync + 'static;
+
+    /// Starts an instance, which ends with `running`.
+    fn start(
+        &self,
+        running: &mut Running,
+    ) -> impl Future<Output = Result<Self::Instance, String>> + Send;
+
+    /// Called before an instance is stopped for a hold. `reason` is for its clients.
+    fn hold(&self, instance: &Self::Instance, reason: &str) -> impl Future<Output = ()> + Send;
+}
+
+/// The instance that runs, or why there is none.
+#[derive(Clone)]
+pub struct ClusterInstance<T>(watch::Sender<Option<Result<T, String>>>);
+
+impl<T> Default for ClusterInstance<T> {
+    fn default() -> Self {
+        Self(watch::Sender::new(None))
+    }
+}
+
+impl<T: Clone + Send + Sync + 'static> ClusterInstance<T> {
+    /// Starts and stops instances of `service` by the marks of `topic`, until `running` stops.
+    ///
+    /// # Errors
+    /// The first instance failed to start.
+    pub async fn run<S: ClusterService<Instance = T>>(
+        &self,
+        host: Host<'_>,
+        (service, topic): (S, String),
+        running: &mut Running,
+    ) -> Result<(), StartError> {
+        let (title, holds) = (host.service.declaration.title, Holds::new(host));
+        let mut supervisor =
+            Supervisor { service, title, topic, holds, shared: self.clone(), current: None };
+        let (env, changes) = (host.env.clone(), host.view.changes.clone());
+        supervisor.settle().await.map_err(start_error)?;
+        running.until_stop(host.env, "service", |stop| supervisor.follow(env, changes, stop));
+        Ok(())
+    }
+
+    /// # Errors
+    /// The message for a client while there is no instance.
+    pub fn current(&self) -> Result<T, String> {
+        self.0.borrow().clone().unwrap_or_else(|| Err("the service is starting".to_owned()))
+    }
+
+    /// Waits for an instance that is starting.
+    ///
+    /// # Errors
+    /// As [`current`](Self::current).
+    pub async fn get(&self) -> Result<T, String> {
+        _ = self.0.subscribe().wait_for(Option::is_some).await;
+        self.current()
+    }
+
+    fn set(&self, state: Result<T, String>) {
+        self.0.send_replace(Some(state));
+    }
+}
+
+struct Supervisor<S: ClusterService> {
+    service: S,
+    title: &'static str,
+    topic: String,
+    holds: Holds,
+    shared: ClusterInstance<S::Instance>,
+    current: Option<(S::Instance, Running, Permit)>,
+}
+
+impl<S: ClusterService> Supervisor<S> {
+    async fn follow(
+        mut self,
+        env: Env,
+        mut changes: watch::Receiver<()>,
+        mut stop: oneshot::Receiver<()>,
+    ) {
+        loop {
+            tokio::select! {
+                biased;
+                _ = &mut stop => break,
+                changed = changes.changed() => if changed.is_err() { break },
+                () = env.sleep(RETRY_INTERVAL), if self.current.is_none() => {}
+            }
+            if let Err(error) = self.settle().await {
+                tracing::error!("{} failed to start: {error}", self.title);
+            }
+        }
+        self.shared.set(Err("the node is shutting down".to_owned()));
+        if let Some((_, running, _permit)) = self.current.take() {
+            running.stop().await;
+        }
+    }
+
+    async fn settle(&mut self) -> Result<(), String> {
+        match self.holds.admit(&self.topic) {
+            Ok(_) if self.current.is_some() => {}
+            Ok(permit) => {
+                if self.shared.0.send_replace(None).is_some() {
+                    tracing::info!("{} is starting", self.title);
+                }
+                let mut running = Running::default();
+                let started = self.service.start(&mut running).await;
+                self.shared.set(started.clone());
+                self.current = Some((started?, running, permit));
+            }
+            Err(hold) => {
+                let reason = hold.message(self.title);
+                if self.shared.current().err().as_ref() != Some(&reason) {
+                    tracing::info!("{reason}");
+                    self.shared.set(Err(reason.clone()));
+                }
+                if let Some((instance, running, _permit)) = self.current.take() {
+                    self.service.hold(&instance, &reason).await;
+                    running.stop().await;
+                }
+            }
+        }
+        Ok(())
+    }
+}
