@@ -5,9 +5,10 @@
 //! carries a command, such as an import, is otherwise empty.
 
 use crate::generated::extensions::{
+    ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
     ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
     ImportResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest, ScramKeys, StageBranchRequest,
-    StageBranchResponse,
+    StageBranchResponse, TruncateRequest, TruncateResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
@@ -37,16 +38,26 @@ pub mod tag {
     pub const IMPORT: u32 = 10_101;
     /// AlterReplicaLogDirs: prepares the segments of a topic branch.
     pub const STAGE_BRANCH: u32 = 10_102;
-    /// AlterReplicaLogDirs: reads the SCRAM credentials.
+    /// AlterReplicaLogDirs: reads the SCRAM credentials, and the settings of groups and tenants.
     pub const EXPORT_CREDENTIALS: u32 = 10_103;
     /// AlterUserScramCredentials: stored keys instead of a salted password.
     pub const SCRAM_KEYS: u32 = 10_104;
     /// Fetch: why remote records cannot be read.
     pub const READ_FAILURE: u32 = 10_105;
+    /// AlterReplicaLogDirs: verifies the remote log of a partition, or rebuilds its metadata.
+    pub const CHECK_REMOTE_LOG: u32 = 10_107;
     /// DescribeShareGroupOffsets: the statistics of a queue.
     pub const QUEUE_STATS: u32 = 10_110;
     /// ShareFetch: whether the group is a queue.
     pub const QUEUE_PROBE: u32 = 10_111;
+    /// AlterReplicaLogDirs: removes the last records of a mirror.
+    pub const TRUNCATE: u32 = 10_112;
+    /// ElectLeaders, empty: the leaders stay, and get a new leader epoch.
+    pub const NEW_LEADER_EPOCH: u32 = 10_113;
+    /// CreatePartitions, empty: the sender is a mirror link, which may add partitions to a mirror.
+    pub const MIRROR_LINK: u32 = 10_114;
+    /// AlterReplicaLogDirs: when records were appended.
+    pub const ARRIVALS: u32 = 10_115;
     /// ApiVersions: failure detection.
     pub const PING: u32 = 10_120;
     /// DescribeCluster: empty in a request. The response has the name of the sender's tenant, and the
@@ -69,6 +80,9 @@ pub mod report {
     /// Of a broker: the settings that rename system topics, and the status of each service that has no
     /// report of its own.
     pub const SERVICES: &str = "ottla.services";
+    /// An entry of [`SERVICES`]: an ID that a cluster does not keep when it is rebuilt with the same
+    /// cluster ID. It is empty if the broker knows none.
+    pub const HISTORY: &str = "history";
     /// Of a group: its push subscription. Only the broker that runs the subscription has entries.
     pub const PUSH: &str = "ottla.push";
     /// Of a group, followed by `PARTITION:TOPIC`: the states of a share partition's first records.
@@ -130,6 +144,9 @@ requests! {
     IMPORT ImportRequest -> ImportResponse;
     STAGE_BRANCH StageBranchRequest -> StageBranchResponse;
     EXPORT_CREDENTIALS ExportCredentialsRequest -> ExportCredentialsResponse;
+    TRUNCATE TruncateRequest -> TruncateResponse;
+    ARRIVALS ArrivalsRequest -> ArrivalsResponse;
+    CHECK_REMOTE_LOG CheckRemoteLogRequest -> CheckRemoteLogResponse;
     QUEUE_STATS QueueStatsRequest -> QueueStats;
 }
 

@@ -13,6 +13,8 @@ pub struct ExportCredentialsResponse {
     pub error_code: i16,
     pub error_message: Option<Str>,
     pub credentials: Vec<ExportedCredential>,
+    pub settings: Vec<ExportedSetting>,
+    pub has_settings: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -30,8 +32,26 @@ impl ExportCredentialsResponse {
         let error_code = r.i16()?;
         let error_message = r.nullable_str(true)?;
         let credentials = r.structs(true, 10, v, ExportedCredential::decode)?;
-        let unknown_tagged_fields = r.tagged_fields()?;
-        Ok(Self { error_code, error_message, credentials, unknown_tagged_fields })
+        let mut settings = Vec::new();
+        let mut has_settings = false;
+        let mut unknown_tagged_fields = TaggedFields::new();
+        for _ in 0..r.tag_count()? {
+            let (tag, end) = r.tag()?;
+            match tag {
+                0 => settings = r.structs(true, 5, v, ExportedSetting::decode)?,
+                1 => has_settings = r.bool()?,
+                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
+            }
+            r.end_tag(tag, end)?;
+        }
+        Ok(Self {
+            error_code,
+            error_message,
+            credentials,
+            settings,
+            has_settings,
+            unknown_tagged_fields,
+        })
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
@@ -44,7 +64,21 @@ impl ExportCredentialsResponse {
         for element in &self.credentials {
             element.encode(w, v)?;
         }
-        w.tagged_fields(&self.unknown_tagged_fields);
+        let mut tags = w.begin_tags();
+        if !self.settings.is_empty() {
+            w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
+            w.array_length(self.settings.len(), true)?;
+            for element in &self.settings {
+                element.encode(w, v)?;
+            }
+            w.end_tag(&tags);
+        }
+        if self.has_settings {
+            w.tag(&mut tags, 1, &self.unknown_tagged_fields)?;
+            w.bool(self.has_settings);
+            w.end_tag(&tags);
+        }
+        w.end_tags(tags, &self.unknown_tagged_fields);
         Ok(())
     }
 }
@@ -88,6 +122,36 @@ impl ExportedCredential {
         w.bytes(&self.salt, true)?;
         w.bytes(&self.stored_key, true)?;
         w.bytes(&self.server_key, true)?;
+        w.tagged_fields(&self.unknown_tagged_fields);
+        Ok(())
+    }
+}
+
+/// Part of [`ExportCredentialsResponse`], version 0.
+#[derive(Clone, Debug, PartialEq, Default)]
+pub struct ExportedSetting {
+    pub resource_type: i8,
+    pub resource: Str,
+    pub name: Str,
+    pub value: Str,
+    pub unknown_tagged_fields: TaggedFields,
+}
+
+impl ExportedSetting {
+    pub fn decode(r: &mut Reader, _v: i16) -> Result<Self, DecodeError> {
+        let resource_type = r.i8()?;
+        let resource = r.str(true)?;
+        let name = r.str(true)?;
+        let value = r.str(true)?;
+        let unknown_tagged_fields = r.tagged_fields()?;
+        Ok(Self { resource_type, resource, name, value, unknown_tagged_fields })
+    }
+
+    pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
+        w.i8(self.resource_type);
+        w.str(&self.resource, true)?;
+        w.str(&self.name, true)?;
+        w.str(&self.value, true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

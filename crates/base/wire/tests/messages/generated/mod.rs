@@ -7134,6 +7134,127 @@ impl Filled for extensions::stage_branch_response::StageBranchResponse {
     }
 }
 
+impl Filled for extensions::truncate_request::TruncateRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic = f.str("topic");
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let end_offset = f.i64("end_offset");
+        let link = f.str("link");
+        let validate_only = f.bool("validate_only");
+        let timeout_ms = f.i32("timeout_ms");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic,
+            topic_id,
+            partition,
+            end_offset,
+            link,
+            validate_only,
+            timeout_ms,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::truncate_response::TruncateResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let spent_leader_epoch = f.i32("spent_leader_epoch");
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, error_message, spent_leader_epoch, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::arrivals_request::ArrivalsRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic_ids = f.array("topic_ids");
+        let unknown_tagged_fields = f.tags();
+        Self { topic_ids, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::arrivals_response::ArrivalsResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let partitions =
+            f.structs::<extensions::arrivals_response::PartitionArrivals>("partitions", v);
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, error_message, partitions, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::arrivals_response::PartitionArrivals {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let spans = f.structs::<extensions::arrivals_response::ArrivalSpan>("spans", v);
+        let unknown_tagged_fields = f.tags();
+        Self { topic_id, partition, spans, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::arrivals_response::ArrivalSpan {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let first_ms = f.i64("first_ms");
+        let last_ms = f.i64("last_ms");
+        let skew_min = f.i64("skew_min");
+        let skew_max = f.i64("skew_max");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            start_offset,
+            end_offset,
+            first_ms,
+            last_ms,
+            skew_min,
+            skew_max,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::check_remote_log_request::CheckRemoteLogRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let check_id = f.uuid("check_id");
+        let topic = f.str("topic");
+        let partition = f.i32("partition");
+        let read_data = f.bool("read_data");
+        let rebuild = f.bool("rebuild");
+        let unknown_tagged_fields = f.tags();
+        Self { check_id, topic, partition, read_data, rebuild, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::check_remote_log_response::CheckRemoteLogResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let is_done = f.bool("is_done");
+        let segments = f.i64("segments");
+        let damage = f.structs::<extensions::check_remote_log_response::DamagedRange>("damage", v);
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, error_message, is_done, segments, damage, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::check_remote_log_response::DamagedRange {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let is_rebuildable = f.bool("is_rebuildable");
+        let reason = f.str("reason");
+        let unknown_tagged_fields = f.tags();
+        Self { start_offset, end_offset, is_rebuildable, reason, unknown_tagged_fields }
+    }
+}
+
 impl Filled for extensions::export_credentials_request::ExportCredentialsRequest {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let unknown_tagged_fields = f.tags();
@@ -7150,8 +7271,21 @@ impl Filled for extensions::export_credentials_response::ExportCredentialsRespon
             "credentials",
             v,
         );
+        let settings = if f.present("settings") {
+            f.structs::<extensions::export_credentials_response::ExportedSetting>("settings", v)
+        } else {
+            Vec::new()
+        };
+        let has_settings = if f.present("has_settings") { f.bool("has_settings") } else { false };
         let unknown_tagged_fields = f.tags();
-        Self { error_code, error_message, credentials, unknown_tagged_fields }
+        Self {
+            error_code,
+            error_message,
+            credentials,
+            settings,
+            has_settings,
+            unknown_tagged_fields,
+        }
     }
 }
 
@@ -7165,6 +7299,17 @@ impl Filled for extensions::export_credentials_response::ExportedCredential {
         let server_key = f.bytes("server_key");
         let unknown_tagged_fields = f.tags();
         Self { user, mechanism, iterations, salt, stored_key, server_key, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::export_credentials_response::ExportedSetting {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let resource_type = f.i8("resource_type");
+        let resource = f.str("resource");
+        let name = f.str("name");
+        let value = f.str("value");
+        let unknown_tagged_fields = f.tags();
+        Self { resource_type, resource, name, value, unknown_tagged_fields }
     }
 }
 
@@ -9265,6 +9410,12 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::import_response::ImportResponse>(),
     Case::of::<extensions::stage_branch_request::StageBranchRequest>(),
     Case::of::<extensions::stage_branch_response::StageBranchResponse>(),
+    Case::of::<extensions::truncate_request::TruncateRequest>(),
+    Case::of::<extensions::truncate_response::TruncateResponse>(),
+    Case::of::<extensions::arrivals_request::ArrivalsRequest>(),
+    Case::of::<extensions::arrivals_response::ArrivalsResponse>(),
+    Case::of::<extensions::check_remote_log_request::CheckRemoteLogRequest>(),
+    Case::of::<extensions::check_remote_log_response::CheckRemoteLogResponse>(),
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),
