@@ -58,6 +58,8 @@ struct State {
     cut: Mutex<HashMap<TopicPartition, i64>>,
     /// Starts of logs that were kept since the log start offsets were written.
     kept_starts: Mutex<HashMap<TopicPartition, i64>>,
+    /// The old and new start of each log that was truncated below it since the last checkpoint.
+    lowered_starts: Mutex<HashMap<TopicPartition, (i64, i64)>>,
     /// Starts of logs that are here and nobody serves.
     unserved_starts: Mutex<HashMap<TopicPartition, i64>>,
     encryption: Encryption,
@@ -110,6 +112,7 @@ impl LogDir {
             replicas: AtomicUsize::new(0),
             removals: Mutex::default(),
             cut: Mutex::default(),
+            lowered_starts: Mutex::default(),
             kept_starts: Mutex::default(),
             unserved_starts: Mutex::default(),
             encryption,
@@ -321,13 +324,18 @@ impl LogDir {
         self.written(&path, self.files().write_atomically(&path, bytes))
     }
 
-    /// A start may have been kept after the offsets were collected.
+    /// A start may have been kept or lowered after the offsets were collected.
     fn write_log_starts<'a>(
         &self,
         offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, i64)>,
     ) -> Result<(), Error> {
         let mut kept = self.0.kept_starts.lock();
         let mut starts: BTreeMap<&TopicPartition, i64> = offsets.collect();
+        for (topic_partition, (old, new)) in self.0.lowered_starts.lock().drain() {
+            if let Some(start) = starts.get_mut(&topic_partition).filter(|it| **it == old) {
+                *start = new;
+            }
+        }
         for (topic_partition, kept) in &*kept {
             let start = starts.entry(topic_partition).or_insert(*kept);
             *start = (*kept).max(*start);
@@ -419,6 +427,30 @@ impl LogDir {
         }
         let offsets = offsets.iter().map(|(topic_partition, offset)| (topic_partition, *offset));
         self.write_checkpoint(OffsetCheckpoint::RecoveryPoint, &encode_offsets(offsets))
+    }
+
+    /// Lowers a checkpointed log start offset, which after a crash would delete the records that are
+    /// appended below it. Waits for the disk.
+    pub(crate) fn lower_log_start(
+        &self,
+        name: &TopicPartition,
+        old: i64,
+        new: i64,
+    ) -> Result<(), Error> {
+        self.0.kept_starts.lock().remove(name);
+        self.0.lowered_starts.lock().insert(name.clone(), (old, new));
+        self.lower_offset(OffsetCheckpoint::LogStartOffset, name, new)
+    }
+
+    pub(crate) fn lower_offset(
+        &self,
+        checkpoint: OffsetCheckpoint,
+        name: &TopicPartition,
+        offset: i64,
+    ) -> Result<(), Error> {
+        self.update_offsets(checkpoint, |offsets| {
+            offsets.get_mut(name).is_some_and(|stored| std::mem::replace(stored, offset) > offset)
+        })
     }
 
     /// Takes a partition out of the checkpoints of this directory, where they tell of it: what they

@@ -168,7 +168,13 @@ impl BranchPoint {
             }
         };
         let mut linked_bytes = 0;
-        for (nth, segment) in self.closed.iter().enumerate().filter(|(_, it)| it.size() > 0) {
+        for (nth, segment) in self.closed.iter().enumerate() {
+            if segment.size() == 0 {
+                // It may span an offset jump.
+                let name = SegmentFile::Log.name(segment.base_offset);
+                files.open(path.join(name), OpenOptions::create())?;
+                continue;
+            }
             if share(segment, SegmentFile::Log)? {
                 linked_bytes += u64::from(segment.size());
             }

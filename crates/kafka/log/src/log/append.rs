@@ -7,6 +7,7 @@ use records::{BatchHeader, BatchView, EndTxnMarker, StampedBatch, batches};
 
 use crate::Error;
 use crate::log::Log;
+use crate::log::jumps::JUMP_MIN;
 use crate::log::roll::Incoming;
 use crate::segment::Segment;
 use crate::segment::txn_index;
@@ -195,7 +196,9 @@ impl Log {
 
     /// Lets an appended batch change what is known of leader epochs, producers and transactions.
     fn take_in(&mut self, batch: &BatchHeader<'_>, marker: Option<EndTxnMarker>) {
-        let base_offset = batch.base_offset();
+        // A jump belongs to the epoch of the batch after it, as it does in the leader's log.
+        let (first, end) = (batch.base_offset(), self.log_end_offset());
+        let base_offset = if first - end >= JUMP_MIN { end } else { first };
         self.epochs.assign(batch.partition_leader_epoch(), base_offset);
         // An epoch is worth writing down with its first record.
         self.epochs_changed |=
@@ -227,7 +230,7 @@ impl Group {
     fn take(&mut self, batch: &Incoming, marker: Option<EndTxnMarker>, segment_bytes: u32) -> bool {
         let size = self.incoming.size + batch.size;
         let span = batch.last_offset - self.incoming.base_offset;
-        if size > segment_bytes as usize || span > i64::from(i32::MAX) {
+        if size > segment_bytes as usize || span >= JUMP_MIN {
             return false;
         }
         self.incoming.size = size;

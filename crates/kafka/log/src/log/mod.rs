@@ -4,6 +4,7 @@ pub(crate) mod append;
 pub(crate) mod cleaned_up_to;
 pub(crate) mod export;
 pub(crate) mod flush;
+mod jumps;
 pub(crate) mod key;
 pub(crate) mod listing;
 pub(crate) mod load;

@@ -8,6 +8,7 @@ use replica::{AbortedTransaction, LeaderEpochs, ProducerStates};
 
 use crate::dir::home::Home;
 use crate::log::append::marker_of;
+use crate::log::jumps::is_jump;
 use crate::log::listing;
 use crate::log::producer_snapshot;
 use crate::log::reframe::reframe;
@@ -58,6 +59,8 @@ pub(crate) struct Recovery<'a> {
     known: &'a Known,
     epochs: LeaderEpochs,
     epochs_changed: bool,
+    /// The start of the offset jump that the next batch follows. Its epoch begins there.
+    jump_start: Option<i64>,
     snapshots: Vec<i64>,
     pending_snapshots: Vec<(i64, Vec<u8>)>,
     /// Producers at the point reached, once recovery goes through batches.
@@ -90,6 +93,7 @@ impl<'a> Recovery<'a> {
             known,
             epochs,
             epochs_changed: false,
+            jump_start: None,
             snapshots,
             pending_snapshots: Vec::new(),
             producers: None,
@@ -181,7 +185,8 @@ impl<'a> Recovery<'a> {
             // Where offsets follow each other, a segment that ends early lost its end; not so in a
             // log that is compacted, or once was.
             let compacted = self.known.settings.compact || self.known.cleaned_up_to.is_some();
-            let gap = next.is_some_and(|next| end_offset < next) && !compacted;
+            let is_short = |next| end_offset < next && !is_jump(&recovered, next);
+            let gap = next.is_some_and(is_short) && !compacted;
             end = Some((active, end_offset));
             if !whole || gap {
                 self.damaged = true;
@@ -246,6 +251,8 @@ impl<'a> Recovery<'a> {
             },
         };
         self.load_state(segment, before, start)?;
+        let previous = before.map(Segments::active).filter(|_| start == segment.base_offset);
+        self.jump_start = previous.filter(|it| is_jump(it, start)).map(|it| it.base_offset);
         let epoch = self.epochs.latest().map_or(-1, |latest| latest.epoch);
         let mut pass = Pass::begin(segment, self.known, resume, start, epoch)?;
         let whole = pass.run(self)?;
@@ -490,8 +497,9 @@ impl<'a> Pass<'a> {
         };
         self.active.appended(&self.segment, batch, self.position, interval)?;
         let epoch = batch.partition_leader_epoch();
+        let epoch_start = state.jump_start.take().unwrap_or_else(|| batch.base_offset());
         if state.epochs.latest().is_none_or(|latest| epoch > latest.epoch) {
-            state.epochs_changed |= state.epochs.assign(epoch, batch.base_offset());
+            state.epochs_changed |= state.epochs.assign(epoch, epoch_start);
         }
         if let Some(producers) = &mut state.producers {
             match marker_of(batch) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::log::jumps::JUMP_MIN;
 use crate::log::{Log, producer_snapshot};
 use crate::segment::Segment;
 use crate::segment::active::Active;
@@ -23,6 +24,9 @@ pub(crate) struct Incoming {
 impl Log {
     /// Starts a new segment if the active one cannot or should not take what comes.
     pub(crate) fn roll_if_due(&mut self, incoming: &Incoming, now_ms: i64) -> Result<bool, Error> {
+        if incoming.base_offset - self.log_end_offset() >= JUMP_MIN {
+            return self.jump_to(incoming.base_offset, now_ms).map(|()| true);
+        }
         let segment = self.active_segment();
         if !self.is_roll_due(&segment, incoming, now_ms)? {
             return Ok(false);
@@ -43,6 +47,26 @@ impl Log {
             return Ok(());
         }
         self.roll_at(self.log_end_offset(), now_ms)
+    }
+
+    /// Starts a segment at `base_offset`, after an empty one that spans the jump.
+    fn jump_to(&mut self, base_offset: i64, now_ms: i64) -> Result<(), Error> {
+        self.roll(now_ms)?;
+        let empty = self.active_segment();
+        if empty.base_offset > self.log_end_offset() {
+            // An earlier attempt has jumped, and then found the disk full.
+            return if empty.base_offset == base_offset {
+                Ok(())
+            } else {
+                self.roll_at(base_offset, now_ms)
+            };
+        }
+        empty.create_files()?;
+        self.directory_changed = true;
+        let next = Arc::new(Segment::new(self.home().clone(), base_offset));
+        self.shared.segments.store(Arc::new(self.shared.segments.load().with(next)));
+        self.active = Active::new(now_ms, self.jitter_ms(base_offset));
+        Ok(())
     }
 
     fn is_roll_due(
@@ -100,6 +124,8 @@ impl Log {
         if let Some(empty) = all.pop() {
             self.discard(&empty, now_ms)?;
         }
+        // The segment that spans a jump is not needed if no batch has followed it.
+        all.pop_if(|last| last.base_offset == next.base_offset && last.size() == 0);
         self.active = Active::new(now_ms, self.jitter_ms(next.base_offset));
         all.push(next);
         self.shared.segments.store(Arc::new(Segments::new(all)));

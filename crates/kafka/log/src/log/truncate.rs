@@ -14,7 +14,7 @@ use crate::segment::offset_index::OffsetEntry;
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
 use crate::segment::time_index::TimeEntry;
 use crate::segment::txn_index;
-use crate::{Error, SegmentFile, SegmentFileStage};
+use crate::{Error, OffsetCheckpoint, SegmentFile, SegmentFileStage};
 
 impl Log {
     /// Removes all records at and above `offset`, and what is known of them; nothing if the log
@@ -84,11 +84,35 @@ impl Log {
     /// # Errors
     /// A file cannot be read or written.
     pub fn truncate_to_last_below(&mut self, offset: i64, now_ms: i64) -> Result<i64, Error> {
-        let segments = self.shared.segments.load_full();
-        let last = segments.all().iter().rfind(|segment| segment.base_offset < offset);
-        let end = last.map_or(Ok(offset), |segment| end_below(segment, offset))?;
+        let end = self.end_of_batches_below(offset)?.min(offset);
         self.truncate_to(end, now_ms)?;
         Ok(end)
+    }
+
+    /// The offset after the last batch that begins below `offset`.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub fn end_of_batches_below(&self, offset: i64) -> Result<i64, Error> {
+        let segments = self.shared.segments.load_full();
+        let last = segments.all().iter().rfind(|segment| segment.base_offset < offset);
+        last.map_or(Ok(offset), |segment| end_below(segment, offset))
+    }
+
+    /// Whether records from `offset` on may have replaced earlier ones. The cleaner's checkpoint
+    /// alone cannot tell: it lacks interrupted cleanings, and those of the replica that was copied.
+    pub fn may_be_compacted_past(&self, offset: i64) -> bool {
+        self.cleaned_up_to() > Some(offset)
+            || (self.settings.compact && self.active_segment_base_offset() > offset)
+    }
+
+    /// Lowers the checkpointed high watermark, before committed records are removed. Waits for the
+    /// disk.
+    ///
+    /// # Errors
+    /// The checkpoint cannot be read or written.
+    pub fn lower_high_watermark(&self, offset: i64) -> Result<(), Error> {
+        self.dir().lower_offset(OffsetCheckpoint::HighWatermark, &self.topic_partition, offset)
     }
 
     /// Removes everything and starts over, empty, at `offset`. Waits for the disk.
@@ -99,6 +123,10 @@ impl Log {
         self.home().check_open()?;
         self.prepare_recovery_point(offset)?;
         self.lower_checkpointed(offset)?;
+        if self.settings.tiered && offset > self.log_start_offset() {
+            // The start of a tiered log cannot be derived from its segments.
+            self.dir().keep_log_starts(&[(self.topic_partition.clone(), offset)])?;
+        }
         let home = self.home().clone();
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;
         self.home().written().truncations += 1;
@@ -210,6 +238,10 @@ impl Log {
             self.dir().lower_recovery_point(&self.topic_partition, offset)?;
             self.checkpointed = offset;
         }
+        if offset < self.log_start_offset() {
+            self.dir().lower_log_start(&self.topic_partition, self.log_start_offset(), offset)?;
+            self.first_on_disk = self.first_on_disk.min(offset);
+        }
         Ok(())
     }
 
@@ -276,7 +308,7 @@ fn end_below(segment: &Arc<Segment>, offset: i64) -> Result<i64, Error> {
     while let Some((_, batch)) = scanner.next_header()?
         && batch.base_offset() < offset
     {
-        end = batch.next_offset().min(offset);
+        end = batch.next_offset();
     }
     Ok(end)
 }

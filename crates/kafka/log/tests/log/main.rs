@@ -13,6 +13,7 @@ mod dirs;
 mod encrypted;
 mod identity;
 mod idle;
+mod jumps;
 mod model;
 mod moves;
 mod old_formats;

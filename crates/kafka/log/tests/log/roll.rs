@@ -106,16 +106,17 @@ fn rolls_when_an_offset_is_too_far_from_the_base() {
             batch.to_bytes()
         };
         let last = i64::from(i32::MAX);
-        log.append_follower(&far(0), 0, NOW).unwrap();
-        log.append_follower(&far(last - 1), 0, NOW).unwrap();
+        let near = [0, 1 << 29, 2 << 29, 3 << 29, last - 1];
+        for offset in near {
+            log.append_follower(&far(offset), 0, NOW).unwrap();
+        }
         assert_eq!(log.active_segment_base_offset(), 0);
         log.append_follower(&far(last + 1), 0, NOW).unwrap();
         assert_eq!(log.active_segment_base_offset(), last + 1);
-        // The new base is as low as it may be: the batch ends 2^31 - 1 above it.
         log.append_follower(&far(10_000_000_000), 0, NOW).unwrap();
-        assert_eq!(log.active_segment_base_offset(), 10_000_000_001 - last);
+        assert_eq!(log.active_segment_base_offset(), 10_000_000_000);
         let offsets: Vec<i64> = read_all(&log).into_iter().map(|(base, ..)| base).collect();
-        assert_eq!(offsets, [0, last - 1, last + 1, 10_000_000_000]);
+        assert_eq!(offsets, [&near[..], &[last + 1, 10_000_000_000]].concat());
     });
 }
 
