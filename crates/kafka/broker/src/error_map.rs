@@ -53,7 +53,10 @@ pub(crate) fn append(error: &AppendError) -> ErrorCode {
         AppendError::Refused(refusal) => refused(*refusal),
         AppendError::NotEnoughReplicasAfterAppend => ErrorCode::NotEnoughReplicasAfterAppend,
         AppendError::TimedOut => ErrorCode::RequestTimedOut,
-        AppendError::Mirrored(_) | AppendError::NotMirrored => ErrorCode::PolicyViolation,
+        AppendError::Mirrored(_)
+        | AppendError::TopicFenced(_)
+        | AppendError::NotTruncatable(_)
+        | AppendError::NotMirrored => ErrorCode::PolicyViolation,
         AppendError::Producer(error) => producer(error),
         AppendError::Log(error) => log(error),
     }

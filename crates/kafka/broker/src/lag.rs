@@ -136,8 +136,12 @@ impl Look<'_> {
     }
 
     fn one(&mut self, topic: &Str, index: i32, committed_offset: i64) -> PartitionLag {
-        let lag_to = |end: i64| (end - committed_offset).max(0);
-        let led = self.replicas.get(topic, index).ok().filter(|replica| replica.is_leader());
+        let local = self.replicas.get(topic, index).ok();
+        let lag_to = |end: i64| {
+            let jumps = local.iter().flat_map(|replica| replica.jumps(committed_offset..end));
+            (end - committed_offset - jumps.map(|jump| jump.end - jump.start).sum::<i64>()).max(0)
+        };
+        let led = local.clone().filter(|replica| replica.is_leader());
         let Some(replica) = led else {
             let records = self.remote_ends.get(&(topic.clone(), index)).map(|end| lag_to(*end));
             let time_ms = records.filter(|records| *records == 0);

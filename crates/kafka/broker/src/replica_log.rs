@@ -138,7 +138,10 @@ fn append_error(error: &AppendError) -> LogError {
         AppendError::Fenced { .. } => LogError::NotLeader,
         AppendError::NotEnoughReplicasAfterAppend => LogError::NotEnoughReplicas,
         AppendError::TimedOut => LogError::TimedOut,
-        AppendError::Mirrored(_) | AppendError::NotMirrored => LogError::Storage(error.to_string()),
+        AppendError::Mirrored(_)
+        | AppendError::TopicFenced(_)
+        | AppendError::NotTruncatable(_)
+        | AppendError::NotMirrored => LogError::Storage(error.to_string()),
         AppendError::Producer(error) => producer_error(error),
         AppendError::Log(error) => log_error(error),
     }

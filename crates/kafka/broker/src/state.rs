@@ -62,6 +62,16 @@ pub struct BrokerParts {
     pub identity: Identity,
     /// The finalized level of `kraft.version`.
     pub kraft_version: KRaftVersion,
+    pub metadata_log_id: MetadataLogId,
+}
+
+/// Returns the ID of the metadata log, if the quorum knows it.
+pub struct MetadataLogId(pub Box<dyn Fn() -> Option<u64> + Send + Sync>);
+
+impl fmt::Debug for MetadataLogId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("MetadataLogId").field(&(self.0)()).finish()
+    }
 }
 
 /// Returns the finalized level of `kraft.version`, which only the quorum knows.
@@ -104,6 +114,7 @@ pub struct Broker {
     pub(crate) shares: Shares,
     pub(crate) telemetry: Telemetry,
     pub(crate) kraft_version: KRaftVersion,
+    pub(crate) metadata_log_id: MetadataLogId,
     /// Notified when the controller should get a heartbeat before the next one is due.
     pub(crate) heartbeat_due: Notify,
     pub(crate) known_times: Mutex<KnownTimes>,
@@ -151,6 +162,7 @@ impl Broker {
             ),
             identity: parts.identity,
             kraft_version: parts.kraft_version,
+            metadata_log_id: parts.metadata_log_id,
             quotas: quotas(&parts.env, &parts.config.load()),
             env: parts.env,
             node_id: parts.node_id,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker::{
     Broker, BrokerHandler, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers,
-    ShutdownOrder, TelemetryReceiver, View,
+    MetadataLogId, ShutdownOrder, TelemetryReceiver, View,
 };
 use client_core::Security;
 use config::ServerConfig;
@@ -322,6 +322,10 @@ async fn put_broker_together(
         loggers: outside.loggers,
         telemetry: outside.telemetry,
         identity: outside.identity,
+        metadata_log_id: {
+            let status = outside.status.clone();
+            MetadataLogId(Box::new(move || status.borrow().log_id))
+        },
         kraft_version: KRaftVersion(Box::new(move || outside.status.borrow().kraft_version)),
     });
     match schema_checks::checks(env, &config.load()) {

@@ -22,6 +22,7 @@ mod execute;
 mod format;
 mod handle;
 mod input;
+mod log_id;
 mod metadata_log;
 mod node;
 pub mod quorum_state;

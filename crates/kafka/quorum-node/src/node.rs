@@ -252,6 +252,7 @@ impl Node {
             high_watermark: machine.high_watermark().unwrap_or(0),
             leader_high_watermark: machine.leader_high_watermark(),
             log_end_offset: machine.log().end_offset(),
+            log_id: self.checkpoint.log_id.get().copied(),
             kraft_version: machine.kraft_version(),
             voters: machine.voters().len(),
             voter_status: machine.voter_status(),

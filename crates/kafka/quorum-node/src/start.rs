@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use crate::error::Error;
 use crate::handle::Handle;
 use crate::input::INPUTS_MAX;
+use crate::log_id;
 use crate::metadata_log::MetadataLog;
 use crate::node::{EnvRandom, Node, Waiting};
 use crate::quorum_state;
@@ -189,6 +190,9 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
 
 fn load_voter_state(env: &Env, log: &MetadataLog) -> Result<Found, Error> {
     let mut found = voter_state::read(env.files(), &log.path())?;
+    if found.state.log_id.is_none() && log.start_offset() > 0 {
+        found.state.log_id = log_id::read(env.files(), &log.path());
+    }
     let lost = if found.is_copy {
         "was copied or restored"
     } else if log.end_offset() < found.state.committed {

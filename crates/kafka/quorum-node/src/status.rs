@@ -22,6 +22,8 @@ pub struct Status {
     pub leader_high_watermark: Option<i64>,
     /// Offset of the next record.
     pub log_end_offset: i64,
+    /// Tells the metadata log from that of another cluster with the same cluster ID.
+    pub log_id: Option<u64>,
     /// `kraft.version` in effect.
     pub kraft_version: i16,
     /// The number of voters; 0 until this node knows them.

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use quorum::{Millis, VoterStatus};
 
 use crate::error::Error;
+use crate::log_id;
 use crate::node::Node;
 use crate::voter_state::{self, VoterState};
 
@@ -44,7 +45,7 @@ impl Node {
 
     /// Stores the high watermark when that is due or the node stops, and the voters' directories
     /// when they change. A node that has
-    /// no peers stores nothing: no leader can ask it to truncate.
+    /// no peers stores neither: no leader can ask it to truncate.
     pub(crate) async fn checkpoint_voter_state(&mut self, is_stopping: bool) -> Result<(), Error> {
         let durable = self.machine.log().durable_end_offset();
         let committed = self.machine.high_watermark().unwrap_or(0).min(durable);
@@ -57,9 +58,13 @@ impl Node {
         let (stored, now) = (&self.checkpoint.stored, self.now().ms);
         let has_peers =
             stored.committed > 0 || self.machine.leader().is_some() && !self.machine.is_alone();
+        if !has_peers {
+            self.keep_log_id().await;
+            return Ok(());
+        }
         let is_due = (is_stopping || now >= self.checkpoint.due) && committed > stored.committed;
         let directories = self.machine.voter_directories();
-        if !has_peers || (!is_due && directories == stored.directories) {
+        if !is_due && directories == stored.directories {
             return Ok(());
         }
         let state = VoterState {
@@ -78,6 +83,20 @@ impl Node {
             self.checkpoint.stored = state;
         }
         Ok(())
+    }
+
+    /// Stores the log's ID once it cannot be derived from the log any more.
+    async fn keep_log_id(&mut self) {
+        if self.checkpoint.stored.log_id.is_none()
+            && self.log.start_offset() > 0
+            && let Some(id) = self.checkpoint.log_id.get().copied()
+        {
+            self.checkpoint.stored.log_id = Some(id);
+            let (files, dir) = (self.env.files().clone(), self.log.path());
+            if let Err(error) = self.env.blocking(move || log_id::write(&files, &dir, id)).await {
+                tracing::warn!("cannot store the ID of the metadata log: {error}");
+            }
+        }
     }
 
     async fn write_voter_state(&mut self, state: VoterState) -> Result<(), Error> {

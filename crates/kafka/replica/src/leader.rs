@@ -16,6 +16,8 @@ pub(crate) struct Leader {
     pub(crate) epoch_start_offset: i64,
     /// The log end offset after the last append.
     log_end_offset: i64,
+    /// Whether the log was truncated in this epoch.
+    pub(crate) has_truncated: bool,
     pub(crate) isr: Isr,
     pub(crate) remotes: Vec<RemoteReplica>,
 }
@@ -56,6 +58,7 @@ impl Leader {
             partition_epoch: assignment.partition_epoch,
             epoch_start_offset: log_end_offset,
             log_end_offset,
+            has_truncated: false,
             isr: Isr::new(assignment.isr.clone()),
             remotes: Vec::new(),
         };
@@ -75,8 +78,17 @@ impl Leader {
         if assignment.leader_epoch > self.epoch {
             self.epoch = assignment.leader_epoch;
             self.epoch_start_offset = log_end_offset;
+            self.has_truncated = false;
             self.reset_remotes(log_end_offset, now_ms);
         }
+    }
+
+    /// Begins the epoch again at a lower log end. What is known of the followers' logs is void.
+    pub(crate) fn on_truncated(&mut self, log_end_offset: i64, now_ms: i64) {
+        (self.first_epoch, self.has_truncated) = (self.epoch, true);
+        (self.epoch_start_offset, self.log_end_offset) = (log_end_offset, log_end_offset);
+        self.remotes.iter_mut().for_each(|remote| remote.log_end_offset = -1);
+        self.reset_remotes(log_end_offset, now_ms);
     }
 
     fn assign(&mut self, assignment: &Assignment) {

@@ -8,6 +8,7 @@
 //! - [`LeaderEpochs`]: at which offset each leader epoch began, and where two logs differ.
 //! - [`ProducerStates`]: idempotent and transactional producers of the partition.
 
+mod arrivals;
 mod bounds;
 mod context;
 mod error;
@@ -18,7 +19,9 @@ mod leader_epochs;
 mod producers;
 mod remote;
 mod state;
+mod truncation;
 
+pub use arrivals::{ArrivalSpan, Arrivals};
 pub use context::{BrokerStatus, Brokers, Context};
 pub use error::{ProducerError, Refusal};
 pub use fetching::{OutOfRange, Truncation};
@@ -32,3 +35,4 @@ pub use producers::{
 };
 pub use remote::{FollowerFetch, RemoteReplica};
 pub use state::{Assignment, LogOffsets, ReplicaState, ReplicationRules, Transition};
+pub use truncation::TruncationStep;

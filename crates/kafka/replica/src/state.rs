@@ -247,6 +247,16 @@ impl ReplicaState {
         self.high_watermark = clamp(self.high_watermark, log);
     }
 
+    /// Applies a truncation of the leader's own log, after [`TruncationStep::Truncate`].
+    ///
+    /// [`TruncationStep::Truncate`]: crate::TruncationStep::Truncate
+    pub fn on_truncated(&mut self, log: LogOffsets, context: &Context<'_>) {
+        if let Some(leader) = &mut self.leading {
+            leader.on_truncated(log.log_end_offset, context.now_ms);
+        }
+        self.on_log_bounds(log);
+    }
+
     /// Returns the offset up to which records are committed, exclusive.
     pub fn high_watermark(&self) -> i64 {
         self.high_watermark

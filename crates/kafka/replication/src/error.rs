@@ -40,6 +40,14 @@ pub enum AppendError {
     /// The topic belongs to a mirror link, which is not the caller.
     #[error("the topic is read-only, because it is a mirror (mirror.link={0})")]
     Mirrored(String),
+    /// The topic is the source of a mirror that has taken over.
+    #[error(
+        "the topic is read-only, because it was fenced when its producers were moved to another cluster (mirror.link={0})"
+    )]
+    TopicFenced(String),
+    /// A truncation would not leave the log as it was at that offset.
+    #[error("{0}")]
+    NotTruncatable(&'static str),
     /// The caller is a mirror link, and the topic is not a mirror.
     #[error("the topic is not a mirror")]
     NotMirrored,
@@ -56,7 +64,7 @@ impl AppendError {
     pub fn answered_message(&self) -> Option<String> {
         match self {
             Self::Log(error) if error.is_for_want_of_space() => Some(error.to_string()),
-            Self::Mirrored(_) => Some(self.to_string()),
+            Self::Mirrored(_) | Self::TopicFenced(_) => Some(self.to_string()),
             _ => None,
         }
     }

@@ -55,5 +55,7 @@ pub use retention::ExpiryIntervals;
 pub use scrubber::{ScrubFigures, Scrubber};
 pub use settings::{BrokerDefaults, TieredSettings, TopicSettings};
 pub use throttles::{ThrottleSettings, ThrottleSettingsOf};
-pub use tiered::{Bucket, RemoteCounts, RemoteError, RemoteFigures, Tiering, TieringFigures};
+pub use tiered::{
+    Bucket, CheckOptions, RemoteCounts, RemoteError, RemoteFigures, Tiering, TieringFigures,
+};
 pub use upkeep::UpkeepIntervals;

@@ -1,17 +1,21 @@
 //! Ottla's extensions of the protocol (`wire::extension`): one row per command here, and one per
 //! report in `reports`.
 
+mod arrivals;
 mod branch;
+mod export;
 mod hold;
 mod import;
 mod reports;
+mod tier;
+mod truncate;
 
 use requests::{Operation, Resource};
 use wire::extension::{Extension, ExtensionRequest};
-use wire::extensions::export_credentials_response::ExportedCredential;
 use wire::extensions::{
+    ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
     ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
-    ImportResponse, StageBranchRequest, StageBranchResponse,
+    ImportResponse, StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
 };
 use wire::{ErrorCode, Str, TaggedFields};
 
@@ -59,8 +63,11 @@ pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFiel
         ImportRequest => ImportResponse, import::handle, [Alter];
         HoldRequest => HoldResponse, hold::handle, [Alter];
         StageBranchRequest => StageBranchResponse, branch::handle, [Alter];
+        TruncateRequest => TruncateResponse, truncate::handle, [Alter];
+        ArrivalsRequest => ArrivalsResponse, arrivals::handle, [Alter];
+        CheckRemoteLogRequest => CheckRemoteLogResponse, tier::handle, [DescribeConfigs];
         // Reading credentials from the metadata log needs ClusterAction too.
-        ExportCredentialsRequest => ExportCredentialsResponse, export_credentials, [Alter, ClusterAction];
+        ExportCredentialsRequest => ExportCredentialsResponse, export::handle, [Alter, ClusterAction];
     }
     TaggedFields::new()
 }
@@ -76,21 +83,4 @@ fn authorized<R: ExtensionRequest>(
         return Some(Err(Refused(ErrorCode::ClusterAuthorizationFailed, Some(text))));
     }
     Some(message.map_err(|error| Refused(ErrorCode::InvalidRequest, Some(error.to_string()))))
-}
-
-async fn export_credentials(
-    request: &Request,
-    _: ExportCredentialsRequest,
-) -> Result<ExportCredentialsResponse, Refused> {
-    let all = request.image.scram.credentials.iter();
-    let credentials = all.map(|((mechanism, user), credential)| ExportedCredential {
-        user: user.clone(),
-        mechanism: *mechanism,
-        iterations: credential.iterations,
-        salt: credential.salt.clone(),
-        stored_key: credential.stored_key.clone(),
-        server_key: credential.server_key.clone(),
-        ..ExportedCredential::default()
-    });
-    Ok(ExportCredentialsResponse { credentials: credentials.collect(), ..Default::default() })
 }

@@ -53,7 +53,9 @@ const REPORTS: &[Report] = &[
             let config = request.broker.config();
             let entry =
                 |name: &str| Some((name.to_owned(), config.static_config().get(name)?.to_owned()));
-            Some(system_topics::all().filter_map(|topic| entry(topic.setting?)).collect())
+            let names = system_topics::all().filter_map(|topic| entry(topic.setting?));
+            let history = (request.broker.metadata_log_id.0)().map(|id| format!("{id:016x}"));
+            Some(names.chain([(report::HISTORY.to_owned(), history.unwrap_or_default())]).collect())
         },
     },
     Report {

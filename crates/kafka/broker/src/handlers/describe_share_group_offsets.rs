@@ -145,6 +145,9 @@ async fn describe_topic(
             None => None,
         };
         let mut partition = describe_partition(index, summary, end);
+        if let Some(summary) = summary.filter(|_| partition.lag > 0) {
+            partition.lag = (partition.lag - broker.skipped_lag(&name, index, &summary)).max(0);
+        }
         if let Some((topic_id, summary)) = topic_id.zip(summary).filter(|_| with_stats) {
             let key = ShareKey { group_id: group_id.clone(), topic_id, partition: index };
             let tags = broker.queue_stats(&key, &summary).and_then(|stats| stats.to_tags().ok());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 use env::{Env, Instant};
-use metadata::{Image, ResourceType, Update};
+use metadata::{ConfigResource, Image, ResourceType, Update};
 use parking_lot::{Mutex, MutexGuard};
 use share::ShareKey;
 use share::session::{SessionKey, Sessions, TopicIdPartition};
@@ -226,6 +226,14 @@ impl Broker {
         let configs = update.changes.configs.iter();
         for group in configs.filter(|resource| resource.resource_type == ResourceType::Group) {
             self.follow_group_settings(&update.after, &group.name);
+        }
+        let has_new_link = |resource: &ConfigResource| {
+            let (before, after) = (&update.before.configs, &update.after.configs);
+            before.mirror_link(&resource.name) != after.mirror_link(&resource.name)
+        };
+        if update.changes.configs.iter().any(has_new_link) {
+            self.shares.queues(None).iter().for_each(|shared| shared.work.notify_one());
+            self.shares.unattended.wake();
         }
         let deleted = &update.changes.deleted_topics;
         if deleted.is_empty() && update.changes.topics.is_empty() {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use metadata::controller::{CreatePartitions, GrowTopic};
 use requests::{Operation, RequestContext, Resource, error_map};
+use wire::extension::tag::MIRROR_LINK;
 use wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
 use wire::{ErrorCode, Str};
@@ -36,8 +37,13 @@ impl Handle {
                 .as_ref()
                 .map(|assignments| assignments.iter().map(|a| a.broker_ids.clone()).collect()),
         });
-        let wanted =
-            CreatePartitions { topics: topics.collect(), validate_only: request.validate_only };
+        let mut tags = request.unknown_tagged_fields.as_slice().iter();
+        let is_of_link = !is_tenant && tags.any(|(tag, _)| *tag == MIRROR_LINK);
+        let wanted = CreatePartitions {
+            topics: topics.collect(),
+            validate_only: request.validate_only,
+            is_of_link,
+        };
         let timeout_ms = Some(request.timeout_ms);
         let quota = self.mutation_quota(context, QUOTA_ERRORS);
         let counted = quota.clone();

@@ -3,6 +3,7 @@
 use metadata::controller::{ElectLeaders, ElectLeadersResult, ElectionType, Error, Reason};
 use requests::{RequestContext, error_map};
 use wire::ErrorCode;
+use wire::extension::tag::NEW_LEADER_EPOCH;
 use wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use wire::messages::{ElectLeadersRequest, ElectLeadersResponse};
 
@@ -33,7 +34,10 @@ impl Handle {
 }
 
 fn from_wire(request: &ElectLeadersRequest) -> Result<ElectLeaders, Error> {
+    let mut tags = request.unknown_tagged_fields.as_slice().iter();
+    let keeps_leaders = tags.any(|(tag, _)| *tag == NEW_LEADER_EPOCH);
     let election_type = match request.election_type {
+        0 if keeps_leaders => ElectionType::NewEpoch,
         0 => ElectionType::Preferred,
         1 => ElectionType::Unclean,
         other => {

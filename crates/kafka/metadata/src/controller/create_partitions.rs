@@ -16,6 +16,8 @@ pub struct CreatePartitions {
     pub topics: Vec<GrowTopic>,
     /// True if the request only checks the changes.
     pub validate_only: bool,
+    /// True if a mirror link sends the request.
+    pub is_of_link: bool,
 }
 
 /// One topic to get more partitions.
@@ -63,7 +65,10 @@ impl Controller {
         let mut records = Vec::new();
         let mut usage = TenantUsage::new(&self.image);
         for topic in unique() {
-            let result = self.grow_topic(topic, random, quota, &mut usage);
+            let result = match self.image.configs.mirror_link(&topic.name) {
+                Some(link) if !request.is_of_link => Err(mirrored(&topic.name, link)),
+                _ => self.grow_topic(topic, random, quota, &mut usage),
+            };
             results.push((topic.name.clone(), result.map(|mut new| records.append(&mut new))));
             check_record_count(&records)?;
         }
@@ -134,6 +139,14 @@ impl Controller {
         });
         partitions.collect()
     }
+}
+
+fn mirrored(topic: &str, link: &str) -> Error {
+    let text = format!(
+        "Topic {topic} is read-only (mirror.link={link}). Add the partitions in the cluster where it \
+         is writable."
+    );
+    Error::new(Reason::PolicyViolation, text)
 }
 
 /// Returns the number of partitions to add.

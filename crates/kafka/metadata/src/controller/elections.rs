@@ -8,7 +8,7 @@ use super::error::{Error, Reason, Result};
 use super::partition_change::{Election, PartitionChange};
 use super::{ByTopic, Controller, Decision, check_record_count};
 use crate::image::{Partition, Topic};
-use wire::stored::metadata::MetadataRecord;
+use wire::stored::metadata::{MetadataRecord, PartitionChangeRecord};
 
 /// The maximum number of elections in one round of leader balancing (kafka-semantics 61).
 pub const ELECTIONS_PER_ROUND_MAX: usize = 1_000;
@@ -19,6 +19,8 @@ pub enum ElectionType {
     Preferred,
     /// Elects any live replica for a partition without a leader.
     Unclean,
+    /// Keeps the leader, in a new leader epoch.
+    NewEpoch,
 }
 
 #[derive(Clone, Debug)]
@@ -81,6 +83,15 @@ impl Controller {
             return Err(unknown(format!("No such partition as {topic_name}-{index}")));
         };
         let (election, is_needed, unavailable) = match election_type {
+            ElectionType::NewEpoch if partition.has_leader() => {
+                return Ok(MetadataRecord::PartitionChange(PartitionChangeRecord {
+                    topic_id: topic.id,
+                    partition_id: index,
+                    leader: partition.leader,
+                    ..PartitionChangeRecord::default()
+                }));
+            }
+            ElectionType::NewEpoch => (Election::Online, true, Reason::EligibleLeadersNotAvailable),
             ElectionType::Preferred => (
                 Election::Preferred,
                 !partition.has_preferred_leader(),

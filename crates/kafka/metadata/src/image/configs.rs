@@ -118,6 +118,12 @@ impl ConfigsImage {
         self.of(resource_type, name)?.get(key)
     }
 
+    /// Returns the `mirror.link` of a topic that has one.
+    pub fn mirror_link(&self, topic: &str) -> Option<&str> {
+        let link = self.value(ResourceType::Topic, topic, system_topics::settings::MIRROR_LINK)?;
+        Some(link.trim()).filter(|link| !link.is_empty())
+    }
+
     /// Returns all resources with their configurations. The order has no meaning, but is the same
     /// in every run.
     pub fn iter(&self) -> impl Iterator<Item = (&ConfigResource, &Arc<ConfigMap>)> {

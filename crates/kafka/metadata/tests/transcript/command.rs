@@ -343,8 +343,11 @@ fn grow(world: &mut World, words: &Words<'_>) -> Vec<String> {
         assignments: words.get("assign").map(|text| text.split(';').map(ids).collect()),
     };
     let copies = if words.has("twice") { 2 } else { 1 };
-    let request =
-        CreatePartitions { topics: vec![topic; copies], validate_only: words.has("validate") };
+    let request = CreatePartitions {
+        topics: vec![topic; copies],
+        validate_only: words.has("validate"),
+        is_of_link: false,
+    };
     let decision = world.controller.create_partitions(&request, &mut world.random, &|_| Ok(()));
     world.decide(decision, |results| {
         results.iter().map(|(name, result)| format!("{name}: {}", result_text(result))).collect()

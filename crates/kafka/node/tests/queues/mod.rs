@@ -2,6 +2,7 @@
 
 mod dead_letters;
 mod delivery;
+mod recovery;
 mod stream;
 
 use std::time::Duration;

@@ -57,7 +57,7 @@ impl Partition {
         let batch = transactions::marker(end, now_ms)?;
         let mut state = self.lock_to_serve()?;
         state.admit(ALL, leader_epoch)?;
-        if self.admit_writer("").is_err() {
+        if matches!(self.admit_writer(""), Err(AppendError::Mirrored(_))) {
             // The transaction has no record in a mirror, and its marker would take an offset.
             let end = state.log.log_end_offset();
             return Ok(state.appended((end, end - 1), ALL, -1, false));
@@ -130,6 +130,8 @@ impl Partition {
         self.traffic.count_append(records, info.size as u64);
         let awaits_disk = state.note_append(info.rolled);
         let header = batch.header();
+        let arrivals = state.arrivals.get_or_insert_default();
+        arrivals.record(info.base_offset..info.last_offset + 1, info.max_timestamp, now_ms);
         let is_control = header.is_control();
         if header.is_transactional() && !is_control {
             state.verifications.on_appended(header.producer_id());

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use replica::{AlterPartitionAnswer, FollowerFetch, IsrProposal, LogOffsets, Outcome};
+use replica::{AlterPartitionAnswer, FollowerFetch, IsrProposal, LogOffsets, Outcome, Refusal};
 
 use super::Partition;
 use super::log_view::{ReadAsk, ReadOutcome};
@@ -19,6 +19,10 @@ impl Partition {
         offsets: LogOffsets,
     ) -> Result<bool, ReadError> {
         let mut state = self.lock();
+        if offsets.log_end_offset > state.log.log_end_offset() {
+            // The log was truncated after this fetch was checked for divergence.
+            return Err(Refusal::NotLeaderOrFollower.into());
+        }
         let start_of = |state: &State| {
             let mut followers = state.replica.remote_replicas().iter();
             let follower = followers.find(|remote| remote.broker_id == fetch.replica_id);
@@ -104,6 +108,13 @@ impl Partition {
         let outcome =
             || ReadOutcome { preferred_read_replica, ..self.view.nothing(ask.visibility) };
         Ok(preferred_read_replica.map(|_| outcome()))
+    }
+
+    /// Whether this replica is in the ISR, according to the metadata image.
+    pub(super) fn is_in_sync(&self) -> bool {
+        let (image, own) = (self.context.image(), self.context.throttles.node_id());
+        let topic = image.topics.by_id(self.topic_id());
+        topic.and_then(|topic| topic.partition(self.index)).is_some_and(|it| it.isr.contains(&own))
     }
 
     /// The other brokers in the ISR, with the leader first.

@@ -13,12 +13,17 @@ use wire::extension::{IMPORTED_PRODUCER, mirrored_producer_id};
 use super::{ALL, Appended, Partition, Visibility};
 use crate::error::AppendError;
 
+/// Ends the `mirror.link` of a source topic whose producers have moved to its mirror. Its open
+/// transactions can still end.
+const FENCED: &str = ":fenced";
+
 impl Partition {
     /// Checks that the mirror `link` ("" for other writers) may append. The caller holds the lock.
     pub(super) fn admit_writer(&self, link: &str) -> Result<(), AppendError> {
         match self.settings.load().mirror_link.as_str() {
             own if own == link => Ok(()),
             "" => Err(AppendError::NotMirrored),
+            own if own.ends_with(FENCED) => Err(AppendError::TopicFenced(own.to_owned())),
             own => Err(AppendError::Mirrored(own.to_owned())),
         }
     }
@@ -97,12 +102,8 @@ impl Partition {
         let appended = state.appended((end, offsets.log_end_offset - 1), ALL, -1, awaits_disk);
         let published = self.view.publish(&mut state);
         let wanted = state.next_flush(now_ms);
-        let records = result
-            .as_ref()
-            .ok()
-            .and_then(Option::as_ref)
-            .map_or(0, |it| it.last_offset + 1 - it.base_offset);
-        self.traffic.count_append(records.unsigned_abs(), batches.len() as u64);
+        let records = state.note_arrivals(end, batches, now_ms);
+        self.traffic.count_append(records, batches.len() as u64);
         let has_followers = !state.replica.remote_replicas().is_empty();
         drop(state);
         if has_followers {

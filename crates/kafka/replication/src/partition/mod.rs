@@ -14,10 +14,12 @@ mod importing;
 mod list_offsets;
 mod log_view;
 mod reading;
+mod resuming;
 mod state;
 mod traffic;
 mod transactions;
 mod transitions;
+mod truncating;
 mod waiters;
 
 use std::fmt;
@@ -30,7 +32,7 @@ use env::Env;
 use log::LogDir;
 use parking_lot::{Mutex, MutexGuard};
 use records::ProduceRules;
-use replica::{ActiveProducer, Refusal};
+use replica::{ActiveProducer, ArrivalSpan, Refusal};
 use tokio::time::Instant;
 use wire::{Str, Uuid};
 
@@ -247,6 +249,12 @@ impl Partition {
         self.lock().log.producers().active().collect()
     }
 
+    /// When this replica appended its records, since the broker started.
+    pub fn arrivals(&self) -> Vec<ArrivalSpan> {
+        let Ok(state) = self.lock_to_serve() else { return Vec::new() };
+        state.arrivals.as_ref().map_or_else(Vec::new, |arrivals| arrivals.spans().to_vec())
+    }
+
     /// Counts a fetch that returned `bytes`.
     pub fn count_fetch(&self, bytes: u64, is_follower: bool) {
         self.traffic.count_fetch(bytes, is_follower);
@@ -292,8 +300,8 @@ impl Partition {
     /// Locks the state for a request thread. Fails instead of waiting for a truncation.
     pub(crate) fn lock_to_serve(&self) -> Result<MutexGuard<'_, State>, Refusal> {
         match self.cuts.load(Ordering::Acquire) {
-            0 => Ok(self.lock()),
-            // Only followers truncate, so the client can retry at the leader.
+            0 => self.unless_resuming(self.lock()),
+            // The client looks up the leader again, and retries.
             _ => Err(Refusal::NotLeaderOrFollower),
         }
     }

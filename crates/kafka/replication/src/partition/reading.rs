@@ -1,5 +1,7 @@
 //! Serves fetches and offset lookups.
 
+use std::ops::Range;
+
 use log::ReadRequest;
 use replica::{EpochEndOffset, LogOffsets, Refusal};
 
@@ -81,7 +83,9 @@ impl Partition {
         let state = self.lock_to_serve()?;
         state.replica.admit_fetch(follower, ask.current_leader_epoch, !ask.from_any_replica)?;
         let offsets = state.offsets();
-        let Some(epoch) = ask.last_fetched_epoch else { return Ok((None, offsets)) };
+        let Some(epoch) = ask.last_fetched_epoch.filter(|epoch| *epoch >= 0) else {
+            return Ok((self.divergence_of_empty_log(&state, ask), offsets));
+        };
         Ok((offsets.divergence(state.log.leader_epochs(), epoch, ask.offset)?, offsets))
     }
 
@@ -95,6 +99,21 @@ impl Partition {
     /// `None` also when the log cannot be read.
     pub fn time_at(&self, offset: i64) -> Option<i64> {
         self.view.with_reader(|reader| reader.time_at(offset)).unwrap_or_default()
+    }
+
+    /// The parts of `offsets` that a restore has skipped.
+    pub fn jumps(&self, offsets: Range<i64>) -> Vec<Range<i64>> {
+        let local = self.view.with_reader(|reader| Ok(reader.jumps(offsets.clone())));
+        let mut jumps = local.unwrap_or_default();
+        let (start, end) = (offsets.start, offsets.end.min(self.local_log_start_offset()));
+        if let Some(tiering) =
+            self.context.tiering.get().filter(|_| start < end && self.is_tiered())
+        {
+            let remote = tiering.remote_log(self);
+            let empty = remote.pieces_in(start..end).filter(|piece| piece.segment.size == 0);
+            jumps.extend(empty.map(|it| it.offsets.start.max(start)..it.offsets.end.min(end)));
+        }
+        jumps
     }
 
     /// Looks up an offset. The result never lies beyond what the reader's visibility allows.

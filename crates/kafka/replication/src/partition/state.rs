@@ -1,7 +1,7 @@
 //! The state that a partition's lock protects.
 
 use log::Log;
-use replica::{LogOffsets, ReplicaState, Verifications};
+use replica::{Arrivals, LogOffsets, ReplicaState, Verifications};
 
 use super::ALL;
 use super::acknowledgement::{Appended, Awaited};
@@ -15,6 +15,7 @@ pub(crate) struct State {
     pub(crate) replica: ReplicaState,
     pub(crate) flushing: Flushing,
     pub(crate) verifications: Verifications,
+    pub(super) arrivals: Option<Box<Arrivals>>,
 }
 
 /// Which visible offsets have moved ([`LogView::publish`](super::LogView::publish)).
@@ -29,7 +30,23 @@ pub(crate) struct Published {
 impl State {
     pub(crate) fn new(log: Log, replica: ReplicaState) -> Self {
         let (flushing, verifications) = (Flushing::default(), Verifications::default());
-        Self { log, replica, flushing, verifications }
+        Self { log, replica, flushing, verifications, arrivals: None }
+    }
+
+    /// Records the arrival of those `batches` that were appended when the log ended at `offset`.
+    /// Returns their number of records.
+    pub(super) fn note_arrivals(&mut self, mut offset: i64, batches: &[u8], now_ms: i64) -> u64 {
+        let (end, mut records) = (self.log.log_end_offset(), 0);
+        for batch in records::batches(batches).map_while(Result::ok) {
+            if batch.base_offset() < offset || batch.next_offset() > end {
+                break;
+            }
+            let arrivals = self.arrivals.get_or_insert_default();
+            arrivals.record(offset..batch.next_offset(), batch.max_timestamp(), now_ms);
+            offset = batch.next_offset();
+            records += u64::from(batch.record_count().unwrap_or(1).unsigned_abs());
+        }
+        records
     }
 
     /// Checks that this replica may append as leader, in `leader_epoch` if one is given.

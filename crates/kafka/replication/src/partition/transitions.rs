@@ -92,6 +92,9 @@ impl Partition {
     pub(crate) fn on_log_bounds(&self, mut state: MutexGuard<'_, State>, wanted: Wanted) {
         let offsets = state.offsets();
         state.replica.on_log_bounds(offsets);
+        if let Some(arrivals) = &mut state.arrivals {
+            arrivals.truncate(offsets.log_end_offset);
+        }
         let published = self.view.publish(&mut state);
         drop(state);
         self.context.behind.logs_changed();

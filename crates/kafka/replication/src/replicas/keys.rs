@@ -236,6 +236,9 @@ impl Replicas {
         let versions = wrapped.into_iter().filter_map(|key| key.version().map(|it| (key.name, it)));
         let mut oldest_versions = BTreeMap::new();
         oldest_versions.extend(versions);
+        if let Some(tiering) = self.tiering() {
+            tiering.count_remote_keys(&encrypted, &mut oldest_versions);
+        }
         let store = keyring.figures();
         Some(KeyFigures { encrypted: encrypted.len(), without_key, oldest_versions, store })
     }

@@ -1,6 +1,7 @@
 //! The depth and the counters of queues, for tools and for metrics.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use metrics::Text;
 use metrics::table::queues as table;
@@ -59,11 +60,25 @@ impl Counters {
 /// above it are known. After records were deleted, the depth is an upper bound.
 fn summarized(replica: &Partition, start_offset: i64, finished: i64) -> (i64, Stats) {
     let first = start_offset.max(replica.log_start_offset());
-    let finished = (finished - (first - start_offset)).max(0);
+    let finished = with_jumps(replica, start_offset, finished);
+    let finished = (finished - (first - start_offset)).max(skipped(replica, first..i64::MAX));
     (
         first,
         Stats { depth: (replica.high_watermark() - first - finished).max(0), ..Stats::default() },
     )
+}
+
+/// The number of committed offsets in a range that a restore has skipped.
+fn skipped(replica: &Partition, offsets: Range<i64>) -> i64 {
+    let jumps = replica.jumps(offsets.start..offsets.end.min(replica.high_watermark()));
+    jumps.iter().map(|jump| jump.end - jump.start).sum()
+}
+
+/// Adds the skipped offsets to a stored number of finished ones. A queue that has scanned past them
+/// has counted them already, as far as 32 bits allow.
+fn with_jumps(replica: &Partition, start_offset: i64, finished: i64) -> i64 {
+    let skipped = skipped(replica, start_offset..i64::MAX);
+    if finished < skipped.min(i32::MAX.into()) { finished + skipped } else { finished.max(skipped) }
 }
 
 fn complete(replica: &Partition, (start_offset, stats): (i64, Stats)) -> QueueStats {
@@ -94,7 +109,15 @@ impl SharedPartition {
             return Some(((start_offset, Stats { acquired, ..stats }), None));
         }
         let stats = self.with_queue(broker, |served| {
-            let stats = served.machine.stats(self.replica.high_watermark());
+            let (machine, end) = (&served.machine, self.replica.high_watermark());
+            let mut stats = machine.stats(end);
+            for jump in self.replica.jumps(machine.scan_offset()..end) {
+                let overlap = |(first, last): (i64, i64)| {
+                    (jump.end.min(last + 1) - jump.start.max(first)).max(0)
+                };
+                let finished: i64 = machine.finished_ahead().map(overlap).sum();
+                stats.depth = (stats.depth - (jump.end - jump.start - finished)).max(0);
+            }
             ((served.machine.start_offset(), stats), Some(served.state_epoch))
         });
         match stats {
@@ -105,6 +128,13 @@ impl SharedPartition {
 }
 
 impl Broker {
+    /// The part of a share partition's lag that a restore has skipped; 0 without a local replica.
+    pub(crate) fn skipped_lag(&self, topic: &str, partition: i32, stored: &Summary) -> i64 {
+        let finished = stored.delivery_complete_count.into();
+        let replica = self.replicas.get(topic, partition);
+        replica.map_or(0, |replica| with_jumps(&replica, stored.start_offset, finished) - finished)
+    }
+
     /// The statistics of a share partition that this broker leads. `stored` is its stored state.
     pub(crate) fn queue_stats(&self, key: &ShareKey, stored: &Summary) -> Option<QueueStats> {
         let image = self.image();

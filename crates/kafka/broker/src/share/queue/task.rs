@@ -180,8 +180,13 @@ impl SharedPartition {
         let inner = self.lock();
         let Phase::Queue(served) = &inner.phase else { return };
         let is_unused = inner.retires
-            && !served.settings.topics.contains(self.replica.topic())
-            && served.machine.can_unload();
+            && if self.replica.settings().mirror_link.is_empty() {
+                !served.settings.topics.contains(self.replica.topic())
+                    && served.machine.can_unload()
+            } else {
+                // Without members, the timers and dead letters of a mirror wait for its promotion.
+                !served.machine.has_write()
+            };
         drop(inner);
         if is_unused {
             broker.shares.remove(self, ErrorCode::NotLeaderOrFollower);

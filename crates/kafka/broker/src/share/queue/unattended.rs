@@ -94,14 +94,15 @@ async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
 fn kept(image: &Image) -> Vec<Kept> {
     let mut all = Vec::new();
     for (group_id, own) in image.configs.of_type(ResourceType::Group) {
-        all.extend(topics(own).iter().filter_map(|name| image.topics.by_name(name)).map(|topic| {
-            Kept {
-                group_id: group_id.clone(),
-                topic: topic.name.clone(),
-                topic_id: topic.id,
-                partitions: topic.partition_count() as i32,
-                trims: is_on(own, queue::TRIM),
-            }
+        // The records of a mirror expire in the cluster where the topic is writable.
+        let names =
+            topics(own).into_iter().filter(|name| image.configs.mirror_link(name).is_none());
+        all.extend(names.filter_map(|name| image.topics.by_name(&name)).map(|topic| Kept {
+            group_id: group_id.clone(),
+            topic: topic.name.clone(),
+            topic_id: topic.id,
+            partitions: topic.partition_count() as i32,
+            trims: is_on(own, queue::TRIM),
         }));
     }
     all

@@ -117,9 +117,14 @@ impl Following {
         now_ms: i64,
     ) -> Result<u64, AppendError> {
         let state = &mut *guard;
+        let end = state.log.log_end_offset();
         let appended = state.log.append_follower(&fetched.records, self.leader_epoch, now_ms)?;
         if let Some(appended) = &appended {
             state.note_append(appended.rolled);
+            // Only a follower that is caught up gets records when the leader appends them.
+            if end >= fetched.high_watermark && self.partition.is_in_sync() {
+                state.note_arrivals(end, &fetched.records, now_ms);
+            }
         }
         let bytes = appended.map_or(0, |appended| appended.size as u64);
         self.partition.traffic.count_replicated(bytes);
@@ -181,10 +186,7 @@ impl Following {
         self.partition.generation.advance();
         let end = state.log.log_end_offset();
         let new_end = match cut {
-            Cut::At(offset) => {
-                state.log.truncate_to(*offset, now_ms)?;
-                *offset
-            }
+            Cut::At(offset) => self.truncate(&mut state, *offset, now_ms)?,
             Cut::IntoRange(leader) => match state.offsets().out_of_range(*leader) {
                 OutOfRange::FetchFrom(_) => return Ok(()),
                 OutOfRange::TruncateTo(offset) => {
@@ -217,6 +219,24 @@ impl Following {
         let wanted = state.next_flush(now_ms);
         self.partition.on_log_bounds(state, wanted);
         Ok(())
+    }
+
+    /// Removes the records from `offset` on, and returns the new log end offset.
+    fn truncate(&self, state: &mut State, offset: i64, now_ms: i64) -> Result<i64, log::Error> {
+        let (log, is_committed) = (&mut state.log, offset < state.replica.high_watermark());
+        if is_committed {
+            log.lower_high_watermark(offset)?;
+        }
+        let is_mirror = !self.partition.settings.load().mirror_link.is_empty();
+        let lacks_records = log.cleaned_up_to() > Some(offset)
+            || (is_mirror && is_committed && log.may_be_compacted_past(offset));
+        if lacks_records && !self.partition.is_in_sync() {
+            // The removed records may have replaced earlier ones, which the leader still has.
+            log.truncate_fully_and_start_at(log.log_start_offset().min(offset), now_ms)?;
+        } else {
+            log.truncate_to(offset, now_ms)?;
+        }
+        Ok(log.log_end_offset())
     }
 
     /// Locks the state. Safe on request threads: it fails instead of waiting for a truncation.
