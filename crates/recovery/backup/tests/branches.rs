@@ -1,8 +1,9 @@
 //! A branch and its parent share files, and never disturb each other.
 
 use backup::{Branched, Progress};
-use client_core::NewTopic;
+use client_core::{NewTopic, ProducerRecord};
 use wire::Str;
+use wire::extensions::ImportRequest;
 
 use crate::support::*;
 
@@ -165,5 +166,108 @@ fn what_cannot_be_branched_is_refused_and_leaves_nothing() {
         assert_eq!(site.admin().list_topics().await.expect("topics").len(), 1);
         assert_eq!(branch(&site, "orders", "empty", Some(0)).await.records, 0);
         assert_eq!(write(&site.producer(None), "empty", 1, "k", Some("v")).await, 0);
+    });
+}
+
+/// Writes a batch every 100 ms, with timestamps that are ahead of the clock by these times.
+async fn write_skewed(world: &World, site: &Site, skews_ms: &[i64]) {
+    let producer = site.producer(None);
+    for skew_ms in skews_ms {
+        world.env.sleep(SECOND / 10).await;
+        let timestamp = Some(world.env.clock().wall_ms() + skew_ms);
+        let record = ProducerRecord { topic: Str::from("t"), timestamp, ..Default::default() };
+        producer.send(record).await.expect("room").settled().await.expect("a delivery");
+    }
+}
+
+#[test]
+fn the_time_of_a_branch_is_that_of_the_brokers() {
+    run(5, async |world| {
+        let mut site = world.site("site", 3, &[]).await;
+        site.create("t", 1, &[]).await;
+        let empty_ms = world.env.clock().wall_ms();
+        write_skewed(world, &site, &[-60_000, 0, 1_800_000, 0, 0, 0]).await;
+        let at_ms = world.env.clock().wall_ms();
+        write_skewed(world, &site, &[0, 0, -60_000, 0]).await;
+        let check = async |site: &Site, name, at_ms, count: usize, warning: &str| {
+            let Branched { records, warnings, .. } = branch(site, "t", name, Some(at_ms)).await;
+            assert_eq!(
+                (records as usize, site.read(name, 0).await.len()),
+                (count, count),
+                "{name}"
+            );
+            assert_eq!(warnings.is_empty(), warning.is_empty(), "{warnings:?}");
+            assert!(warnings.concat().contains(warning), "{warnings:?}");
+        };
+        check(&site, "exact", at_ms, 6, "").await;
+        check(&site, "loaded", empty_ms, 1, "were written after that time").await;
+
+        let layout = site.cluster.partitions(&Str::from("t"), false).await.expect("a topic");
+        let leader = layout[0].leader_id as usize - 1;
+        site.nodes[leader].take().expect("a node").stop().await;
+        site.start(&[leader]).await;
+        check(&site, "of-a-follower", at_ms, 6, "").await;
+
+        site.hosts.iter().for_each(env::SimNode::kill);
+        site.start(&[0, 1, 2]).await;
+        check(&site, "forgotten", at_ms, 6, "by their timestamps").await;
+        site.admin().delete_records([((Str::from("t"), 0), 2)].into()).await.expect("a deletion");
+        check(&site, "deleted", at_ms, 4, "t-0 starts at offset 2").await;
+    });
+}
+
+#[test]
+fn records_that_were_compacted_since_are_reported_and_not_counted() {
+    run(6, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        site.create("t", 1, &[SEGMENTS, ("cleanup.policy", "compact")]).await;
+        fill(&site.producer(None), "t", 3, 3, 10).await;
+        let at_ms = world.env.clock().wall_ms();
+        world.env.sleep(SECOND).await;
+        fill(&site.producer(None), "t", 7, 2, RECORD_BYTES).await;
+        world.until("it is compacted", async || site.read("t", 0).await.len() < 10).await;
+        let branched = branch(&site, "t", "past", Some(at_ms)).await;
+        assert_eq!((branched.records, site.read("past", 0).await.len()), (1, 1));
+        assert!(branched.warnings.concat().contains("t is compacted"), "{branched:?}");
+    });
+}
+
+#[test]
+fn skipped_offsets_are_replicated_tiered_and_branched() {
+    run(7, async |world| {
+        let tiered = [
+            ("remote.log.storage.system.enable", "true"),
+            ("remote.log.storage.url", "sim://store"),
+            ("remote.log.manager.task.interval.ms", "500"),
+        ];
+        let mut site = world.site("site", 3, &tiered).await;
+        site.create("t", 1, &[SEGMENTS]).await;
+        let topic = Str::from("t");
+        for gap in [100_000_000_000_000, 1_000_000_000] {
+            let end = site.offset("t", 0, -1).await;
+            let layout = &site.cluster.snapshot(None).await.expect("topics").topics[&topic];
+            let request = ImportRequest {
+                topic: topic.clone(),
+                topic_id: layout.id,
+                expected_end_offset: end,
+                records: records::empty_batch(end + gap),
+                timeout_ms: 10_000,
+                ..ImportRequest::default()
+            };
+            site.cluster.import(layout.partitions[0].leader_id, &request).await.expect("an import");
+            fill(&site.producer(None), "t", 6, 6, RECORD_BYTES).await;
+        }
+        let all = site.read("t", 0).await;
+        assert_eq!((all.len(), branch(&site, "t", "shared", None).await.records), (12, 12));
+        site.hosts.iter().for_each(env::SimNode::kill);
+        site.start(&[0, 1, 2]).await;
+        assert!(site.read("t", 0).await == all && site.read("shared", 0).await == all);
+
+        site.set("t", "remote.storage.enable", "true").await;
+        site.set("t", "local.retention.ms", "1").await;
+        world.until("it is tiered", async || site.offset("t", 0, -4).await > all[6].0).await;
+        assert_eq!(site.offset("t", 0, -2).await, 0, "a group may have committed this offset");
+        assert_eq!(branch(&site, "t", "copied", None).await.records, 12);
+        assert!(site.read("t", 0).await == all && site.read("copied", 0).await == all);
     });
 }

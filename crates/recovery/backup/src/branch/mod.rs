@@ -3,6 +3,9 @@
 //! Each replica of the parent stages a log for the branch. The topic is then created on the same
 //! brokers, with a leader epoch above the parent's, and the brokers adopt what they have staged.
 
+mod point;
+mod probe;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -10,12 +13,12 @@ use client_core::{
     Admin, BoxFuture, Cluster, ClusterSnapshot, NewTopic, Partitions, TopicSnapshot, check,
 };
 use futures_util::future::join_all;
-use system_topics::Names;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};
-use wire::offset_spec::{EARLIEST, LATEST};
+use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str};
 
+use self::probe::Probe;
 use crate::brokers::{self, RETRY_FOR, Retry, retrying};
 use crate::cut::Hold;
 use crate::fetch::{Cursor, Event, Reader};
@@ -27,15 +30,19 @@ use crate::{Error, Progress, gate, topics};
 
 /// How long a replica gets to learn that the branch point is committed.
 const STAGE_FOR: Duration = Duration::from_secs(3);
+/// How much of a compacted topic is read to count its records.
+const COUNTED_BYTES_MAX: usize = 64 << 20;
 
 /// What a branch begins with, in one replica of each partition.
 #[derive(Clone, Debug, Default)]
 pub struct Branched {
     pub partitions: usize,
-    /// The offsets between the start and the branch point.
+    /// Unless the topic is compacted, transaction markers count too.
     pub records: i64,
     pub shared_bytes: u64,
     pub copied_bytes: u64,
+    /// Why the branch may differ from the parent as it was, or `records` may be too high.
+    pub warnings: Vec<String>,
 }
 
 struct Branch<'a> {
@@ -45,10 +52,11 @@ struct Branch<'a> {
     layout: TopicSnapshot,
     starts: Vec<i64>,
     ends: Vec<i64>,
+    branched: Branched,
 }
 
-/// Creates `name` with the records of `parent`: all, or the batches before the first record that is
-/// later than `at_ms`. A parent whose start is only in tiered storage is copied.
+/// Creates `name` with the records of `parent`: all, or those that the brokers had appended by
+/// `at_ms`. A parent whose start is only in tiered storage is copied.
 pub fn branch<'a>(
     cluster: &'a Cluster,
     parent: &'a str,
@@ -66,8 +74,15 @@ pub fn branch<'a>(
                 format!("topic {name} already exists")
             }
             Some(layout) => {
-                let mut branch =
-                    Branch { cluster, parent, name, layout, starts: Vec::new(), ends: Vec::new() };
+                let mut branch = Branch {
+                    cluster,
+                    parent,
+                    name,
+                    layout,
+                    starts: Vec::new(),
+                    ends: Vec::new(),
+                    branched: Branched::default(),
+                };
                 let mut hold = Hold::new(cluster);
                 let result = branch.create(&mut hold, at_ms, progress).await;
                 hold.release().await;
@@ -91,9 +106,15 @@ impl Branch<'_> {
         if gate::mark_of(&settings).is_some() {
             return Err(Error::Rejected(format!("topic {} is being restored", self.parent)));
         }
+        let is_compacted = settings.get("cleanup.policy").contains("compact");
         let mut retry = Retry::new(cluster.env(), RETRY_FOR);
         let (leader_epoch, staged) = loop {
-            match self.stage(hold, at_ms).await {
+            let staged = async {
+                self.choose(hold, at_ms, is_compacted).await?;
+                self.count(is_compacted).await?;
+                self.stage().await
+            };
+            match staged.await {
                 Ok(staged) => break staged,
                 Err(error) => retry.after(error).await?,
             }
@@ -108,7 +129,6 @@ impl Branch<'_> {
             NewTopic { name, assignment: self.assignment(), configs, ..NewTopic::default() },
         )
         .await?;
-        let is_compacted = settings.get("cleanup.policy").contains("compact");
         let (hold, key) = (is_compacted.then_some(hold), settings.get(ENCRYPTION_KEY));
         let result = self.complete(staged, key, hold, progress).await;
         match result {
@@ -132,25 +152,23 @@ impl Branch<'_> {
         replicas.collect()
     }
 
-    /// Chooses the branch points. Returns the first leader epoch, and what the leaders have staged
-    /// unless one lacks records locally.
-    async fn stage(
+    /// Chooses the branch points.
+    async fn choose(
         &mut self,
         hold: &mut Hold,
         at_ms: Option<i64>,
-    ) -> Result<(i32, Option<Vec<StageBranchResponse>>), Error> {
+        is_compacted: bool,
+    ) -> Result<(), Error> {
+        self.branched = Branched::default();
         let (cluster, parent) = (self.cluster, &self.parent);
         let (mut layout, ends) = match at_ms {
-            None => {
-                hold.cut(Some(parent), &Names::default()).await.map(|cut| (cut.layout, cut.ends))?
-            }
+            None => hold.cut_topic(parent).await.map(|cut| (cut.layout, cut.ends))?,
             Some(at_ms) => {
                 hold.begin().await?;
                 let layout = brokers::snapshot(cluster, Some(std::slice::from_ref(parent))).await?;
-                let all = layout.partitions(&|_| true);
-                let mut ends = brokers::offsets(cluster, all.clone(), LATEST).await?;
-                let later = brokers::offsets(cluster, all, at_ms.max(0).saturating_add(1)).await?;
-                ends.extend(later.into_iter().filter(|(_, offset)| *offset >= 0));
+                let (ends, warnings) =
+                    point::ends_at(cluster, &layout, at_ms, is_compacted).await?;
+                self.branched.warnings = warnings;
                 (layout, ends)
             }
         };
@@ -161,6 +179,27 @@ impl Branch<'_> {
         self.starts = starts.into_values().collect();
         self.ends =
             ends.into_values().zip(&self.starts).map(|(end, start)| end.max(*start)).collect();
+        Ok(())
+    }
+
+    async fn count(&mut self, is_compacted: bool) -> Result<(), Error> {
+        let (cluster, topic, layout) = (self.cluster, &self.parent, &self.layout);
+        let mut budget = if is_compacted { COUNTED_BYTES_MAX } else { 0 };
+        for (index, (start, end)) in self.starts.iter().zip(&self.ends).enumerate() {
+            let probe = Probe { cluster, topic, layout, index };
+            self.branched.records += probe.count(*start..*end, &mut budget).await?;
+        }
+        if is_compacted && budget == 0 {
+            let text = format!("{topic} is compacted, so the number of records is an upper bound");
+            self.branched.warnings.push(text);
+        }
+        Ok(())
+    }
+
+    /// Returns the first leader epoch, and what the leaders have staged unless one lacks records
+    /// locally.
+    async fn stage(&self) -> Result<(i32, Option<Vec<StageBranchResponse>>), Error> {
+        let cluster = self.cluster;
         // It also tells this branch from an abandoned one of the same name.
         let highest = self.layout.partitions.iter().map(|it| it.leader_epoch).max().unwrap_or(0);
         let leader_epoch = highest.saturating_add(10 + cluster.env().random().below(1_000) as i32);
@@ -243,7 +282,7 @@ impl Branch<'_> {
                 .await?;
         let staged =
             staged.filter(|_| settings.values().all(|it| it.get(ENCRYPTION_KEY) == parent_key));
-        let mut branched = Branched { partitions: self.ends.len(), ..Branched::default() };
+        let mut branched = Branched { partitions: self.ends.len(), ..self.branched.clone() };
         let ends = match &staged {
             Some(staged) => {
                 branched.shared_bytes = staged.iter().map(|it| it.linked_bytes as u64).sum();
@@ -269,7 +308,6 @@ impl Branch<'_> {
         };
         let mut partitions: Vec<BoxFuture<'_, Result<(), Error>>> = Vec::new();
         for (index, (start, end)) in (0..).zip(self.starts.iter().copied().zip(ends)) {
-            branched.records += (end - start).max(0);
             let layout = &layout;
             partitions.push(Box::pin(async move {
                 let mut importer = Importer::open(self.cluster, layout, &self.name, index).await?;
