@@ -12,6 +12,7 @@ from shop.clicks import CLICKS
 from shop.kafka import REQUEST_SECONDS, Login
 from shop.ledger import WrongOutput
 from shop.product import Product
+from shop.relay import Relay
 from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
 from shop.stored import Registry
 
@@ -26,7 +27,8 @@ class Tenant(Product):
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.arrivals = Arrivals()
-        self.url = site.stack.enter_context(self.arrivals.endpoint(VALUE.findall))
+        self.relay = Relay.to_endpoint(site, self.arrivals)
+        self.url = f"http://{self.relay.address}/"
         self.create()
 
     def create(self, options: str = "") -> None:

@@ -36,6 +36,8 @@ FEED_PAUSE_SECONDS = 2
 class Shop:
     def __init__(self, site: Site) -> None:
         self.site = site
+        #: The first error of each product in the checks during an event.
+        self.errors: dict[type[Product], str] = {}
         site.create_login("user create shop --prefix shop.")
         site.ottla("role grant SystemAdmin --to User:shop")
         self.products = [product(site) for product in PRODUCTS]
@@ -58,13 +60,25 @@ class Shop:
             for loop in loops:
                 loop.thread.join()
 
-    def settle(self, faulty: Collection[type[Product]] = ()) -> dict[type[Product], str]:
+    def start_applications(self) -> None:
+        for product in self.products:
+            product.start_application()
+
+    def stop_applications(self) -> None:
+        for product in self.products:
+            product.stop_application()
+
+    def check(self, stage: str, unfed: Collection[type[Product]] = ()) -> None:
+        """Settles in the middle of an event. The event continues, and a product that fails here fails the event."""
+        for kind, error in self.settle(self.errors, unfed).items():
+            self.errors.setdefault(kind, f"{stage}: {error}")
+
+    def settle(
+        self, faulty: Collection[type[Product]] = (), unfed: Collection[type[Product]] = ()
+    ) -> dict[type[Product], str]:
         """Has each input take a write, and waits for all outputs. Returns the last error of each product that fails."""
-        errors: dict[type[Product], str] = {}
-        for step in ("feed", "check"):
-            pending = [product for product in self.products if type(product) not in errors]
-            errors |= repeat(step, pending, faulty)
-        return errors
+        errors = repeat("feed", [product for product in self.products if type(product) not in unfed], faulty)
+        return errors | repeat("check", [product for product in self.products if type(product) not in errors], faulty)
 
 
 def repeat(step: str, products: list[Product], faulty: Collection[type[Product]]) -> dict[type[Product], str]:

@@ -9,19 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from shop import events
+from shop import events, restores, standby
 from shop.access import Access
 from shop.business import PRODUCTS, Shop
-from shop.clicks import Streams
 from shop.events import Event
-from shop.orders import SqlJoin, SqlWindow
+from shop.orders import SqlWindow
 from shop.product import Product
 from shop.site import Site
-from shop.stored import Replicas, Tiered
 
 EVENTS: list[Event] = [
     *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth),
-    *(events.restore, events.failback, events.failover),
+    *(restores.restore, restores.restore_to_time, standby.failback, standby.failover),
     *(events.topic_recreated, events.user_recreated, events.user_recreated_in_console, events.tenant_recreated),
     *(events.key_rotated, events.registry_away, events.store_away),
 ]
@@ -34,28 +32,13 @@ class KnownFault:
     symptom: str
 
 
-NEW_TOPIC_IDS = "a restore changes the topic IDs that stream state names"
-REVOCATION_UNDONE = KnownFault("a failback undoes revocations", "intern sees the topics")
 #: Each of these cells has to fail, so the entry is removed together with the fault.
 KNOWN_FAULTS: dict[Event, dict[type[Product], KnownFault]] = {
     events.backlog: {
         SqlWindow: KnownFault("a window after a repartition drops most of a backlog as late", "orders are missing"),
     },
-    events.restore: {
-        Streams: KnownFault(NEW_TOPIC_IDS, "was deleted or renamed after the last commit"),
-        SqlJoin: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
-        SqlWindow: KnownFault(NEW_TOPIC_IDS, "orders are missing"),
-    },
-    events.failback: {Access: REVOCATION_UNDONE},
-    events.failover: {
-        Access: REVOCATION_UNDONE,
-        Replicas: KnownFault("a failback creates a diverged topic again, with the standby's replicas", r"\['cards'\]"),
-    },
     events.user_recreated_in_console: {
         Access: KnownFault("the console deletes a user's password, but not its permissions", "intern sees the topics"),
-    },
-    events.key_rotated: {
-        Tiered: KnownFault("tiered segments need a key version that the metric no longer shows", "cannot be read"),
     },
 }
 
@@ -95,5 +78,6 @@ def opened(root: Path, program: str = "ottla") -> Iterator[Shop]:
 
 
 def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:
+    shop.errors.clear()
     event(shop, dice)
-    return shop.settle(KNOWN_FAULTS.get(event, {}))
+    return shop.settle([*KNOWN_FAULTS.get(event, {}), *shop.errors]) | shop.errors

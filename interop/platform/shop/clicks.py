@@ -13,6 +13,7 @@ from harness.formation import setting
 from harness.servers import Minio
 from harness.waiting import expect, succeed
 from shop.product import Product
+from shop.relay import Relay
 from shop.site import CONNECT, PARTITIONS, REST, VALUE, Site
 
 CLICKS = "clicks"
@@ -54,10 +55,13 @@ class Application(Product):
     def command(self) -> list[object]:
         raise NotImplementedError
 
-    def start_application(self) -> None:
+    def stop_application(self) -> None:
         if self.process:
             self.process.kill()
             self.process.wait()
+
+    def start_application(self) -> None:
+        self.stop_application()
         self.process = self.site.cluster.spawn(self.topic, shlex.join(map(str, self.command())))
 
     def check_that_it_runs(self) -> None:
@@ -76,7 +80,7 @@ class Streams(Application):
         settings = [f"{name}={setting(site.admin_properties, name)}".replace("\\n", "\n") for name in names]
         module = "org.apache.kafka.common.security.scram.ScramLoginModule"
         settings.append(f'sasl.jaas.config={module} required username="{login.user}" password="{login.password}";')
-        return [prepare.word_count(), site.cluster.bootstrap, CLICKS, self.topic, site.root / "state", *settings]
+        return [prepare.word_count(), site.active.bootstrap, CLICKS, self.topic, site.root / "state", *settings]
 
     def check(self) -> None:
         self.check_that_it_runs()
@@ -88,7 +92,7 @@ class Copier(Application):
     name, topic = "Transactional copier", "copies"
 
     def command(self) -> list[object]:
-        settings = self.site.kafka().settings | {"bootstrap.servers": self.site.cluster.bootstrap}
+        settings = self.site.kafka().settings | {"bootstrap.servers": self.site.active.bootstrap}
         return [sys.executable, "-P", Path(__file__).with_name("copier.py"), json.dumps(settings), CLICKS, self.topic]
 
     def check(self) -> None:
@@ -104,11 +108,12 @@ class S3Sink(Product):
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.objects: dict[tuple[str, str], list[str]] = {}
+        self.relay = Relay(site, site.minio.port)
         config = {
             "connector.class": "io.confluent.connect.s3.S3SinkConnector",
             "topics": CLICKS,
             "tasks.max": str(PARTITIONS),
-            "store.url": site.minio.url,
+            "store.url": f"http://{self.relay.address}",
             "s3.bucket.name": "lake",
             "s3.region": "us-east-1",
             "aws.access.key.id": Minio.KEY,

@@ -2,21 +2,18 @@
 
 import functools
 import random
-import shutil
 import time
 from collections.abc import Callable
 
 from harness import formation
 from harness.cluster import Fault
 from harness.hosts import Host
-from harness.waiting import expect, succeed, until
+from harness.waiting import expect, succeed
 from shop.access import Access, Tenant, TenantRegistry
-from shop.business import RECOVERY_SECONDS, Shop
-from shop.clicks import CLICKS, RestProxy, S3Sink
-from shop.kafka import Client
-from shop.messages import Amqp, PushQueue
+from shop.business import Shop
+from shop.clicks import CLICKS
 from shop.orders import Cdc
-from shop.site import CONSOLE, KEY, VALUE
+from shop.site import CONSOLE, KEY
 
 Event = Callable[[Shop, random.Random], None]
 #: How long a node or a server stays away. Nothing signals that every product has noticed.
@@ -106,91 +103,6 @@ def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
         wait_until_whole(shop)
 
 
-def restore(shop: Shop, _dice: random.Random) -> None:
-    """All disks are lost. The clicks since the backup are lost with them, but have reached the S3 sink.
-
-    The orders since the backup are only in the database, whose slot has passed them. Messages wait in both queues.
-    """
-    site = shop.site
-    keys = site.root / "keys.properties"
-    keys.write_text(f"encryption.key.file={site.key_file}\n")
-    location = f"file://{site.root}/backups-{next(site.serial)} --key-store {keys}"
-    site.ottla("queue push pause reminders")
-    shop[Cdc].advance_slot()
-    for queue in (shop[PushQueue], shop[Amqp]):
-        succeed(queue.feed)
-    site.ottla(f"backup create {location}")
-    shop[Cdc].advance_slot()
-    backed_up = set(site.ledger.acknowledged[CLICKS])
-    succeed(shop[RestProxy].feed)
-    succeed(shop[S3Sink].check)
-    site.ledger.give_up(CLICKS, site.ledger.acknowledged[CLICKS] - backed_up)
-    for host in site.cluster.hosts:
-        site.wipe(host)
-    # The guide wants AMQP off until the restore is complete.
-    amqp = {"amqp.listeners": site.cluster.settings.pop("amqp.listeners")}
-    site.form()
-    site.ottla(f"backup restore {location} --exclude '{formation.TOPIC}' --execute")
-    # The restore warns that backups leave this secret out.
-    site.ottla("queue push secret reminders")
-    site.ottla("queue push resume reminders")
-    site.cluster.settings |= amqp
-    for host in site.cluster.hosts:
-        site.cluster.wait_until_restart_is_safe(host)
-        host.stop()
-        host.usual_command += f" --override amqp.listeners={amqp['amqp.listeners']}"
-        formation.start(host)
-    for product in shop.products:
-        product.start_application()
-    wait_until_whole(shop)
-    succeed(lambda: shop[Cdc].expect_failure("set snapshot.mode to when_needed"), RECOVERY_SECONDS)
-    succeed(lambda: shop[Cdc].configure({"snapshot.mode": "when_needed"}))
-
-
-def failback(shop: Shop, _dice: random.Random) -> None:
-    """A planned switch to a standby, and back."""
-    switch_and_return(shop, is_planned=True)
-
-
-def failover(shop: Shop, _dice: random.Random) -> None:
-    """The standby takes over although it lacks the last few cards, and then the first cluster returns."""
-    switch_and_return(shop, is_planned=False)
-
-
-def switch_and_return(shop: Shop, *, is_planned: bool) -> None:
-    """While the standby is active, it takes clicks, and a permission is revoked there."""
-    site, cluster, standby = shop.site, shop.site.cluster, shop.site.cluster.spare
-    store = f"--override encryption.key.file={site.key_file}"
-    standby.start(f"ottla start --secure {store}")
-    standby.wait_until_ready()
-    there = site.root / "standby.properties"
-    until("the standby has its administrator", (cluster.directory(standby) / "client.properties").exists)
-    shutil.copy(cluster.directory(standby) / "client.properties", there)
-    at_standby = f"--server {standby.name}:{cluster.port} --config {there}"
-    link, topics = f"dr{next(site.serial)}", f"--topics '{CLICKS}|cards'"
-    succeed(lambda: cluster.client.shell(f"ottla topic {at_standby}"))
-    source = f"--from {cluster.bootstrap} --from-config {site.admin_properties}"
-    cluster.client.shell(f"ottla mirror create {link} {source} {topics} --schemas=false {at_standby}")
-    succeed(lambda: cluster.client.shell(f"ottla mirror verify {link} {source} {at_standby}"))
-    if not is_planned:
-        cluster.client.shell(f"ottla mirror pause {link} {at_standby}")
-        with site.ledger.writing("cards", 3) as values:
-            site.kafka().write("cards", values)
-        site.ledger.give_up("cards", values)
-    cluster.client.shell(f"ottla mirror {'promote' if is_planned else 'failover'} {link} --execute {at_standby}")
-    promoted = Client.of_file(f"{standby.name}:{cluster.port}", there)
-    with site.ledger.writing(CLICKS, 6) as values:
-        promoted.write(CLICKS, values)
-    for topic in (CLICKS, "cards"):
-        site.ledger.check(topic, VALUE.findall(" ".join(promoted.values(topic))))
-    cluster.client.shell(f"ottla role revoke DeveloperRead --from User:intern --topic {CLICKS} {at_standby}")
-    shop[Access].readers.discard("intern")
-    back = f"--to-config {site.admin_properties} --from {standby.name}:{cluster.port} --from-config {there}"
-    cluster.client.shell(f"ottla mirror reverse {link} {back} --execute {at_standby}")
-    succeed(lambda: site.ottla(f"mirror promote {link} --execute"))
-    site.wipe(standby)
-
-
 def topic_recreated(shop: Shop, _dice: random.Random) -> None:
     """The clicks are deleted with their topic, while its consumers run."""
     site = shop.site
@@ -198,8 +110,7 @@ def topic_recreated(shop: Shop, _dice: random.Random) -> None:
     site.ledger.give_up(CLICKS, site.ledger.acknowledged[CLICKS])
     succeed(lambda: site.create_topic(CLICKS))
     site.ottla(f"role grant DeveloperRead --to User:analyst --topic {CLICKS}")
-    for product in shop.products:
-        product.start_application()
+    shop.start_applications()
 
 
 def user_recreated(shop: Shop, _dice: random.Random) -> None:

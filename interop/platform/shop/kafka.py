@@ -44,10 +44,6 @@ class Client:
             "log_level": 0,
         }
 
-    @classmethod
-    def of_file(cls, bootstrap: str, properties: Path) -> "Client":
-        return cls(bootstrap, properties, Login.read(properties))
-
     def write(self, topic: str, values: Iterable[str]) -> None:
         """Writes each value with itself as the key, and returns when all are acknowledged."""
         errors: list[KafkaError | None] = []

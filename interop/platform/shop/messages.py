@@ -9,22 +9,30 @@ import pika
 from harness.load import Arrivals
 from harness.waiting import expect
 from shop.kafka import REQUEST_SECONDS
+from shop.ledger import WrongOutput
 from shop.product import Product
-from shop.site import AMQP, PARTITIONS, VALUE, Site
+from shop.relay import Relay
+from shop.site import AMQP, PARTITIONS, Site
 
 DELAY_SECONDS = 3
 
 
 class PushQueue(Product):
+    """The jobs of a second queue are due in a day, so they wait through every event."""
+
     name = "Delayed queue with push"
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.arrivals = Arrivals()
-        self.url = site.stack.enter_context(self.arrivals.endpoint(VALUE.findall))
+        self.relay = Relay.to_endpoint(site, self.arrivals)
+        self.url = f"http://{self.relay.address}/"
         site.ottla(f"config set broker all push.allowed.urls={self.url}")
-        options = f"--partitions {PARTITIONS} --replicas 3 --delay {DELAY_SECONDS}s --push {self.url} --payload raw"
-        site.ottla(f"queue create reminders {options}")
+        options = f"--partitions {PARTITIONS} --replicas 3 --push {self.url} --payload raw"
+        site.ottla(f"queue create reminders --delay {DELAY_SECONDS}s {options}")
+        site.ottla(f"queue create renewals --delay 24h {options}")
+        with site.ledger.writing("renewals", PARTITIONS) as values:
+            site.kafka().write("renewals", values)
 
     def feed(self) -> None:
         with self.site.ledger.writing("reminders", PARTITIONS) as values:
@@ -32,6 +40,8 @@ class PushQueue(Product):
 
     def check(self) -> None:
         arrived, sent = dict(self.arrivals.times), self.site.ledger.sent["reminders"]
+        if renewals := sorted(arrived.keys() & self.site.ledger.sent["renewals"].keys()):
+            raise WrongOutput(f"these jobs came a day early: {renewals}")
         self.site.ledger.check("reminders", arrived)
         # Record timestamps have whole milliseconds.
         early = [value for value, at in arrived.items() if at < sent[value] + DELAY_SECONDS - 0.01]

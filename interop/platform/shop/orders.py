@@ -11,6 +11,7 @@ import fastavro
 from harness.hosts import RUNNER
 from harness.waiting import expect, succeed, until
 from shop.product import Product
+from shop.relay import Relay
 from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
 
 ORDERS, CUSTOMERS = "shop.public.orders", "shop.public.customers"
@@ -104,11 +105,12 @@ class JdbcSink(Product):
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         site.postgres.sql("postgres", "CREATE DATABASE reports")
+        self.relay = Relay(site, site.postgres.port)
         config = avro(site) | {
             "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector",
             "topics": ORDERS,
             "tasks.max": str(PARTITIONS),
-            "connection.url": f"jdbc:postgresql://{RUNNER}:{site.postgres.port}/reports",
+            "connection.url": f"jdbc:postgresql://{self.relay.address}/reports",
             "connection.user": "postgres",
             "connection.password": "unused",
             "table.name.format": "orders",

@@ -1,5 +1,6 @@
 """What the scenario knows of a product."""
 
+from shop.relay import Relay
 from shop.site import Site
 
 
@@ -8,6 +9,8 @@ class Product:
 
     #: The row in the table of results.
     name: str
+    #: The proxy in front of the system that the product delivers to, if there is one.
+    relay: Relay | None = None
 
     def __init__(self, site: Site) -> None:
         """Deploys the product."""
@@ -22,3 +25,6 @@ class Product:
 
     def start_application(self) -> None:
         """Starts the program that runs outside the cluster, if there is one, with the present cluster's CA."""
+
+    def stop_application(self) -> None:
+        """Kills that program."""

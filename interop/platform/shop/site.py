@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import dataclasses
 import itertools
 import os
 import re
@@ -36,6 +37,27 @@ SETTINGS = {
 }
 
 
+@dataclasses.dataclass(frozen=True)
+class Side:
+    """The first cluster or its standby. Both run on the hosts of `cluster`."""
+
+    cluster: Cluster
+    nodes: list[Node]
+    #: The administrator's client properties, which have the CA.
+    properties: Path
+
+    @property
+    def bootstrap(self) -> str:
+        return ",".join(f"{node.name}:{self.cluster.port}" for node in self.nodes)
+
+    @property
+    def as_source(self) -> str:
+        return f"--from {self.bootstrap} --from-config {self.properties}"
+
+    def ottla(self, arguments: str) -> str:
+        return self.cluster.client.shell(f"ottla {arguments} --server {self.bootstrap} --config {self.properties}")
+
+
 class Site:
     """Everything runs until `stack` is closed."""
 
@@ -59,6 +81,9 @@ class Site:
         run(f"mount --bind {self.cluster.client.home}/etc/hosts /etc/hosts")
         stack.callback(run, "umount /etc/hosts")
         self.cluster.program = program
+        self.primary = Side(self.cluster, self.cluster.nodes, root / "admin.properties")
+        #: Where the products are fed and checked.
+        self.active = self.primary
         #: The nodes that are hung, and so are not called.
         self.silent: set[Node] = set()
         self.form()
@@ -81,10 +106,10 @@ class Site:
 
     @property
     def admin_properties(self) -> Path:
-        return self.root / "admin.properties"
+        return self.active.properties
 
     def ottla(self, arguments: str) -> str:
-        return self.cluster.ottla(arguments)
+        return self.active.ottla(arguments)
 
     def create_topic(self, name: str, *settings: str) -> None:
         options = "".join(f" --set {setting}" for setting in settings)
@@ -104,7 +129,7 @@ class Site:
 
     def nodes(self) -> list[Node]:
         """Returns the nodes that a load balancer would use."""
-        return [node for node in self.cluster.nodes if node.host.is_running() and node not in self.silent]
+        return [node for node in self.active.nodes if node.host.is_running() and node not in self.silent]
 
     def last_warnings(self) -> str:
         """Returns each node's last errors and warnings, for a report that is read without the logs."""

@@ -79,14 +79,15 @@ class Offsets(Topic):
 
 
 class Replicas(Product):
-    """Every topic has three replicas, also those that the services create for themselves."""
+    """Every topic has a replica on each node, also those that the services create for themselves."""
 
     name = "Replication factor"
 
     def check(self) -> None:
         topics = Producer(self.site.kafka().settings).list_topics(timeout=REQUEST_SECONDS).topics
-        few = [name for name, it in topics.items() if any(len(each.replicas) < 3 for each in it.partitions.values())]
-        expect(topics and not few, f"these topics have fewer than three replicas: {sorted(few)}")
+        count = len(self.site.active.nodes)
+        few = {name for name, it in topics.items() for each in it.partitions.values() if len(each.replicas) < count}
+        expect(topics and not few, f"these topics have fewer than {count} replicas: {sorted(few)}")
 
 
 def schema(name: str) -> dict[str, str]:

@@ -1,0 +1,130 @@
+"""Events that move the whole shop to a standby of one node, and back."""
+
+import contextlib
+import json
+import random
+import shutil
+import time
+from collections.abc import Iterator
+
+from harness import formation
+from harness.cluster import Node
+from harness.waiting import expect, succeed
+from shop.access import Access
+from shop.business import Shop
+from shop.clicks import CLICKS
+from shop.events import wait_until_whole
+from shop.messages import Amqp, PushQueue
+from shop.orders import Cdc
+from shop.site import Side
+from shop.stored import Encrypted
+
+
+def failback(shop: Shop, _dice: random.Random) -> None:
+    """A planned switch, while messages wait in both queues. The first cluster keeps running."""
+    with linked_standby(shop) as (standby, link):
+        shop.stop_applications()
+        for product in (shop[Cdc], shop[Amqp], shop[PushQueue]):
+            succeed(product.feed)
+        standby.ottla(f"mirror promote {link} --fence --execute")
+        serve(shop, standby, "on the standby")
+
+
+def failover(shop: Shop, _dice: random.Random) -> None:
+    """The first cluster fails with a few cards that the standby lacks, and returns later.
+
+    A failover repeats what was processed after the last copied offsets, so the failure waits for those.
+    """
+    site = shop.site
+    with linked_standby(shop) as (standby, link):
+        succeed(shop[Amqp].feed)
+        shop[Cdc].advance_slot()
+        succeed(lambda: check_offsets(site.primary, standby))
+        wait_until_copied(standby, link)
+        standby.ottla(f"mirror pause {link}")
+        with site.ledger.writing(Encrypted.topic, 3) as values:
+            site.kafka().write(Encrypted.topic, values)
+        site.ledger.give_up(Encrypted.topic, values)
+        for host in site.cluster.hosts:
+            host.kill()
+        standby.ottla(f"mirror failover {link} --fence --execute")
+        serve(shop, standby, "on the standby")
+        formation.start(*site.cluster.hosts)
+        wait_until_whole(shop)
+
+
+@contextlib.contextmanager
+def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
+    """Yields a standby and its link. After the block has moved the shop, a role is revoked, and the shop returns."""
+    site, primary, link = shop.site, shop.site.primary, f"dr{next(shop.site.serial)}"
+    with one_sender_for_each_value(shop):
+        standby = start_standby(shop)
+        standby.ottla(f"mirror create {link} {primary.as_source}")
+        shop.check("with a standby")
+        wait_until_copied(standby, link)
+        succeed(lambda: standby.ottla(f"mirror verify {link} {primary.as_source}"))
+        yield standby, link
+        if "intern" in shop[Access].readers:
+            standby.ottla(f"role revoke DeveloperRead --from User:intern --topic {CLICKS}")
+            shop[Access].readers.remove("intern")
+        standby.ottla(f"mirror reverse {link} --to-config {primary.properties} {standby.as_source} --execute")
+        shop.check("with the link reversed")
+        wait_until_copied(primary, link)
+        shop.stop_applications()
+        primary.ottla(f"mirror promote {link} --fence --execute")
+        serve(shop, primary, "after the return")
+    primary.ottla(f"mirror delete {link}")
+    site.wipe(site.cluster.spare)
+
+
+def start_standby(shop: Shop) -> Side:
+    """Starts a node with the shop's broker settings, and a prefix of its own in the object store."""
+    site, cluster, host = shop.site, shop.site.cluster, shop.site.cluster.spare
+    store = cluster.settings["remote.log.storage.url"]
+    host.start(cluster.start_command(host, "--secure").replace(store, f"s3://tiers/standby-{next(site.serial)}"))
+    host.wait_until_ready()
+    standby = Side(cluster, [Node(host)], site.root / "standby.properties")
+    succeed(lambda: shutil.copy(cluster.directory(host) / "client.properties", standby.properties))
+    succeed(lambda: standby.ottla(f"config set broker all push.allowed.urls={shop[PushQueue].url}"))
+    return standby
+
+
+def serve(shop: Shop, side: Side, stage: str) -> None:
+    shop.site.active = side
+    shop.start_applications()
+    shop.check(stage)
+
+
+def wait_until_copied(mirror: Side, link: str) -> None:
+    now_ms = time.time() * 1000
+
+    def check() -> None:
+        status = json.loads(mirror.ottla(f"mirror status {link} --format json"))
+        expect(not status["problems"], f"the link has problems: {status['problems']}")
+        expect((status["contact_ms"] or 0) > now_ms and not status["lag_records"], "the link is behind")
+
+    succeed(check)
+
+
+def check_offsets(*sides: Side) -> None:
+    """The three sink connectors have committed everything, and every group has the same lag on both sides."""
+    first, second = ({it["group"]: it["lag"] for it in json.loads(side.ottla("group --format json"))} for side in sides)
+    sinks = [lag for group, lag in second.items() if group.endswith(("connect-lake", "connect-reports"))]
+    differing = [group for group in first.keys() & second.keys() if first[group] != second[group]]
+    expect(sinks == [0, 0, 0] and not differing, f"the lags are {first} and {second}")
+
+
+@contextlib.contextmanager
+def one_sender_for_each_value(shop: Shop) -> Iterator[None]:
+    """Fails each product whose receiver gets a value from the standby, and also from the first cluster."""
+    relays = {type(product): product.relay for product in shop.products if product.relay}
+    earlier = {kind: relay.take() for kind, relay in relays.items()}
+    yield
+    for kind, relay in relays.items():
+        sent = relay.take()
+        from_standby = sent.pop(shop.site.cluster.spare.address, set())
+        from_primary = set[str]().union(*sent.values(), *earlier[kind].values())
+        if both := sorted(from_standby & from_primary):
+            shop.errors.setdefault(kind, f"{len(both)} values came from both clusters, such as {both[:3]}")
+        elif not from_standby:
+            shop.errors.setdefault(kind, "nothing came from the standby")
