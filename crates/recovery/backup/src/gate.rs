@@ -19,27 +19,38 @@ use crate::metadata::TopicSettings;
 const MAX_MESSAGE_BYTES: &str = system_topics::settings::RESTORE_MARK;
 const RETENTION_BYTES: &str = "retention.bytes";
 const RETENTION_MS: &str = "retention.ms";
+const LOCAL_RETENTION: [&str; 2] = ["local.retention.bytes", "local.retention.ms"];
+/// The local retention that equals the total one.
+const AS_TOTAL: &str = "-2";
+pub(crate) const COPY_DISABLE: &str = "remote.log.copy.disable";
 const MARK_BASE: i64 = 1 << 62;
 const TOPICS_PER_REQUEST: usize = 200;
 
 pub(crate) type Settings = BTreeMap<String, String>;
 
 /// The mark of a topic whose gate is closed.
-pub(crate) fn mark_of(settings: &TopicSettings) -> Option<u32> {
-    let mark = u32::try_from(settings.number(RETENTION_BYTES).checked_sub(MARK_BASE)?).ok()?;
-    (settings.number(MAX_MESSAGE_BYTES) == 0).then_some(mark)
+pub(crate) fn mark_of(settings: &TopicSettings) -> Option<i64> {
+    let mark = settings.number(RETENTION_BYTES).checked_sub(MARK_BASE)?;
+    (mark >= 0 && settings.number(MAX_MESSAGE_BYTES) == 0).then_some(mark)
 }
 
-/// Returns the settings with the gate closed.
-pub(crate) fn closed(settings: &Settings, mark: u32) -> Settings {
-    let gate = [
-        (MAX_MESSAGE_BYTES, 0),
-        (RETENTION_MS, -1),
-        (RETENTION_BYTES, MARK_BASE + i64::from(mark)),
-    ];
+/// Returns the settings with the gate closed. The mark has at most 62 bits.
+pub(crate) fn closed(settings: &Settings, mark: i64) -> Settings {
+    let gate = [(MAX_MESSAGE_BYTES, 0), (RETENTION_MS, -1), (RETENTION_BYTES, MARK_BASE + mark)];
     let mut settings = settings.clone();
     settings.extend(gate.map(|(name, value)| (name.to_owned(), value.to_string())));
+    // The controller compares the local retention with the total one, which the gate changes.
+    for name in LOCAL_RETENTION {
+        if is_on(&settings, COPY_DISABLE) || settings.get(name).is_some_and(|it| it.trim() == "-1")
+        {
+            settings.insert(name.to_owned(), AS_TOTAL.to_owned());
+        }
+    }
     settings
+}
+
+pub(crate) fn is_on(settings: &Settings, name: &str) -> bool {
+    settings.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 pub(crate) fn pairs(settings: &Settings) -> Vec<(Str, Str)> {
@@ -58,19 +69,24 @@ pub(crate) async fn create(cluster: &Cluster, topic: NewTopic) -> Result<(), Err
 /// all brokers have applied the change.
 pub(crate) async fn configure(cluster: &Cluster, topics: &[(Str, Settings)]) -> Result<(), Error> {
     for some in topics.chunks(TOPICS_PER_REQUEST) {
-        retrying(cluster.env(), &|| Box::pin(alter(cluster, some))).await?;
+        retrying(cluster.env(), &|| Box::pin(alter(cluster, some, false))).await?;
     }
     let Some((name, settings)) = topics.last() else { return Ok(()) };
     let is_closed = settings.get(MAX_MESSAGE_BYTES).is_some_and(|value| value == "0");
     retrying(cluster.env(), &|| Box::pin(applied(cluster, name, is_closed))).await
 }
 
-async fn alter(cluster: &Cluster, topics: &[(Str, Settings)]) -> Result<(), Error> {
+pub(crate) async fn alter(
+    cluster: &Cluster,
+    topics: &[(Str, Settings)],
+    validate_only: bool,
+) -> Result<(), Error> {
     const SET: i8 = 0;
     const DELETE: i8 = 1;
     let resources = topics.iter().map(|(topic, settings)| {
         let gate = [MAX_MESSAGE_BYTES, RETENTION_BYTES, RETENTION_MS].into_iter();
         let deleted = gate
+            .chain(LOCAL_RETENTION.into_iter().filter(|_| is_on(settings, COPY_DISABLE)))
             .filter(|name| !settings.contains_key(*name))
             .map(|name| (Str::from_static(name), None));
         let set = pairs(settings).into_iter().map(|(name, value)| (name, Some(value)));
@@ -88,8 +104,11 @@ async fn alter(cluster: &Cluster, topics: &[(Str, Settings)]) -> Result<(), Erro
             ..Default::default()
         }
     });
-    let request =
-        IncrementalAlterConfigsRequest { resources: resources.collect(), ..Default::default() };
+    let request = IncrementalAlterConfigsRequest {
+        resources: resources.collect(),
+        validate_only,
+        ..Default::default()
+    };
     for result in cluster.call_control(&request).await?.responses {
         check(result.error_code, result.error_message.as_deref()).map_err(|error| {
             Error::about(format!("settings of topic {}", result.resource_name), error)

@@ -60,24 +60,6 @@ async fn read_at(cluster: &Cluster, broker: i32) -> Result<Vec<Group>, Error> {
     Ok(groups)
 }
 
-/// Reads the start offsets of share groups, which take no part in transactions.
-pub(crate) async fn read_share_groups(cluster: &Cluster) -> Result<Vec<Group>, Error> {
-    let (admin, mut groups) = (Admin::new(cluster), Vec::new());
-    for group in admin.list_groups(&[], &[SHARE]).await? {
-        let id = group.group_id;
-        let found = match admin.share_group_offsets(&id).await {
-            Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => continue,
-            found => found.map_err(|error| Error::about(format!("group {id}"), error))?,
-        };
-        let offsets = found.into_iter().filter_map(|((topic, partition), found)| {
-            let (topic, offset) = (topic.to_string(), found?.start_offset);
-            Some(GroupOffset { topic, partition, offset, metadata: String::new() })
-        });
-        groups.push(Group { id: id.to_string(), is_share_group: true, offsets: offsets.collect() });
-    }
-    Ok(groups)
-}
-
 /// Commits the offsets of a group. Leader epochs are left out: those of the new log are its own.
 pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Error> {
     let (admin, id) = (Admin::new(cluster), Str::copy_from(&group.id));
@@ -90,7 +72,7 @@ pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Erro
         let offset = |it: &GroupOffset| client_core::GroupOffset {
             offset: it.offset,
             leader_epoch: -1,
-            metadata: Str::copy_from(&it.metadata),
+            metadata: Str::from(system_topics::commit_metadata::for_copy(&it.metadata)),
         };
         let offsets: Partitions<_> = group.offsets.iter().map(|it| (key(it), offset(it))).collect();
         admin.alter_group_offsets(&id, &offsets).await

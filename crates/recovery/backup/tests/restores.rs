@@ -6,8 +6,8 @@ use backup::{
     CreateOptions, Passphrase, Progress, RestoreOptions, Retention, Schedule, ScheduleOptions,
 };
 use client_core::{
-    AclRule, Cluster, ConfigChange, ConsumerConfig, GroupOffset, QuotaOp, ResourcePattern,
-    ScramChange, Security, ShareStream, TOPIC_RESOURCE,
+    AclRule, Cluster, ConfigChange, GroupOffset, QuotaOp, ResourcePattern, ScramChange, Security,
+    TOPIC_RESOURCE,
 };
 use security::ScramHash;
 use wire::Str;
@@ -144,11 +144,10 @@ fn a_cluster_comes_back_with_its_offsets_settings_users_and_secrets() {
 
         let admin = new.admin();
         assert_eq!((new.offset("orders", 0, -2).await, new.read("orders", 0).await), (5, orders));
-        assert_eq!(write(&new.producer(None), "orders", 1, "k", Some("v")).await, 0);
-        assert_eq!(
-            (new.offset("drained", 0, -2).await, new.offset("drained", 0, -1).await),
-            (5, 5)
-        );
+        let start = new.offset("orders", 1, -2).await;
+        assert_eq!(write(&new.producer(None), "orders", 1, "k", Some("v")).await, start);
+        let end = new.offset("drained", 0, -1).await;
+        assert!(end > 5 && new.offset("drained", 0, -2).await == end);
         assert_eq!(new.read("connect-configs", 0).await[0].2.as_deref(), Some("password=hunter2"));
         assert_eq!(
             new.read("_schemas", 0).await[1],
@@ -296,8 +295,7 @@ fn one_broker_takes_the_scheduled_backups_and_another_takes_over() {
                 node_id,
                 interval: SECOND * 10,
                 retention: Some(SECOND * 35),
-                passphrase: None,
-                key_store: None,
+                create: CreateOptions::default(),
             };
             Schedule::new(world.store.clone(), options)
         });
@@ -357,19 +355,77 @@ fn a_group_gets_its_settings_only_after_its_offsets() {
 }
 
 #[test]
-fn amqp_queues_are_not_restored_under_a_running_amqp_server() {
+fn the_topics_that_define_jobs_are_closed_first_and_opened_last() {
     run(10, async |world| {
-        let transit = Str::from_static(system_topics::AMQP_TRANSIT);
+        let catalog = system_topics::AMQP_CATALOG;
         let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
-        old.create(&transit, 1, &[]).await;
+        for topic in [catalog, "amqp.jobs"] {
+            old.create(topic, 1, &[]).await;
+            new.create(topic, 1, &[]).await;
+            fill(&old.producer(None), topic, 2, 2, 1).await;
+        }
         world.backup(&old).await;
-        new.create(&transit, 1, &[]).await;
-        let config = ConsumerConfig { group_id: Some(transit.clone()), ..Default::default() };
-        let mut server = ShareStream::open(&new.cluster, config, &[transit]).expect("a member");
-        _ = tokio::time::timeout(10 * SECOND, server.next()).await;
-        let error = world.restore(&new, &RestoreOptions::default()).await.expect_err("AMQP runs");
-        assert!(error.to_string().contains("without amqp.listeners"), "{error}");
-        server.close().await;
-        world.restore(&new, &RestoreOptions::default()).await.expect("a restore");
+        let slow = object_storage::Fault::Slow(SECOND);
+        world.bucket.inject(object_storage::Operation::Read, slow, 100);
+        let is_closed =
+            async |topic| new.setting(TOPIC_RESOURCE, topic, "max.message.bytes").await == "0";
+        let watch = async {
+            for state in [true, false] {
+                world
+                    .until("the queue's gate moves", async || is_closed("amqp.jobs").await == state)
+                    .await;
+                assert!(is_closed(catalog).await);
+            }
+        };
+        let options = RestoreOptions::default();
+        tokio::join!(world.restore(&new, &options), watch).0.expect("a restore");
+        assert!(!is_closed(catalog).await);
+    });
+}
+
+#[test]
+fn the_backups_of_an_empty_rebuild_come_last_but_not_those_of_a_restored_cluster() {
+    run(11, async |world| {
+        let rebuild = async |mut site: Site| {
+            site.hosts[0].kill();
+            site.hosts[0].disk().files().remove_dir_all("/data").expect("an empty disk");
+            site.cluster = Cluster::new(&world.env, site.cluster.config().clone());
+            site.start(&[0]).await;
+            site
+        };
+        let site = world.site("site", 1, &[]).await;
+        site.create("orders", 1, &[]).await;
+        fill(&site.producer(None), "orders", 9, 9, 1).await;
+        let real = world.backup(&site).await;
+        let site = rebuild(site).await;
+        site.create("orders", 1, &[]).await;
+        fill(&site.producer(None), "orders", 1, 1, 1).await;
+        let empty = world.backup(&site).await;
+        let plan = async |site: &Site, options| {
+            backup::Plan::new(&site.cluster, &world.store, &options).await.expect("a plan")
+        };
+        assert_eq!(plan(&site, renamed("orders", "copy")).await.backup, real);
+        let site = rebuild(site).await;
+        let warnings = world.restore(&site, &RestoreOptions::default()).await.expect("a restore");
+        assert!(warnings.concat().contains(&empty.id), "{warnings:?}");
+        assert_eq!(site.read("orders", 0).await.len(), 9);
+        site.admin().delete_records([((ORDERS, 0), 8)].into()).await.expect("a deletion");
+        let smaller = world.backup(&site).await;
+        assert_eq!(plan(&rebuild(site).await, RestoreOptions::default()).await.backup, smaller);
+    });
+}
+
+#[test]
+fn a_broker_that_is_down_counts_for_the_replication_factor() {
+    run(12, async |world| {
+        let mut site = world.site("site", 3, &[]).await;
+        site.create("orders", 1, &[]).await;
+        world.backup(&site).await;
+        site.nodes[2].take().expect("a node").stop().await;
+        let brokers = async || site.cluster.metadata(Some(&[])).await.map(|it| it.brokers.len());
+        world.until("it is fenced", async || brokers().await.ok() == Some(2)).await;
+        world.restore(&site, &renamed("orders", "copy")).await.expect("a restore");
+        let partitions = site.cluster.partitions(&"copy".into(), false).await.expect("a topic");
+        assert_eq!(partitions[0].replica_nodes.len(), 3);
     });
 }

@@ -200,3 +200,33 @@ fn without_transaction_version_2_a_time_that_may_tear_a_transfer_is_rejected() {
         audit(&site, "quiet").await;
     });
 }
+
+#[test]
+fn group_offsets_match_the_transfers_at_any_time_between_two_backups() {
+    run(9, async |world| {
+        let old = world.site("old", 3, &[]).await;
+        old.create("ledger", PARTITIONS, &[]).await;
+        let tellers = begin(world, &old).await;
+        let from_ms = world.backup(&old).await.time_ms;
+        world.env.sleep(SECOND).await;
+        let until_ms = world.backup(&old).await.time_ms;
+        end(tellers);
+        old.destroy();
+        let site = world.site("new", 1, &[]).await;
+        for step in 0..24 {
+            let at_ms = Some(from_ms + (until_ms - from_ms) * step / 24);
+            let options = RestoreOptions { at_ms, ..renamed("ledger", "ledger") };
+            assert_eq!(world.restore(&site, &options).await.expect("a restore"), [""; 0]);
+            audit_groups(&site, &audit(&site, "ledger").await).await;
+            site.admin().delete_topics(&["ledger".into()]).await.expect("a deletion");
+            world
+                .until("it is gone", async || {
+                    site.admin()
+                        .group_offsets(&"teller-0".into(), None)
+                        .await
+                        .is_ok_and(|it| it.is_empty())
+                })
+                .await;
+        }
+    });
+}

@@ -1,23 +1,126 @@
-//! Chooses the backup to restore.
+//! Chooses the backup to restore, and for an earlier time also the one before that time.
 
+use std::collections::BTreeMap;
+
+use client_core::Cluster;
 use object_storage::Store;
 
 use super::RestoreOptions;
+use super::mark::{Mark, Marks};
 use crate::Error;
-use crate::manifest::Manifest;
+use crate::brokers::retrying;
+use crate::history::{self, History};
+use crate::manifest::{Contents, Manifest, Summary, Topic};
 use crate::repository::{self, Listed, no_such_backup};
 
-/// Returns the backup, and for a restore at an earlier time the one before that time, if any.
-///
-/// Without an ID it is the newest that has the wanted topics, or the first after the time. A cluster
-/// that is restored as a whole is new, so its own backups come last; for single topics they come
-/// first.
-pub(super) async fn backup(
+pub(super) struct Choice {
+    pub(super) backup: Manifest,
+    pub(super) earlier: Option<Manifest>,
+    pub(super) at_ms: Option<i64>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// An unfinished restore keeps its choice. Otherwise it is the best backup with the wanted topics.
+pub(super) async fn backups(
+    cluster: &Cluster,
     store: &Store,
-    cluster_id: &str,
     options: &RestoreOptions,
-) -> Result<(Manifest, Option<Manifest>), Error> {
-    let all = repository::list(store).await?;
+) -> Result<Choice, Error> {
+    let (env, all) = (cluster.env(), repository::list(store).await?);
+    let own = retrying(env, &|| Box::pin(history::of(cluster, store, &all))).await?;
+    let rebuilds = if options.backup.is_none() { rebuilds(store, &all).await? } else { Vec::new() };
+    let mut candidates = ranked(&all, &own, &rebuilds, options);
+    let (mut at_ms, mut warnings) = (options.at_ms, Vec::new());
+    let is_wanted = |name: &str| options.topics.is_empty() || source_of(options, name).is_some();
+    let (_, marks) = retrying(env, &|| Box::pin(Marks::read(cluster, &is_wanted))).await?;
+    let abandoned = marks.begun.keys().filter(|name| source_of(options, name).is_none());
+    warnings.extend(abandoned.map(|name| {
+        format!("topic {name} is excluded, but partly restored and closed to producers; delete it")
+    }));
+    let resumed =
+        |(place, it): (usize, &&Listed)| Some((place, begun_at(&all, it, &marks, options)?));
+    if let Some((place, first_at_ms)) = candidates.iter().enumerate().find_map(resumed) {
+        if place > 0 {
+            warnings.push(format!(
+                "this resumes the restore of backup {}; to restore another, delete its topics first",
+                candidates[place].id
+            ));
+        }
+        (candidates, at_ms) = (vec![candidates[place]], first_at_ms.or(at_ms));
+    }
+    let mut lacking = None;
+    for listed in candidates {
+        let backup = listed.load(store).await?;
+        let earlier = match before(&all, &backup.summary, at_ms) {
+            Some(earlier) => Some(earlier.load(store).await?),
+            None => None,
+        };
+        // Only with the same selection does a topic's absence mean that it was deleted.
+        let peer = earlier.iter().filter(|it| it.summary.selection == backup.summary.selection);
+        let has =
+            |name: &str| peer.clone().chain([&backup]).any(|it| it.contents.topic(name).is_some());
+        if let Some((name, _)) = options.topics.iter().find(|it| !has(&it.0)) {
+            lacking.get_or_insert(name);
+            continue;
+        }
+        warnings.append(&mut passed_over(&all, &rebuilds, &backup.summary, options));
+        return Ok(Choice { backup, earlier, at_ms, warnings });
+    }
+    Err(match (lacking, &options.backup) {
+        (Some(name), Some(id)) => Error::Rejected(format!("backup {id} has no topic {name}")),
+        (Some(name), None) => Error::Rejected(format!("no backup in {store} has topic {name}")),
+        (None, id) => no_such_backup(store, id.as_deref()),
+    })
+}
+
+fn passed_over(
+    all: &[Listed],
+    rebuilds: &[&Summary],
+    chosen: &Summary,
+    options: &RestoreOptions,
+) -> Vec<String> {
+    let replaces =
+        |it: &&Summary| it.cluster_id == chosen.cluster_id && it.history != chosen.history;
+    let rebuilt = rebuilds
+        .iter()
+        .copied()
+        .filter(replaces)
+        .map(|it| (it, "its cluster was rebuilt without these records"));
+    let wants_newest =
+        options.topics.is_empty() && options.backup.is_none() && options.at_ms.is_none();
+    let selective = all
+        .iter()
+        .filter_map(|it| it.summary.as_ref().ok())
+        .rfind(|it| wants_newest && is_selective(it));
+    let others = rebuilt.chain(selective.map(|it| (it, "has only selected topics")));
+    let newer = others.filter(|(it, _)| it.id > chosen.id);
+    newer
+        .map(|(it, why)| format!("backup {} is newer, but {why}; --backup chooses it", it.id))
+        .collect()
+}
+
+/// A backup that only excludes some topics still stands for its cluster.
+fn is_selective(backup: &Summary) -> bool {
+    !backup.selection.is_empty() && !backup.selection.starts_with("* except ")
+}
+
+/// Identifies a choice in marks.
+pub(super) fn label(backup: &Summary, earlier: Option<&Summary>, at_ms: Option<i64>) -> String {
+    match at_ms.filter(|at_ms| *at_ms < backup.time_ms) {
+        Some(_) => format!("{}..{}", earlier.map_or("", |it| &it.id), backup.id),
+        None => backup.id.clone(),
+    }
+}
+
+/// The newest comes first, or the first after the time. A cluster that is restored as a whole is
+/// new, so its own backups come late; for single topics they come first.
+fn ranked<'a>(
+    all: &'a [Listed],
+    own: &History,
+    rebuilds: &[&Summary],
+    options: &RestoreOptions,
+) -> Vec<&'a Listed> {
+    let is_whole = options.topics.is_empty();
     let time = |listed: &Listed| listed.summary.as_ref().map_or(i64::MAX, |it| it.time_ms);
     let mut candidates: Vec<&Listed> = all
         .iter()
@@ -27,30 +130,92 @@ pub(super) async fn backup(
     if let Some(at_ms) = options.at_ms {
         candidates.sort_by_key(|it| (time(it) < at_ms, time(it).abs_diff(at_ms)));
     }
+    // Of the histories of a cluster ID, the one with backups on both sides of the time existed then.
+    let alive = all
+        .iter()
+        .filter_map(|it| it.summary.as_ref().ok())
+        .find(|it| before(all, it, options.at_ms).is_some());
     // One that cannot be read keeps its place: an older one must not silently stand in for it.
+    candidates.sort_by_cached_key(|it| {
+        it.summary.as_ref().map_or([false; 4], |summary| {
+            [
+                rebuilds.iter().any(|rebuild| it.is_of(&History::from(*rebuild))),
+                alive.is_some_and(|alive| {
+                    alive.cluster_id == summary.cluster_id && alive.history != summary.history
+                }),
+                it.is_of(own) == is_whole,
+                is_whole && is_selective(summary),
+            ]
+        })
+    });
     candidates
-        .sort_by_key(|it| it.summary.is_ok() && it.is_of(cluster_id) == options.topics.is_empty());
-    let mut lacking = None;
-    for listed in candidates {
-        let manifest = listed.load(store).await?;
-        if let Some((name, _)) =
-            options.topics.iter().find(|it| manifest.contents.topic(&it.0).is_none())
-        {
-            lacking.get_or_insert(name);
-            continue;
-        }
-        let at_ms = options.at_ms.filter(|at_ms| *at_ms < manifest.summary.time_ms);
-        let before = at_ms.and_then(|at_ms| {
-            all.iter().rfind(|it| it.is_of(&manifest.summary.cluster_id) && time(it) <= at_ms)
-        });
-        return Ok(match before {
-            Some(before) => (manifest, Some(before.load(store).await?)),
-            None => (manifest, None),
-        });
+}
+
+/// The last backup of the same history up to `at_ms`, if `backup` is later.
+fn before<'a>(all: &'a [Listed], backup: &Summary, at_ms: Option<i64>) -> Option<&'a Listed> {
+    let (at_ms, history) = (at_ms.filter(|at_ms| *at_ms < backup.time_ms)?, History::from(backup));
+    let with = |selection: &str| {
+        let fits = |it: &Summary| it.time_ms <= at_ms && it.selection == selection;
+        all.iter().rfind(|it| it.summary.as_ref().is_ok_and(fits) && it.is_of(&history))
+    };
+    with(&backup.selection).or_else(|| with(""))
+}
+
+/// The topic of the backup that would be restored under this name.
+fn source_of<'a>(options: &'a RestoreOptions, name: &'a str) -> Option<&'a str> {
+    if options.topics.is_empty() {
+        return options.excluded.iter().all(|it| it != name).then_some(name);
     }
-    Err(match (lacking, &options.backup) {
-        (Some(name), Some(id)) => Error::Rejected(format!("backup {id} has no topic {name}")),
-        (Some(name), None) => Error::Rejected(format!("no backup in {store} has topic {name}")),
-        (None, id) => no_such_backup(store, id.as_deref()),
+    options.topics.iter().find(|it| it.1 == name).map(|it| &*it.0)
+}
+
+/// If these options have begun to restore this backup, returns the time that they meant then.
+fn begun_at(
+    all: &[Listed],
+    listed: &Listed,
+    marks: &Marks,
+    options: &RestoreOptions,
+) -> Option<Option<i64>> {
+    let backup = listed.summary.as_ref().ok()?;
+    marks.begun.iter().chain(&marks.finished).find_map(|(name, mark)| {
+        let at_ms =
+            options.at_ms.map(|at| options.ago_ms.map_or(at, |ago| mark.first_at_ms(at, ago)));
+        let earlier = before(all, backup, at_ms).and_then(|it| it.summary.as_ref().ok());
+        let own = Mark::new(&label(backup, earlier, at_ms), at_ms, None, source_of(options, name)?);
+        own.is_of_same_restore(*mark).then_some(at_ms)
     })
+}
+
+/// The newest backup of each history that has replaced a larger one without being restored from it.
+async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summary>, Error> {
+    let mut readable =
+        Vec::from_iter(all.iter().filter_map(|it| Some((it, it.summary.as_ref().ok()?))));
+    readable.sort_by_key(|(_, summary)| !is_selective(summary));
+    let newest = BTreeMap::from_iter(readable.into_iter().map(|it| (History::from(it.1), it)));
+    let mut rebuilds = Vec::<&Summary>::new();
+    let mut newest = Vec::from_iter(newest.into_values());
+    newest.sort_by_key(|(_, summary)| summary.time_ms);
+    // The last history of each cluster ID that is not a rebuild.
+    let mut real = BTreeMap::<&str, (&Listed, &Summary)>::new();
+    for (listed, summary) in newest {
+        if let Some(&(older, of_older)) = real.get(&*summary.cluster_id)
+            && summary.bytes < of_older.bytes
+            && let Some(older) = older.load_if_intact(store).await?
+            && let Some(newer) = listed.load_if_intact(store).await?
+            && !continues(&newer.contents, &older.contents)
+        {
+            rebuilds.push(summary);
+        } else {
+            real.insert(&summary.cluster_id, (listed, summary));
+        }
+    }
+    Ok(rebuilds)
+}
+
+/// Whether topics with at least half of the older cluster's offsets have reached them again.
+fn continues(newer: &Contents, older: &Contents) -> bool {
+    let end = |topic: &Topic| topic.partitions.iter().map(|it| i128::from(it.end)).sum::<i128>();
+    let ends = BTreeMap::from_iter(newer.topics.iter().map(|it| (&it.name, end(it))));
+    let vote = |it: &Topic| if ends.get(&it.name) >= Some(&end(it)) { end(it) } else { -end(it) };
+    older.topics.iter().map(vote).sum::<i128>() >= 0
 }

@@ -1,16 +1,16 @@
 //! What the cluster has under the names of the topics to restore. No record is ever overwritten.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use client_core::{Admin, ClusterSnapshot};
+use client_core::ClusterSnapshot;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
+use super::mark::{Mark, Marks};
 use super::{Plan, TopicPlan};
-use crate::brokers;
+use crate::brokers::{self, retrying};
 use crate::fetch::{Cursor, Event, Reader};
-use crate::metadata::{BROKER_RESOURCE, TopicSettings};
-use crate::{Error, gate, topics};
+use crate::{Error, topics};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TargetState {
@@ -26,33 +26,50 @@ pub enum TargetState {
 }
 
 impl Plan {
-    /// Returns the state of each topic.
-    pub(super) async fn inspect(&self) -> Result<Vec<TargetState>, Error> {
-        let mut layout = brokers::snapshot(&self.cluster, None).await?;
-        let planned: BTreeMap<&Str, &TopicPlan> =
-            self.topics.iter().map(|it| (&it.name, it)).collect();
-        layout.topics.retain(|name, _| planned.contains_key(name));
-        let names: Vec<Str> = layout.topics.keys().cloned().collect();
-        let settings = TopicSettings::of(&self.cluster, &names).await?;
-        let mark = |topic: &TopicPlan| settings.get(&topic.name).and_then(gate::mark_of);
-        let ends = brokers::offsets(&self.cluster, layout.partitions(&|_| true), LATEST).await?;
-        // Gates open only when all topics exist, and one stays closed until the end.
-        let has_opened = self.topics.iter().any(|topic| mark(topic) == Some(topic.mark))
+    /// Compares each topic with the cluster.
+    pub(super) async fn inspect(&mut self) -> Result<(), Error> {
+        let states = retrying(self.cluster.env(), &|| Box::pin(self.states())).await?;
+        self.topics.iter_mut().zip(states).for_each(|(topic, state)| topic.state = state);
+        Ok(())
+    }
+
+    async fn states(&self) -> Result<Vec<TargetState>, Error> {
+        let planned: BTreeSet<&str> = self.topics.iter().map(|it| &*it.name).collect();
+        let (layout, marks) = Marks::read(&self.cluster, &|name| planned.contains(name)).await?;
+        let has_mark = |marks: &BTreeMap<Str, Mark>, topic: &TopicPlan| {
+            marks.get(&topic.name).map(|mark| mark.is_of_same_restore(topic.mark))
+        };
+        // Unless a topic has failed, gates open only when all exist, and one stays closed to the end.
+        let has_opened = marks.finished.is_empty()
+            && self.topics.iter().any(|it| has_mark(&marks.begun, it) == Some(true))
             && self.topics.iter().all(|topic| layout.topics.contains_key(&topic.name));
+        // A topic without its key may have no leader.
+        let healthy = self.topics.iter().filter(|it| it.failure.is_none() || it.is_rejected);
+        let unmarked: BTreeSet<&str> =
+            healthy.filter(|it| !marks.begun.contains_key(&it.name)).map(|it| &*it.name).collect();
+        let partitions = layout.partitions(&|name| unmarked.contains(name));
+        let ends = brokers::offsets(&self.cluster, partitions, LATEST).await?;
         let mut states = Vec::new();
         for topic in &self.topics {
             let Some(count) = layout.topics.get(&topic.name).map(|it| it.partitions.len()) else {
                 states.push(TargetState::Missing);
                 continue;
             };
-            let ends: Vec<i64> =
-                (0..count as i32).map(|index| ends[&(topic.name.clone(), index)]).collect();
-            let is_complete = count >= topic.ends.len()
-                && ends.iter().zip(&topic.ends).all(|(now, wanted)| now >= wanted);
-            states.push(match mark(topic) {
-                Some(mark) if mark == topic.mark => TargetState::Begun,
-                Some(_) => TargetState::Conflict("another restore or branch has begun it"),
-                None if count > topic.ends.len() => TargetState::Conflict("it has more partitions"),
+            let ends: Vec<i64> = (0..count as i32)
+                .filter_map(|index| ends.get(&(topic.name.clone(), index)).copied())
+                .collect();
+            let is_complete = count >= topic.parts.len()
+                && ends.iter().zip(&topic.parts).all(|(now, wanted)| *now >= wanted.end);
+            states.push(match has_mark(&marks.begun, topic) {
+                Some(true) => TargetState::Begun,
+                Some(false) => TargetState::Conflict("another restore or branch has begun it"),
+                None if is_complete && has_mark(&marks.finished, topic) == Some(true) => {
+                    TargetState::Restored
+                }
+                None if ends.is_empty() => TargetState::Empty(count),
+                None if count > topic.parts.len() => {
+                    TargetState::Conflict("it has more partitions")
+                }
                 None if ends.iter().all(|end| *end == 0) => TargetState::Empty(count),
                 None if topics::is_appendable(&topic.name)
                     && !self.has_schemas(&layout, topic, &ends).await? =>
@@ -60,6 +77,9 @@ impl Plan {
                     TargetState::Empty(count)
                 }
                 None if has_opened && is_complete => TargetState::Restored,
+                None if *topic.name == *system_topics::AMQP_CATALOG => TargetState::Conflict(
+                    "AMQP has definitions already, from clients or amqp.definitions.file",
+                ),
                 None => TargetState::Conflict("it has records"),
             });
         }
@@ -102,32 +122,5 @@ impl Plan {
                 return Ok(!events.is_empty());
             }
         }
-    }
-
-    /// Removes the settings of tiered storage if the cluster has none.
-    pub(super) async fn drop_tiering(&mut self, broker: Option<i32>) -> Result<(), Error> {
-        let is_of_tiering =
-            |name: &str| name.starts_with("remote.") || name.starts_with("local.retention.");
-        let is_tiered = |topic: &TopicPlan| topic.settings.keys().any(|name| is_of_tiering(name));
-        let Some(broker) = broker.filter(|_| self.topics.iter().any(is_tiered)) else {
-            return Ok(());
-        };
-        let name = Str::from(broker.to_string());
-        let entries =
-            Admin::new(&self.cluster).describe_config_synonyms(BROKER_RESOURCE, &name).await?;
-        let has_tiering =
-            entries.iter().any(|entry| match (&*entry.name, entry.value.as_deref()) {
-                ("remote.log.storage.system.enable", value) => value == Some("true"),
-                ("remote.log.storage.url", value) => value.is_some_and(|url| !url.is_empty()),
-                _ => false,
-            });
-        for topic in self.topics.iter_mut().filter(|topic| is_tiered(topic) && !has_tiering) {
-            topic.settings.retain(|name, _| !is_of_tiering(name));
-            self.warnings.push(format!(
-                "this cluster has no tiered storage, so all of {} will be on its disks",
-                topic.name
-            ));
-        }
-        Ok(())
     }
 }

@@ -16,7 +16,7 @@ pub struct Restore {
     /// that time.
     #[arg(long, value_name = "ID")]
     backup: Option<String>,
-    /// Leaves out later records: a UTC time (2026-01-31T12:30), or a duration before now (2h).
+    /// Restores the state at a UTC time (2026-01-31T12:30), or a duration before now (2h).
     #[arg(long, value_name = "TIME")]
     at: Option<Time>,
     /// With `--at`, goes on even if a transaction may be restored in only some of its partitions.
@@ -40,6 +40,10 @@ pub struct Restore {
     /// Leaves out the users and connectors, so that no passphrase is needed.
     #[arg(long)]
     without_secrets: bool,
+    /// Lets new records follow the restored ones without a gap. They may then get offsets that lost
+    /// records had.
+    #[arg(long)]
+    reuse_offsets: bool,
     /// Applies the plan.
     #[arg(long)]
     execute: bool,
@@ -55,6 +59,11 @@ impl Restore {
         Ok(RestoreOptions {
             backup: self.backup.clone(),
             at_ms: self.at.map(|at| at.ms(&context.env)),
+            ago_ms: match self.at {
+                Some(Time::Ago(ms)) => Some(ms),
+                _ => None,
+            },
+            reuse_offsets: self.reuse_offsets,
             allow_torn_transactions: self.allow_torn_transactions,
             topics: self
                 .topics
@@ -77,18 +86,16 @@ impl Restore {
         show(context, &plan)?;
         plan.check().map_err(failed)?;
         if !self.execute {
-            return note(context, DRY_RUN);
+            note(context, DRY_RUN)?;
+            return plan.check_topics().map_err(failed);
         }
-        // A newer backup, or the time that has passed, would make the same words another restore.
-        let at =
-            options.at_ms.map(|at_ms| format!(" --at {}", format_time(at_ms))).unwrap_or_default();
-        note(
-            context,
-            &format!("If this is interrupted, resume it with --backup {}{at}.", plan.backup.id),
-        )?;
-        for warning in showing(context, &progress, plan.execute(&progress)).await? {
-            warn(context, &warning);
+        note(context, "If this is interrupted, run the same command again.")?;
+        let shown = plan.warnings.len();
+        let result = showing(context, &progress, plan.execute(&progress)).await;
+        for warning in plan.warnings.iter().skip(shown).chain(result.iter().flatten()) {
+            warn(context, warning);
         }
+        result?;
         note(context, &format!("restored {}", counted(plan.topics.len() as u64, "topic")))
     }
 }
@@ -104,8 +111,13 @@ fn show(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
             format_time(backup.time_ms)
         ),
     )?;
+    if let Some(at_ms) = plan.at_ms {
+        let with = plan.earlier.as_ref().map(|it| format!(", with backup {}", it.id));
+        note(context, &format!("As of {}{}", format_time(at_ms), with.unwrap_or_default()))?;
+    }
     let rows = plan.topics.iter().map(|topic| {
         let action = match topic.state {
+            _ if topic.failure.is_some() => Cell::from("cannot restore").tinted(Some(Tint::Bad)),
             TargetState::Missing => Cell::from("create"),
             TargetState::Empty(_) => Cell::from("fill"),
             TargetState::Begun => Cell::from("resume"),
@@ -117,19 +129,30 @@ fn show(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
         vec![
             Cell::from(&*topic.name),
             Cell::from(&*topic.source),
-            Cell::Number(topic.ends.len() as i64),
+            Cell::Number(topic.partitions() as i64),
             Cell::Number(topic.replication_factor.into()),
             size(context, topic.bytes),
+            Cell::from(if topic.has_gap() { "after a gap" } else { "contiguous" }),
             action,
         ]
     });
     let rows = rows.collect();
-    table(context, &["topic", "from", "partitions", "replicas", "size", "action"], rows)?;
+    table(
+        context,
+        &["topic", "from", "partitions", "replicas", "size", "new offsets", "action"],
+        rows,
+    )?;
     let counts = [(groups, "group"), (users, "user"), (acls, "ACL"), (quotas, "quota")];
     note(
         context,
         &format!("With {}.", counts.map(|(count, thing)| counted(count as u64, thing)).join(", ")),
     )?;
+    if plan.topics.iter().any(backup::TopicPlan::has_gap) {
+        note(
+            context,
+            "The gap keeps new records from getting the offsets of lost ones; --reuse-offsets omits it.",
+        )?;
+    }
     for warning in &plan.warnings {
         warn(context, warning);
     }

@@ -1,0 +1,119 @@
+//! What a plan tells the user about the backups and the topics.
+
+use std::collections::BTreeSet;
+
+use super::{Plan, TopicPlan};
+use crate::manifest::{Configs, Quota, format_time};
+
+pub(super) fn listed(names: &BTreeSet<String>) -> String {
+    Vec::from_iter(names.iter().map(String::as_str)).join(", ")
+}
+
+/// The items that only one of two lists has.
+fn differing<'a, T: PartialEq>(a: &'a [T], b: &'a [T]) -> impl Iterator<Item = &'a T> {
+    let common = a.iter().zip(b).take_while(|(a, b)| a == b).count();
+    let (a, b) = (&a[common..], &b[common..]);
+    a.iter().filter(|it| !b.contains(it)).chain(b.iter().filter(|it| !a.contains(it)))
+}
+
+impl Plan {
+    pub(super) fn warn(&mut self, brokers: usize) {
+        let mut warnings = self.about_backups(brokers);
+        let changed = self.changed_between_backups();
+        if !changed.is_empty() {
+            warnings.push(format!(
+                "these changed between the backups, and are restored as in the earlier one: {}",
+                listed(&changed)
+            ));
+        }
+        for topic in &self.topics {
+            let (name, copy) = (&topic.name, self.copy_at(topic.origins[0]));
+            if self.has_expired(topic) {
+                warnings.push(format!(
+                    "retention will delete all records of {name}; --set retention.ms=-1 keeps them"
+                ));
+            }
+            let is_known = topic.row.is_some_and(|row| row.holds_secrets);
+            if self.is_whole && copy.is_secret && !is_known {
+                let how = if copy.data_key.is_some() {
+                    "under its topic key alone"
+                } else {
+                    "unencrypted"
+                };
+                warnings.push(format!(
+                    "topic {name} was backed up as a secret, but no service of this cluster uses that \
+                     name; new backups store it {how} unless a setting or --secret-topic names it"
+                ));
+            }
+        }
+        self.warnings.append(&mut warnings);
+    }
+
+    fn about_backups(&self, brokers: usize) -> Vec<String> {
+        let (backup, options) = (&self.backup, &self.options);
+        let is_wanted = |name: &String| {
+            !options.excluded.contains(name)
+                && (self.is_whole || options.topics.iter().any(|it| it.0 == *name))
+        };
+        let failed = self.latest().contents.failed.iter().filter(|it| is_wanted(&it.name));
+        let mut warnings: Vec<String> = failed.map(ToString::to_string).collect();
+        if self.at_ms.is_some_and(|at_ms| at_ms > backup.time_ms) {
+            warnings.push(format!("the backup ends earlier, at {}", format_time(backup.time_ms)));
+        }
+        if !self.is_whole {
+            return warnings;
+        }
+        let omitted: BTreeSet<_> =
+            self.sources.iter().flat_map(|it| &it.contents.omitted).collect();
+        warnings.extend(omitted.iter().map(|what| format!("the backup lacks {what}")));
+        if self.cut_ms().is_some() && self.earlier.is_none() {
+            warnings.push(format!(
+                "no backup is older than that time, so the list of topics, settings, users and ACLs \
+                 are those of {}",
+                format_time(backup.time_ms)
+            ));
+        }
+        if brokers < backup.brokers && options.replication_factor.is_none() {
+            warnings.push(format!(
+                "the cluster had {} brokers and now has {brokers}, which limits the replication factor",
+                backup.brokers
+            ));
+        }
+        warnings
+    }
+
+    /// The backups do not say whether these changed before or after the time.
+    fn changed_between_backups(&self) -> BTreeSet<String> {
+        let has_changed = |it: &&TopicPlan| matches!(it.origins[..], [a, b] if self.copy_at(a).configs != self.copy_at(b).configs);
+        let topics = self.topics.iter().filter(has_changed);
+        let mut changed: BTreeSet<_> =
+            topics.map(|it| format!("the settings of topic {}", it.source)).collect();
+        let ([earlier, later], true) = (&self.sources[..], self.is_whole) else { return changed };
+        let (a, b) = (&earlier.contents, &later.contents);
+        changed
+            .extend(differing(&a.acls, &b.acls).map(|it| format!("the ACLs of {}", it.principal)));
+        changed.extend(differing(&a.quotas, &b.quotas).map(|Quota { entity, .. }| {
+            let names = entity.iter().map(|(_, name)| name.as_deref().unwrap_or("<default>"));
+            format!("the quotas of {}", Vec::from_iter(names).join("/"))
+        }));
+        changed.extend(differing(&a.configs, &b.configs).map(|Configs { name, .. }| {
+            format!("the settings of {}", if name.is_empty() { "brokers or tenants" } else { name })
+        }));
+        if later.key.is_some() {
+            let users = differing(&earlier.credentials.credentials, &later.credentials.credentials);
+            changed.extend(users.map(|it| format!("user {}", it.user)));
+        }
+        changed
+    }
+
+    fn has_expired(&self, topic: &TopicPlan) -> bool {
+        let copy = self.copy_at(topic.origins[0]);
+        let set = topic.settings.get("retention.ms").and_then(|text| text.parse().ok());
+        let retention_ms = set.filter(|_| copy.retention_ms >= 0).unwrap_or(copy.retention_ms);
+        let newest =
+            topic.parts.iter().flat_map(|it| it.kept()).map(|it| it.chunk.max_timestamp).max();
+        let now_ms = self.cluster.env().clock().wall_ms();
+        retention_ms >= 0
+            && newest.is_some_and(|newest| newest >= 0 && now_ms - newest > retention_ms)
+    }
+}

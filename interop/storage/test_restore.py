@@ -1,0 +1,122 @@
+"""`ottla backup restore` as a user runs it: earlier times, the gap in offsets, and topics that fail."""
+
+import contextlib
+import datetime
+import json
+import pathlib
+import time
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+from harness import nodes
+from harness.eventually import eventually
+from harness.local_cluster import LocalCluster, error_of
+from harness.waiting import TIMEOUT_SECONDS
+
+Site = LocalCluster[nodes.Ottla]
+
+
+@pytest.fixture
+def site(directory: pathlib.Path, stack: contextlib.ExitStack) -> Site:
+    return stack.enter_context(LocalCluster(nodes.Ottla, directory / "site", 1, {
+        "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
+        "remote.log.storage.url": f"file://{directory}/tiered", "remote.log.metadata.topic.num.partitions": 1,
+    }))
+
+
+@pytest.fixture
+def url(directory: pathlib.Path) -> str:
+    return f"file://{directory}/backups"
+
+
+def values(site: Site, topic: str, *options: str) -> list[str]:
+    lines = site.ottla("record", "read", topic, "--format", "json", *options).splitlines()
+    return [json.loads(line)["value"] for line in lines]
+
+
+def create(site: Site, topic: str, *settings: str) -> None:
+    site.ottla("topic", "create", topic, *(f"--set={setting}" for setting in settings))
+    site.ottla("record", "write", topic, "a", "b", "c")
+
+
+def moment() -> str:
+    """Returns a time that is after all earlier writes, and before all later ones."""
+    now = time.time()
+    eventually("the clock has moved on", lambda: time.time() > now + 0.05, True)
+    return datetime.datetime.fromtimestamp(now + 0.025, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3]
+
+
+@pytest.mark.parametrize("accident", ["emptied", "recreated"])
+def test_time_before_an_accident(site: Site, url: str, accident: str) -> None:
+    create(site, "orders")
+    site.ottla("backup", "create", url)
+    before = moment()
+    if accident == "emptied":
+        admin = AdminClient({"bootstrap.servers": site.bootstrap})
+        [deletion] = admin.delete_records([TopicPartition("orders", 0, 3)]).values()
+        deletion.result(TIMEOUT_SECONDS)
+    else:
+        site.ottla("topic", "delete", "orders")
+        site.ottla("topic", "create", "orders")
+    site.ottla("record", "write", "orders", "later")
+    site.ottla("backup", "create", url)
+    site.ottla("backup", "restore", url, "--topic", "orders=copy", "--at", before, "--execute")
+    assert values(site, "copy") == ["a", "b", "c"]
+
+
+def test_time_ignores_a_timestamp_in_the_future(site: Site, url: str) -> None:
+    create(site, "orders")
+    producer = Producer({"bootstrap.servers": site.bootstrap})
+    producer.produce("orders", b"ahead", timestamp=int(time.time() + 1800) * 1000)
+    assert producer.flush(TIMEOUT_SECONDS) == 0
+    before = moment()
+    site.ottla("record", "write", "orders", "later")
+    site.ottla("backup", "create", url)
+    site.ottla("backup", "restore", url, "--topic", "orders=copy", "--at", before, "--execute")
+    assert values(site, "copy") == ["a", "b", "c", "ahead"]
+
+
+def test_no_offset_is_given_out_twice(site: Site, url: str) -> None:
+    create(site, "orders")
+    site.ottla("backup", "create", url)
+    site.ottla("record", "write", "orders", "lost")
+    site.ottla("topic", "delete", "orders")
+    plan = site.ottla("backup", "restore", url, "--execute")
+    assert values(site, "orders", "--from=-2") == ["b", "c"]
+    site.ottla("record", "write", "orders", "new")
+    assert values(site, "orders", "--from=-2") == ["c", "new"]
+    with contextlib.closing(Consumer({"bootstrap.servers": site.bootstrap, "group.id": "reader"})) as consumer:
+        consumer.assign([TopicPartition("orders", 0, 0)])
+        *restored, new = [message.offset() or 0 for message in consumer.consume(4, TIMEOUT_SECONDS)]
+    assert restored == [0, 1, 2] and new > 3
+    assert "after a gap" in plan
+    site.ottla("topic", "delete", "orders")
+    assert "contiguous" in site.ottla("backup", "restore", url, "--reuse-offsets", "--execute")
+    assert json.loads(site.ottla("topic", "show", "orders", "--format", "json"))[0]["end"] == 3
+
+
+def test_a_topic_without_uploads(site: Site, url: str) -> None:
+    create(site, "frozen", "remote.storage.enable=true", "remote.log.copy.disable=true",
+           "retention.ms=86400000", "local.retention.ms=86400000")
+    site.ottla("backup", "create", url)
+    restore = ("backup", "restore", url, "--topic", "frozen=copy")
+    assert "identical value" in error_of(lambda: site.ottla(*restore, "--set", "retention.ms=-1"))
+    site.ottla(*restore, "--execute")
+    assert values(site, "copy") == ["a", "b", "c"]
+
+
+def test_a_damaged_topic_costs_only_itself(directory: pathlib.Path, site: Site, url: str) -> None:
+    create(site, "damaged")
+    site.ottla("backup", "create", url)
+    [pack] = (directory / "backups" / "data").iterdir()
+    create(site, "orders")
+    site.ottla("backup", "create", url)
+    for topic in ("damaged", "orders"):
+        site.ottla("topic", "delete", topic)
+    aside = pack.rename(directory / "aside")
+    assert "is missing" in error_of(lambda: site.ottla("backup", "restore", url, "--execute"))
+    site.ottla("record", "write", "orders", "new")
+    aside.rename(pack)
+    site.ottla("backup", "restore", url, "--execute")
+    assert (values(site, "damaged"), values(site, "orders")) == (["a", "b", "c"], ["a", "b", "c", "new"])
