@@ -34,7 +34,7 @@ pub(super) fn topics() -> String {
         let mirror = match topic.mirror {
             Mirror::Copy => "Yes",
             Mirror::Skip => "No",
-            Mirror::UnlessInUse => "Unless the target uses that name",
+            Mirror::WithService => "With its service",
             Mirror::Merge => "Merged",
         };
         let own = topic.per_tenant.map(|it| format!("`{}`", system_topics::for_tenant(it, "NAME")));

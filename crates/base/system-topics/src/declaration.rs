@@ -51,6 +51,8 @@ pub struct SystemTopic {
     pub holds_secrets: bool,
     /// The service runs the topic's records as soon as they appear, so a restore fills it last.
     pub defines_jobs: bool,
+    /// The beginnings of the keys that a service without jobs may have written to such a topic.
+    pub bookkeeping: &'static [&'static str],
     pub backup: Backup,
     pub cut_order: CutOrder,
     pub mirror: Mirror,
@@ -81,14 +83,15 @@ pub enum CutOrder {
     AfterRecords,
 }
 
-/// What a mirror link does with the cluster's own topic. It copies a tenant's like any other topic.
+/// What a mirror link does with the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mirror {
     Copy,
     Skip,
-    /// The topic is copied unless the target's own service uses a topic of that name.
-    UnlessInUse,
-    /// The link adds the records to the target's own topic.
+    /// All such topics of a service's instance are copied, or none. The instance is held while the
+    /// topic that defines its jobs is a mirror.
+    WithService,
+    /// The link adds the records to the target's own topic. A tenant's topic is copied.
     Merge,
 }
 
@@ -102,6 +105,7 @@ impl SystemTopic {
             per_tenant: None,
             holds_secrets: false,
             defines_jobs: false,
+            bookkeeping: &[],
             backup: Backup::Copy,
             cut_order: CutOrder::WithRecords,
             mirror: Mirror::Skip,

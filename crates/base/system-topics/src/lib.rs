@@ -3,6 +3,7 @@
 //! Backups, mirror links, tenants, the operator and the docs read [`DECLARATIONS`], and keep no list of
 //! their own. They also run in processes without the services, so the table is below all of them.
 
+pub mod commit_metadata;
 mod declaration;
 mod lookup;
 pub mod settings;
@@ -10,6 +11,6 @@ mod table;
 
 pub use declaration::{Backup, CutOrder, Declaration, Mirror, SystemTopic, Tenants};
 pub use lookup::{
-    Names, all, find, for_tenant, is_mirrored, is_of_coordinator, is_reserved, tenant_of,
+    Instance, Names, all, find, for_tenant, is_mirrored, is_of_coordinator, is_reserved, tenant_of,
 };
 pub use table::*;

@@ -1,7 +1,7 @@
 //! Finds the row of a topic by its name.
 
 use crate::table::*;
-use crate::{CutOrder, Mirror, SystemTopic};
+use crate::{CutOrder, Declaration, Mirror, SystemTopic};
 
 const TENANT_INFIX: &str = ".tenant.";
 /// Topics with these prefixes are a cluster's own, also those of other products and later releases.
@@ -43,11 +43,26 @@ pub fn is_reserved(name: &str) -> bool {
     name.starts_with('_')
 }
 
-/// Whether a mirror link may copy the topic as a mirror topic.
+/// Whether a mirror link may copy the topic without its service.
 pub fn is_mirrored(name: &str) -> bool {
     let row = all().find(|row| row.matches(name));
-    row.is_none_or(|row| matches!(row.mirror, Mirror::Copy | Mirror::UnlessInUse))
+    row.is_none_or(|row| matches!(row.mirror, Mirror::Copy | Mirror::WithService))
         && !LOCAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// A service of the cluster, or of one tenant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Instance<'a> {
+    /// [`Declaration::title`].
+    pub title: &'static str,
+    pub tenant: Option<&'a str>,
+}
+
+impl std::fmt::Display for Instance<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.title)?;
+        self.tenant.map_or(Ok(()), |tenant| write!(f, " of tenant {tenant}"))
+    }
 }
 
 /// The names that the nodes of one cluster have configured for system topics.
@@ -89,6 +104,17 @@ impl Names {
             None if is_usual(name, "offset") => CutOrder::BeforeRecords,
             None => CutOrder::WithRecords,
         }
+    }
+
+    /// Returns the instance that a topic belongs to, and the topic's row. The groups of SQL queries are
+    /// named like their topics, and so are found too.
+    pub fn instance<'a>(&self, name: &'a str) -> Option<(Instance<'a>, &'static SystemTopic)> {
+        let (tenant, row) = match name.split_once('.') {
+            Some((tenant, rest)) if rest.starts_with(SQL_PREFIX) => (Some(tenant), find(rest)?),
+            _ => (tenant_of(name), self.known(name)?),
+        };
+        let has_row = |it: &&Declaration| it.topics.iter().any(|it| it.name == row.name);
+        Some((Instance { title: DECLARATIONS.iter().copied().find(has_row)?.title, tenant }, row))
     }
 
     fn known(&self, name: &str) -> Option<&'static SystemTopic> {

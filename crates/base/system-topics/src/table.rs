@@ -82,20 +82,21 @@ pub const CONNECT: Declaration = Declaration {
         SystemTopic {
             setting: Some("connect.config.storage.topic"),
             per_tenant: Some(TENANT_CONNECT_CONFIGS),
-            mirror: Mirror::UnlessInUse,
+            bookkeeping: &["session-key", "logger-", "task", "commit-", "target-", "restart-"],
+            mirror: Mirror::WithService,
             ..SystemTopic::jobs(CONNECT_CONFIGS, "Connectors")
         },
         SystemTopic {
             setting: Some("connect.offset.storage.topic"),
             per_tenant: Some(TENANT_CONNECT_OFFSETS),
             cut_order: CutOrder::BeforeRecords,
-            mirror: Mirror::UnlessInUse,
+            mirror: Mirror::WithService,
             ..SystemTopic::new(CONNECT_OFFSETS, "Offsets of source connectors")
         },
         SystemTopic {
             setting: Some("connect.status.storage.topic"),
             per_tenant: Some(TENANT_CONNECT_STATUS),
-            mirror: Mirror::UnlessInUse,
+            mirror: Mirror::WithService,
             ..SystemTopic::new(CONNECT_STATUS, "Status of connectors and tasks")
         },
     ],
@@ -116,9 +117,17 @@ pub const SQL: Declaration = Declaration {
     topics: &[
         SystemTopic {
             per_tenant: Some(TENANT_SQL_COMMANDS),
+            bookkeeping: &["server:"],
+            mirror: Mirror::WithService,
             ..SystemTopic::jobs(SQL_COMMANDS, "SQL statements")
         },
-        SystemTopic::new("_confluent-ksql-*", "Changelog and repartition topics of SQL queries"),
+        SystemTopic {
+            mirror: Mirror::WithService,
+            ..SystemTopic::new(
+                "_confluent-ksql-*",
+                "Changelog and repartition topics of SQL queries",
+            )
+        },
         SystemTopic {
             setting: Some("ksql.logging.processing.topic.name"),
             mirror: Mirror::Copy,
@@ -139,12 +148,14 @@ pub const AMQP_TRANSIT: &str = "dlq.amqp";
 pub const AMQP: Declaration = Declaration {
     topics: &[
         SystemTopic {
+            defines_jobs: true,
+            mirror: Mirror::WithService,
             loss: Some("AMQP loses its exchanges, queues and bindings"),
             ..SystemTopic::new(AMQP_CATALOG, "AMQP's exchanges, queues and bindings")
         },
         SystemTopic::local(AMQP_INBOX, "AMQP messages for the temporary queues of a node"),
         SystemTopic {
-            mirror: Mirror::Copy,
+            mirror: Mirror::WithService,
             loss: Some("AMQP queues lose their dead letters"),
             ..SystemTopic::new(AMQP_TRANSIT, "AMQP dead letters on their way to an exchange")
         },

@@ -86,13 +86,22 @@ fn host(config: &ServerConfig, view: &BrokerView) -> mirror::Host {
     };
     let own_name = |topic: &SystemTopic| {
         let configured = topic.setting.and_then(|setting| config.static_config().get(setting));
-        configured.map_or(topic.name, str::trim).to_owned()
+        let service_id = config.static_config().get("ksql.service.id").unwrap_or("default_");
+        configured
+            .map_or_else(|| topic.name.replace('*', service_id.trim()), |it| it.trim().to_owned())
     };
-    let in_use = system_topics::all().filter(|topic| topic.mirror == Mirror::UnlessInUse);
+    let in_use = system_topics::all().filter(|topic| topic.mirror == Mirror::WithService);
+    let is_enabled = |service: &&Service| {
+        let listeners = service.listeners.and_then(|name| config.value(name));
+        !matches!(listeners, Some(config::Value::List(listeners)) if listeners.is_empty())
+    };
+    let served = super::SERVICES.iter().filter(is_enabled).flat_map(|it| it.declaration.topics);
+    let names = |topic: &SystemTopic| [Some(own_name(topic)), topic.per_tenant.map(str::to_owned)];
     mirror::Host {
         node_id: config.node.node_id,
         metadata,
         secret: Box::new(secret),
+        served_topics: served.flat_map(names).flatten().collect(),
         topics_in_use: in_use.map(own_name).collect(),
     }
 }

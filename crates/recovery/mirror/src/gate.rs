@@ -26,6 +26,8 @@ const ALWAYS: [&str; 7] = [
     "retention.bytes",
     "retention.ms",
 ];
+/// A mirror may have its own values of these.
+pub(crate) const RETENTION: [&str; 2] = ["retention.bytes", "retention.ms"];
 /// Prefixes of the settings that depend on a cluster's own brokers and storage.
 const NEVER: [&str; 5] = [
     "local.retention.",
@@ -38,6 +40,11 @@ const NEVER: [&str; 5] = [
 /// The gate's value while a link stops: it admits neither clients nor copiers.
 pub(crate) fn stopping(link: &str) -> String {
     format!("{link}:stopping")
+}
+
+/// The gate's value in a source that has handed the topic over.
+pub(crate) fn fenced(link: &str) -> String {
+    format!("{link}:fenced")
 }
 
 #[derive(Clone, Debug, Default)]
@@ -57,6 +64,34 @@ impl Settings {
             all.extend(described.map(|(topic, entries)| (topic, entries.map(Settings))));
         }
         Ok(all)
+    }
+
+    pub(crate) async fn of_one(cluster: &Cluster, topic: &Str) -> Result<Self, Error> {
+        let found = Self::of(cluster, std::slice::from_ref(topic)).await?.remove(topic);
+        found
+            .unwrap_or_else(|| Ok(Self::default()))
+            .during(format!("read the settings of topic {topic}"))
+    }
+
+    /// Those that are set for the topic, and that a topic in its place needs.
+    pub(crate) fn own(&self) -> Vec<(Str, Str)> {
+        let set = self.0.iter().filter(|it| {
+            it.config_source == SET_FOR_TOPIC && !system_topics::settings::is_local(&it.name)
+        });
+        set.filter_map(|it| Some((it.name.clone(), it.value.clone()?))).collect()
+    }
+
+    /// The settings that make the topic a tiered one; none if it is local.
+    pub(crate) fn tiering(&self) -> Vec<(Str, Str)> {
+        let is_tiered = self.get("remote.storage.enable") == "true";
+        let mut own = self.own();
+        own.retain(|(name, _)| is_tiered && name.starts_with("local.retention."));
+        own.extend(is_tiered.then(|| ("remote.storage.enable".into(), "true".into())));
+        own
+    }
+
+    pub(crate) fn retention(&self) -> BTreeMap<String, String> {
+        RETENTION.iter().map(|name| ((*name).to_owned(), self.get(name).to_owned())).collect()
     }
 
     fn entry(&self, name: &str) -> Option<&ConfigEntry> {

@@ -35,6 +35,14 @@ pub(crate) async fn source(
     Ok(layout)
 }
 
+pub(crate) const USUAL_REPLICAS: usize = 3;
+
+/// Limits a replication factor to the number of brokers, including those that are down.
+pub(crate) async fn replication_factor(cluster: &Cluster, wanted: usize) -> Result<i16, Error> {
+    let described = Admin::new(cluster).describe_cluster(true).await.during("list the brokers")?;
+    Ok(wanted.min(described.brokers.len()).max(1).try_into().unwrap_or(i16::MAX))
+}
+
 pub(crate) fn check_identity(found: &str, expected: &str) -> Result<(), Error> {
     if found == expected {
         Ok(())

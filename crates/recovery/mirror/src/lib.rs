@@ -11,7 +11,10 @@
 //! - The topic setting `mirror.link` decides who writes: that link, or clients. Brokers check it
 //!   under the partition's lock, so neither a stale copier nor a stale coordinator can append.
 //! - An append names the log end that it expects, so none is ever repeated.
+//! - A group's offsets are copied only once the mirror has all that the source held when they were read.
+//! - A promotion stops the source's services before it starts this cluster's.
 
+mod access;
 mod coordinator;
 mod copy;
 mod error;
@@ -19,12 +22,17 @@ mod gate;
 mod layout;
 mod link;
 mod links;
+mod offsets;
+mod reader;
 mod report;
 mod reverse;
 mod secrets;
+mod services;
 mod state;
 mod store;
 mod supervisor;
+mod switch_plan;
+pub mod truncate;
 mod unmirrored;
 mod verify;
 
@@ -32,8 +40,9 @@ pub use error::Error;
 pub use link::{Filter, LinkOptions, Source};
 pub use links::{Command, Links};
 pub use report::{LinkReport, Phase, TopicReport};
-pub use reverse::{Reversal, Surplus};
+pub use reverse::{Reversal, SavedRecord, Surplus};
 pub use supervisor::{Host, Service};
+pub use switch_plan::{Scope, SwitchPlan};
 pub use verify::{Verdict, Verified, Verifier};
 
 /// The topic with the links. It exists once the first one was created.

@@ -1,6 +1,6 @@
 //! What an operator says about a link.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client_core::{ClientConfig, Cluster};
@@ -32,11 +32,26 @@ pub struct LinkOptions {
     pub throttle: Option<u64>,
     /// `None` for that of each source topic, as far as there are brokers.
     pub replication_factor: Option<i16>,
+    /// SCRAM users and tenants, if the source is Ottla.
+    #[serde(default)]
+    pub users: bool,
+    /// Queues, push subscriptions, connectors, SQL and AMQP, if the source is Ottla.
+    #[serde(default)]
+    pub services: bool,
+    /// Selects ALLOW ACLs and users. If it includes principals, their ACLs on all resources are copied.
+    #[serde(default = "Filter::everything")]
+    pub acl_principals: Filter,
 }
 
 impl LinkOptions {
+    /// Whether the link is for the source as a whole, rather than for some of its topics.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.topics.include.is_empty() || self.topics.include.iter().any(|it| it == ".*")
+    }
+
     pub(crate) fn check(&self) -> Result<(), Error> {
         self.topics.compile()?;
+        self.acl_principals.compile()?;
         self.groups.compile().map(drop)
     }
 }
@@ -51,6 +66,9 @@ impl Default for LinkOptions {
             schemas: true,
             throttle: None,
             replication_factor: None,
+            users: true,
+            services: true,
+            acl_principals: Filter::default(),
         }
     }
 }
@@ -79,9 +97,10 @@ impl Source {
 }
 
 /// What the operator has asked for last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Goal {
+    #[default]
     Mirror,
     Pause,
     Promote,
@@ -91,7 +110,7 @@ pub(crate) enum Goal {
 }
 
 /// The record of a link. Only commands write it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Link {
     pub(crate) servers: String,
     pub(crate) cluster_id: String,
@@ -102,6 +121,35 @@ pub(crate) struct Link {
     /// Topics that have records here already and become mirrors all the same, each with the time
     /// up to which it has everything.
     pub(crate) continued: BTreeMap<String, i64>,
+    /// Those of them whose retention does not follow the source's.
+    #[serde(default)]
+    pub(crate) own_retention: BTreeSet<String>,
+    /// The log ends of those that were truncated. Sinks and receivers may have seen the offsets below, so
+    /// producers continue above them.
+    #[serde(default)]
+    pub(crate) used_offsets: BTreeMap<String, Vec<i64>>,
+    /// `servers`, and the brokers that the source had when they were given. With credentials, only the
+    /// copy in `sealed` counts.
+    #[serde(default)]
+    pub(crate) all_servers: Option<String>,
+    /// The last promotion or failover of some topics and groups.
+    #[serde(default)]
+    pub(crate) part: Option<Part>,
+    /// Whether the promotion or failover makes the source's topics read-only.
+    #[serde(default)]
+    pub(crate) fences: bool,
+    /// With [`Goal::Reversed`]: the old source has no link yet, and had these `used_offsets`.
+    #[serde(default)]
+    pub(crate) reversing: Option<BTreeMap<String, Vec<i64>>>,
+}
+
+/// Topics and groups that leave a link while it goes on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Part {
+    /// Each with its ID in this cluster.
+    pub(crate) topics: BTreeMap<String, String>,
+    pub(crate) groups: BTreeSet<String>,
+    pub(crate) is_planned: bool,
 }
 
 pub(crate) fn check_name(name: &str) -> Result<(), Error> {
@@ -122,6 +170,11 @@ pub(crate) struct Matcher {
 }
 
 impl Filter {
+    /// Links of format 7 copy all ACLs.
+    fn everything() -> Self {
+        Filter { include: vec![".*".to_owned()], exclude: Vec::new() }
+    }
+
     pub(crate) fn compile(&self) -> Result<Matcher, Error> {
         let compile = |patterns: &[String]| {
             let one = |it: &String| {
@@ -135,12 +188,21 @@ impl Filter {
 
 impl Matcher {
     pub(crate) fn accepts(&self, name: &str) -> Result<bool, Error> {
-        let any = |patterns: &[Regex]| {
-            patterns.iter().try_fold(false, |found, it| {
-                let failed = |error| Error::Rejected(format!("filter {}: {error}", it.as_str()));
-                Ok(found || it.matches(name).map_err(failed)?)
-            })
-        };
-        Ok((self.include.is_empty() || any(&self.include)?) && !any(&self.exclude)?)
+        Ok((self.include.is_empty() || self.includes(name)?) && !self.excludes(name)?)
     }
+
+    pub(crate) fn includes(&self, name: &str) -> Result<bool, Error> {
+        matches_any(&self.include, name)
+    }
+
+    pub(crate) fn excludes(&self, name: &str) -> Result<bool, Error> {
+        matches_any(&self.exclude, name)
+    }
+}
+
+fn matches_any(patterns: &[Regex], name: &str) -> Result<bool, Error> {
+    patterns.iter().try_fold(false, |found, it| {
+        let failed = |error| Error::Rejected(format!("filter {}: {error}", it.as_str()));
+        Ok(found || it.matches(name).map_err(failed)?)
+    })
 }

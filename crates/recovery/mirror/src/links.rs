@@ -1,6 +1,5 @@
 //! Creates, changes and shows links, as a client of the cluster that has them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{BoxFuture, ClientConfig, Cluster, ClusterSnapshot};
@@ -11,9 +10,9 @@ use crate::error::During as _;
 use crate::layout::{self, check_identity};
 use crate::link::{Goal, Link, LinkOptions, Source, check_name};
 use crate::report::{LinkReport, Phase};
-use crate::state::{Key, LinkState};
+use crate::state::{Change, Key, LinkState};
 use crate::store::Store;
-use crate::{Error, secrets};
+use crate::{Error, Scope, SwitchPlan, secrets};
 
 const KEY_POLL: Duration = Duration::from_millis(100);
 const KEY_POLLS: usize = 300;
@@ -92,18 +91,19 @@ impl Links {
         source: &'a Source,
         options: LinkOptions,
     ) -> Call<'a, ()> {
-        Box::pin(self.create_continuing(name, source, options, BTreeMap::new()))
+        Box::pin(self.create_with(name, source, Link { options, ..Link::default() }, Vec::new()))
     }
 
-    pub(crate) async fn create_continuing(
+    /// Fills in the link's source. The link begins with `records`.
+    pub(crate) async fn create_with(
         &mut self,
         name: &str,
         source: &Source,
-        options: LinkOptions,
-        continued: BTreeMap<String, i64>,
+        mut link: Link,
+        records: Vec<Change>,
     ) -> Result<(), Error> {
         check_name(name)?;
-        options.check()?;
+        link.options.check()?;
         if self.report(name).is_ok() {
             return Err(Error::Rejected(format!("mirror link {name} exists already")));
         }
@@ -113,16 +113,16 @@ impl Links {
         if remote.cluster_id == local.cluster_id && remote.brokers.values().any(is_own) {
             return Err(Error::Rejected(format!("{} is this cluster itself", source.servers)));
         }
-        let cluster_id = remote.cluster_id;
+        link.cluster_id.clone_from(&remote.cluster_id);
         if self.store.is_none() {
             Store::create(&self.cluster).await?;
         }
         let store = &*self.store.get_or_insert_with(|| Store::open(&self.cluster));
         store.catch_up().await?;
-        let (servers, sealed) = (source.servers.clone(), seal(&self.cluster, store, source).await?);
-        let link = Link { servers, cluster_id, sealed, options, goal: Goal::Mirror, continued };
+        set_source(&mut link, (&self.cluster, store), source, &remote).await?;
         // Brokers may have written records of an earlier link with this name after its deletion.
         let mut changes = store.with(name, |state| state.tombstones(name));
+        changes.extend(records);
         changes.push(Key::Link.put(name, &link));
         store.write(changes).await
     }
@@ -163,34 +163,77 @@ impl Links {
         options: LinkOptions,
     ) -> Call<'a, ()> {
         Box::pin(async move {
+            self.find(name)?.0.catch_up().await?;
             let (store, mut link, _) = self.find(name)?;
             options.check()?;
             if let Some(source) = source {
-                check_identity(&self.identify(source).await?.cluster_id, &link.cluster_id)?;
-                link.sealed = seal(&self.cluster, store, source).await?;
-                link.servers.clone_from(&source.servers);
+                let remote = self.identify(source).await?;
+                check_identity(&remote.cluster_id, &link.cluster_id)?;
+                set_source(&mut link, (&self.cluster, store), source, &remote).await?;
             }
             store.write(vec![Key::Link.put(name, &Link { options, ..link })]).await
         })
     }
 
+    /// Gives a command for the whole link.
+    ///
     /// # Errors
     /// The link has stopped, or the state topic cannot be written.
     pub fn command<'a>(&'a self, name: &'a str, command: Command) -> Call<'a, ()> {
+        Box::pin(async move { self.switch(name, command, &Scope::default()).await })
+    }
+
+    /// Says what a promotion or a failover would do.
+    ///
+    /// # Errors
+    /// There is no such link, or the scope selects nothing.
+    pub fn plan(&self, name: &str, command: Command, scope: &Scope) -> Result<SwitchPlan, Error> {
+        SwitchPlan::new(&self.find(name)?.2, &self.report(name)?, command, scope)
+    }
+
+    /// Gives a command for the link or a part of it, in place of a promotion that is still waiting.
+    ///
+    /// # Errors
+    /// The link has stopped, the scope selects nothing, or the state topic cannot be written.
+    pub fn switch<'a>(&'a self, name: &'a str, command: Command, scope: &'a Scope) -> Call<'a, ()> {
         Box::pin(async move {
-            let ((store, link, _), phase) = (self.find(name)?, self.report(name)?.phase);
+            self.find(name)?.0.catch_up().await?;
+            let ((store, link, state), phase) = (self.find(name)?, self.report(name)?.phase);
+            let part = scope.part(&state, command)?;
             let goal = match (command, phase) {
                 (Command::Promote | Command::Failover, Phase::Stopping) => return Ok(()),
                 _ if phase == Phase::Stopping || phase.has_ended() => {
                     let text = format!("mirror link {name} is {}, which is final", phase.name());
                     return Err(Error::Rejected(text));
                 }
+                // Its fences would stay.
+                _ if part.is_some()
+                    && (phase == Phase::Promoting
+                        || state.waiting_part().is_some_and(|it| {
+                            part.as_ref().is_some_and(|new| new.topics != it.topics)
+                        })) =>
+                {
+                    return Err(Error::Rejected(format!(
+                        "another promotion of link {name} is waiting; cancel it with: ottla mirror resume {name}"
+                    )));
+                }
+                (Command::Failover, _) if part.is_some() => link.goal,
+                (Command::Promote, _) if part.is_some() => Goal::Mirror,
                 (Command::Pause, _) => Goal::Pause,
                 (Command::Resume, _) => Goal::Mirror,
                 (Command::Promote, _) => Goal::Promote,
                 (Command::Failover, _) => Goal::Failover,
             };
-            store.write(vec![Key::Link.put(name, &Link { goal, ..link })]).await
+            if (part.is_some() || scope.fence)
+                && state.status.is_some_and(|it| it.version < crate::state::VERSION)
+            {
+                return Err(Error::Rejected(
+                    "the brokers are too old to fence a source or to promote a part".to_owned(),
+                ));
+            }
+            store
+                .write(vec![Key::Link.put(name, &Link { goal, part, fences: scope.fence, ..link })])
+                .await
         })
     }
 
@@ -208,18 +251,51 @@ impl Links {
                     phase.name()
                 )));
             }
+            if let Some(topic) =
+                state.fences.keys().find(|it| phase == Phase::Paused && state.follows(it))
+            {
+                return Err(Error::Rejected(format!(
+                    "topic {topic} is still fenced in the source; wait until the link has lifted that, or fail over"
+                )));
+            }
             store.write(state.tombstones(name)).await
         })
     }
 }
 
+/// Also stores the source's other brokers, since those that were given may be down after a restart.
+async fn set_source(
+    link: &mut Link,
+    (cluster, store): (&Cluster, &Store),
+    source: &Source,
+    remote: &ClusterSnapshot,
+) -> Result<(), Error> {
+    let mut all = source.servers.clone();
+    for (host, port) in remote.brokers.values().filter(|_| remote.brokers.len() > 1) {
+        let address =
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+        if all.split(',').all(|given| given.trim() != address) {
+            all = format!("{all},{address}");
+        }
+    }
+    link.sealed = seal(cluster, store, source, &all).await?;
+    (link.servers, link.all_servers) = (source.servers.clone(), Some(all));
+    Ok(())
+}
+
 /// Encrypts the connection properties, once the brokers have published their key.
-async fn seal(cluster: &Cluster, store: &Store, source: &Source) -> Result<Option<String>, Error> {
+async fn seal(
+    cluster: &Cluster,
+    store: &Store,
+    source: &Source,
+    all_servers: &str,
+) -> Result<Option<String>, Error> {
     let mut properties = source.properties.clone();
     properties.retain(|name, _| ClientConfig::is_property(name) && name != "bootstrap.servers");
     if properties.is_empty() {
         return Ok(None);
     }
+    properties.insert("bootstrap.servers".to_owned(), all_servers.to_owned());
     for _ in 0..KEY_POLLS {
         let key = store.state().public_key.clone();
         if let Some(key) = key {

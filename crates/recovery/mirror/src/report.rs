@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::access::{Item, Kind};
 use crate::copy::REPORT_INTERVAL_MS;
 use crate::link::{Goal, LinkOptions};
 use crate::state::{LinkState, State, Status};
@@ -76,6 +77,12 @@ pub struct LinkReport {
     pub not_copied: Vec<String>,
     /// What a promotion is waiting for.
     pub waiting_for: Option<String>,
+    /// The services, users, tenants and queues that are copied.
+    pub standby: Vec<String>,
+    /// Whether some topics or groups are being promoted or failed over.
+    pub is_switching_part: bool,
+    /// The groups that have left the link.
+    pub promoted_groups: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -88,6 +95,10 @@ pub struct TopicReport {
     pub is_first_copy: bool,
     /// The source has another topic of this name now.
     pub is_recreated: bool,
+    /// The topic has left the link, and accepts writes.
+    pub is_promoted: bool,
+    /// The link has made the source's topic read-only.
+    pub is_fenced: bool,
     pub stopped_partitions: Vec<i32>,
     /// Where the source's records end in each partition, once the link has stopped.
     pub ends: Option<Vec<i64>>,
@@ -127,31 +138,14 @@ impl LinkReport {
         not_copied.extend(unmirrored.map(|(name, records)| {
             format!("the source's topic {name} has no mirror (records: {records})")
         }));
-        let mut topics = topics(state, &status, measured_ms);
-        for (key, finding) in &state.findings {
-            let Some((name, Ok(index))) = key.split_once('/').map(|(name, it)| (name, it.parse()))
-            else {
-                continue;
-            };
-            let at = topics.binary_search_by(|topic| topic.name.as_str().cmp(name));
-            match (at, state.finding(name, index)) {
-                (Ok(at), Some(_)) if finding.is_stopped => {
-                    topics[at].stopped_partitions.push(index);
-                    let advice =
-                        if is_copying { "; delete the mirror topic to copy it anew" } else { "" };
-                    problems.push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
-                }
-                (_, Some(_)) => {
-                    let text = format!("{name}-{index}: {}", finding.text);
-                    // Nothing can fix it, so it must not hold up a promotion.
-                    let is_new = now_ms - finding.time_ms < LOSS_ALERT_MS;
-                    problems.extend((is_new && phase == Phase::Mirroring).then(|| text.clone()));
-                    not_copied.push(text);
-                }
-                (_, None) => {}
-            }
-        }
-        Some(LinkReport {
+        let is_switching_part = state.switch.is_none()
+            && (state.waiting_part().is_some() || state.topics.values().any(|it| it.is_opening()));
+        let is_unfenced = phase == Phase::FailedOver && state.fences.values().any(|is_set| !is_set);
+        problems.extend(is_unfenced.then(|| {
+            "the source is not fenced yet; that is retried until the link is deleted".to_owned()
+        }));
+        let topics = topics(state, &status, measured_ms);
+        let mut report = LinkReport {
             name: name.to_owned(),
             source: link.servers.clone(),
             source_cluster_id: link.cluster_id.clone(),
@@ -167,9 +161,66 @@ impl LinkReport {
             active_groups: status.active_groups,
             problems,
             not_copied,
-            waiting_for: status.waiting_for.filter(|_| phase == Phase::Promoting),
-        })
+            waiting_for: status
+                .waiting_for
+                .filter(|_| phase == Phase::Promoting || is_switching_part),
+            standby: standby(state),
+            is_switching_part,
+            promoted_groups: state
+                .groups
+                .keys()
+                .filter(|id| state.group_has_left(id))
+                .cloned()
+                .collect(),
+        };
+        report.add_findings(state, is_copying, now_ms);
+        Some(report)
     }
+
+    fn add_findings(&mut self, state: &LinkState, is_copying: bool, now_ms: i64) {
+        for (key, finding) in &state.findings {
+            let Some((name, Ok(index))) = key.split_once('/').map(|(name, it)| (name, it.parse()))
+            else {
+                continue;
+            };
+            let at = self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name));
+            match (at, state.finding(name, index)) {
+                (Ok(at), Some(_)) if finding.is_stopped && state.follows(name) => {
+                    self.topics[at].stopped_partitions.push(index);
+                    let advice =
+                        if is_copying { "; delete the mirror topic to copy it anew" } else { "" };
+                    self.problems
+                        .push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
+                }
+                (_, Some(_)) if !finding.is_stopped && state.services.is_trimmed(name) => {}
+                (_, Some(_)) => {
+                    let text = format!("{name}-{index}: {}", finding.text);
+                    // Nothing can fix it, so it must not hold up a promotion.
+                    let is_new = now_ms - finding.time_ms < LOSS_ALERT_MS;
+                    self.problems
+                        .extend((is_new && self.phase == Phase::Mirroring).then(|| text.clone()));
+                    self.not_copied.push(text);
+                }
+                (_, None) => {}
+            }
+        }
+    }
+}
+
+fn standby(state: &LinkState) -> Vec<String> {
+    let copied = Item::of_keys(&state.copied);
+    let count = |kind| copied.iter().filter(|it| it.kind() == kind).count();
+    let counts = [
+        ("users", count(Kind::User)),
+        ("tenants", count(Kind::Tenant)),
+        ("queues and other group settings", count(Kind::Group)),
+        ("pushed topics", state.services.pushed.len()),
+    ];
+    let counts = counts
+        .into_iter()
+        .filter(|(_, count)| *count > 0)
+        .map(|(what, count)| format!("{what} ({count})"));
+    state.services.instances.iter().cloned().chain(counts).collect()
 }
 
 fn phase(state: &LinkState, goal: Goal) -> Phase {
@@ -200,9 +251,11 @@ fn topics(state: &LinkState, status: &Status, measured_ms: i64) -> Vec<TopicRepo
             name: name.clone(),
             partitions: topic.partitions,
             lag_records: recreated.copied().unwrap_or(lag_records),
-            lag_ms: if is_promoted { 0 } else { behind_ms.max(0) },
+            lag_ms: if is_promoted || topic.has_left() { 0 } else { behind_ms.max(0) },
             is_first_copy,
             is_recreated: recreated.is_some(),
+            is_promoted: topic.has_left() && !topic.is_opening(),
+            is_fenced: state.fences.get(name) == Some(&true),
             stopped_partitions: Vec::new(),
             ends: topic.ends.clone(),
             aborted_partitions: topic.aborted.clone(),

@@ -7,7 +7,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use wire::Uuid;
 
-use crate::link::Link;
+use crate::link::{Link, Part};
+use crate::services::Services;
+
+/// Of the coordinator. One of version 0 ignores parts and fences.
+pub(crate) const VERSION: u32 = 1;
 
 /// A topic ID as text, or "" where a cluster has none.
 pub(crate) fn id_text(id: Uuid) -> String {
@@ -15,7 +19,7 @@ pub(crate) fn id_text(id: Uuid) -> String {
 }
 
 /// A mirror topic. The coordinator writes it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Topic {
     pub(crate) source_id: String,
     pub(crate) local_id: String,
@@ -34,6 +38,34 @@ pub(crate) struct Topic {
     /// The last stable offsets then. Older versions did not store them.
     #[serde(default)]
     pub(crate) stable: Vec<i64>,
+    /// The retention settings that the link has applied last. Any other value was set in this cluster.
+    #[serde(default)]
+    pub(crate) retention: BTreeMap<String, String>,
+    /// Then the log start offset does not follow the source's either.
+    #[serde(default)]
+    pub(crate) has_own_retention: bool,
+    /// The topic's own promotion or failover, before that of the link.
+    #[serde(default)]
+    pub(crate) switch: Option<Switch>,
+}
+
+impl Topic {
+    pub(crate) fn has_left(&self) -> bool {
+        self.switch.is_some()
+    }
+
+    pub(crate) fn is_opening(&self) -> bool {
+        self.switch.as_ref().is_some_and(|switch| switch.finished_ms.is_none())
+    }
+}
+
+/// A group whose offsets are copied.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Group {
+    /// The source's offsets that were copied last, by topic and partition. A lower one is a reset.
+    pub(crate) offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    /// Whether the group was promoted or failed over before the link.
+    pub(crate) has_left: bool,
 }
 
 /// What a copier has found about a partition. It holds until the mirror topic is deleted.
@@ -44,6 +76,9 @@ pub(crate) struct Finding {
     pub(crate) is_stopped: bool,
     #[serde(default)]
     pub(crate) time_ms: i64,
+    /// Whether a new copy repairs the topic, and loses nothing that the source has not deleted.
+    #[serde(default)]
+    pub(crate) needs_new_copy: bool,
 }
 
 /// Why a broker cannot copy at present.
@@ -64,6 +99,8 @@ pub(crate) struct Lag {
 /// What the coordinator has seen last.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Status {
+    #[serde(default)]
+    pub(crate) version: u32,
     pub(crate) time_ms: i64,
     /// When the source last answered.
     pub(crate) contact_ms: Option<i64>,
@@ -79,6 +116,9 @@ pub(crate) struct Status {
     #[serde(default)]
     pub(crate) unmirrored_records: i64,
     pub(crate) groups: usize,
+    /// When the group offsets that are committed here were read.
+    #[serde(default)]
+    pub(crate) offsets_ms: Option<i64>,
     /// What an operator has to fix. A promotion waits for these.
     pub(crate) problems: Vec<String>,
     pub(crate) not_copied: Vec<String>,
@@ -94,6 +134,12 @@ pub(crate) struct Switch {
     pub(crate) is_planned: bool,
     pub(crate) began_ms: i64,
     pub(crate) finished_ms: Option<i64>,
+}
+
+impl Switch {
+    pub(crate) fn begun(is_planned: bool, began_ms: i64) -> Self {
+        Switch { is_planned, began_ms, finished_ms: None }
+    }
 }
 
 /// How far the schemas are copied.
@@ -112,14 +158,47 @@ pub(crate) struct LinkState {
     pub(crate) findings: BTreeMap<String, Finding>,
     /// By broker.
     pub(crate) errors: BTreeMap<String, Errors>,
-    /// The ACLs and quotas that the link has made, and so may remove.
+    /// The ACLs, quotas, users and settings that the link has made, and so may change and remove.
     pub(crate) copied: BTreeSet<String>,
+    /// Those that this cluster had already, with the source's values. A failback treats them as copies.
+    pub(crate) shared: BTreeSet<String>,
+    pub(crate) groups: BTreeMap<String, Group>,
+    pub(crate) services: Services,
+    /// For topics with the positions of source connectors: the ends up to which the mirror has the records
+    /// that they stand for.
+    pub(crate) cut: BTreeMap<String, Vec<i64>>,
+    /// The topics to keep read-only in the source, and whether each is so.
+    pub(crate) fences: BTreeMap<String, bool>,
     pub(crate) schemas: Option<Schemas>,
     pub(crate) status: Option<Status>,
     pub(crate) switch: Option<Switch>,
 }
 
 impl LinkState {
+    /// The topics and groups that are to leave the link, and have not begun to.
+    pub(crate) fn waiting_part(&self) -> Option<Part> {
+        let mut part = self.link.as_ref()?.part.clone()?;
+        part.topics.retain(|name, id| {
+            self.topics.get(name).is_some_and(|it| it.local_id == *id && !it.has_left())
+        });
+        part.groups.retain(|id| !self.group_has_left(id));
+        (!part.topics.is_empty() || !part.groups.is_empty()).then_some(part)
+    }
+
+    pub(crate) fn group_has_left(&self, id: &str) -> bool {
+        self.groups.get(id).is_some_and(|group| group.has_left)
+    }
+
+    /// Whether the topic is a mirror, and has not left the link.
+    pub(crate) fn follows(&self, topic: &str) -> bool {
+        self.topics.get(topic).is_some_and(|topic| !topic.has_left())
+    }
+
+    pub(crate) fn has_stopped(&self, topic: &str) -> bool {
+        let mut partitions = 0..self.topics.get(topic).map_or(0, |topic| topic.partitions);
+        partitions.any(|index| self.finding(topic, index).is_some_and(|it| it.is_stopped))
+    }
+
     pub(crate) fn finding(&self, topic: &str, partition: i32) -> Option<&Finding> {
         let (known, finding) =
             (self.topics.get(topic)?, self.findings.get(&format!("{topic}/{partition}"))?);
@@ -141,7 +220,10 @@ impl LinkState {
         keys.extend(self.findings.keys().map(|at| Key::Finding(at)));
         keys.extend(self.errors.keys().map(|broker| Key::Errors(broker)));
         keys.extend(self.copied.iter().map(|item| Key::Copied(item)));
-        keys.extend([Key::Schemas, Key::Status, Key::Link, Key::Switch]);
+        keys.extend(self.shared.iter().map(|item| Key::Shared(item)));
+        keys.extend(self.groups.keys().map(|id| Key::Group(id)));
+        keys.extend(self.fences.keys().map(|topic| Key::Fence(topic)));
+        keys.extend([Key::Services, Key::Cut, Key::Schemas, Key::Status, Key::Link, Key::Switch]);
         keys.into_iter().map(|key| key.remove(name)).collect()
     }
 }
@@ -161,6 +243,11 @@ pub(crate) enum Key<'a> {
     Finding(&'a str),
     Errors(&'a str),
     Copied(&'a str),
+    Shared(&'a str),
+    Group(&'a str),
+    Fence(&'a str),
+    Services,
+    Cut,
     Schemas,
     Status,
     Switch,
@@ -171,7 +258,7 @@ pub(crate) type Change = (Bytes, Option<Bytes>);
 
 impl Key<'_> {
     pub(crate) fn put(self, link: &str, value: &impl Serialize) -> Change {
-        // These types have no map with other keys than strings, so this cannot fail.
+        // These types have no map with other keys than strings and numbers, so this cannot fail.
         (self.remove(link).0, serde_json::to_vec(value).ok().map(Bytes::from))
     }
 
@@ -183,6 +270,11 @@ impl Key<'_> {
             Key::Finding(rest) => format!("finding/{link}/{rest}"),
             Key::Errors(rest) => format!("errors/{link}/{rest}"),
             Key::Copied(rest) => format!("copied/{link}/{rest}"),
+            Key::Shared(rest) => format!("shared/{link}/{rest}"),
+            Key::Group(rest) => format!("group/{link}/{rest}"),
+            Key::Fence(rest) => format!("fence/{link}/{rest}"),
+            Key::Services => format!("services/{link}"),
+            Key::Cut => format!("cut/{link}"),
             Key::Schemas => format!("schemas/{link}"),
             Key::Status => format!("status/{link}"),
             Key::Switch => format!("switch/{link}"),
@@ -220,6 +312,12 @@ impl State {
             "errors" => set(&mut state.errors, rest, read(value)?),
             "copied" if value.is_some() => _ = state.copied.insert(rest.to_owned()),
             "copied" => _ = state.copied.remove(rest),
+            "shared" if value.is_some() => _ = state.shared.insert(rest.to_owned()),
+            "shared" => _ = state.shared.remove(rest),
+            "group" => set(&mut state.groups, rest, read(value)?),
+            "fence" => set(&mut state.fences, rest, read(value)?),
+            "services" => state.services = read(value)?.unwrap_or_default(),
+            "cut" => state.cut = read(value)?.unwrap_or_default(),
             "schemas" => state.schemas = read(value)?,
             "status" => state.status = read(value)?,
             "switch" => state.switch = read(value)?,
@@ -234,7 +332,7 @@ mod tests {
     use super::*;
 
     /// These are stored bytes: later versions must read them.
-    const STORED: [(&str, &str); 7] = [
+    const STORED: [(&str, &str); 12] = [
         (
             "link/dr",
             r#"{"servers":"a:9092","cluster_id":"c","sealed":null,"options":{"topics":{"include":[],"exclude":["x.*"]},"groups":{"include":[],"exclude":[]},"acls":true,"quotas":true,"schemas":true,"throttle":null,"replication_factor":null},"goal":"mirror","continued":{}}"#,
@@ -248,6 +346,12 @@ mod tests {
         ("copied/dr/[\"a/b\"]", "true"),
         ("schemas/dr", r#"{"source_id":"","next_offset":3}"#),
         ("switch/dr", r#"{"is_planned":true,"began_ms":1,"finished_ms":null}"#),
+        // Since format 9.
+        ("shared/dr/x", "true"),
+        ("group/dr/a/b", r#"{"offsets":{"t":{"0":4}},"has_left":true}"#),
+        ("fence/dr/t", "false"),
+        ("services/dr", r#"{"topics":{"t":"positions"},"instances":[],"skipped":[],"pushed":[]}"#),
+        ("cut/dr", r#"{"t":[1,2]}"#),
     ];
 
     #[test]
@@ -258,7 +362,12 @@ mod tests {
         }
         assert!(state.apply(b"link/dr", Some(b"{}")).is_err() && state.apply(b"x", None).is_err());
         let link = state.links["dr"].clone();
-        assert_eq!(Key::Link.put("dr", &link.link).1.unwrap(), STORED[0].1);
+        // An old link copies what it did, and an old broker finds its fields.
+        let options = &link.link.as_ref().unwrap().options;
+        assert!(!options.users && !options.services && options.acl_principals.include == [".*"]);
+        let written = String::from_utf8(Key::Link.put("dr", &link.link).1.unwrap().into()).unwrap();
+        assert!(STORED[0].1.split('}').all(|fields| written.contains(fields)), "{written}");
+        assert!(link.group_has_left("a/b") && link.follows("t"));
         assert_eq!([0, 1].map(|index| link.finding("t", index).is_some()), [false, true]);
         assert_eq!((link.synced_ms("t"), link.copied.len()), (5, 1));
         for (key, value) in link.tombstones("dr") {

@@ -12,11 +12,10 @@ use tokio::sync::watch;
 
 use crate::error::During as _;
 use crate::state::{Change, LinkState, State};
-use crate::{Error, STATE_TOPIC};
+use crate::{Error, STATE_TOPIC, layout};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
-const REPLICATION_FACTOR: usize = 3;
 
 #[derive(Default)]
 struct Shared {
@@ -39,12 +38,12 @@ impl Store {
     }
 
     pub(crate) async fn create(cluster: &Cluster) -> Result<(), Error> {
-        let brokers = cluster.metadata(Some(&[])).await.during("list the brokers")?.brokers.len();
+        let factor = layout::replication_factor(cluster, layout::USUAL_REPLICAS).await?;
         // Statuses are rewritten all the time, and only closed segments are compacted.
         let configs = [("cleanup.policy", "compact"), ("segment.bytes", "2097152")];
         let spec = NewTopic {
             partitions: Some(1),
-            replication_factor: Some(brokers.clamp(1, REPLICATION_FACTOR) as i16),
+            replication_factor: Some(factor),
             configs: configs.map(|(name, value)| (name.into(), value.into())).into(),
             ..NewTopic::default()
         };

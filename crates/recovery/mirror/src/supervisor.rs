@@ -36,8 +36,10 @@ pub struct Host {
     pub metadata: watch::Receiver<()>,
     /// Returns the current value of `mirror.secret.key`.
     pub secret: Box<dyn Fn() -> Option<String> + Send + Sync>,
-    /// This node's names of the system topics that are `Mirror::UnlessInUse`.
+    /// This node's names of the system topics that are `Mirror::WithService`.
     pub topics_in_use: Vec<String>,
+    /// Those of the enabled services, with their names for tenants before `.tenant.NAME`.
+    pub served_topics: Vec<String>,
 }
 
 /// What the tasks of one link have. They are restarted when the link changes.
@@ -59,7 +61,7 @@ impl Context {
     }
 
     pub(crate) fn source(&self) -> Result<Cluster, Error> {
-        let Link { servers, sealed, .. } = &self.link;
+        let Link { servers, sealed, all_servers, .. } = &self.link;
         let open = |sealed: &String| secrets::open(&(self.host.secret)()?, servers, sealed);
         let properties = sealed.as_ref().map_or_else(|| Some(BTreeMap::new()), open).ok_or_else(|| {
             Error::Rejected(format!(
@@ -68,7 +70,12 @@ impl Context {
                 self.host.node_id
             ))
         })?;
-        Source { servers: servers.clone(), properties }.client(self.env())
+        let all = if sealed.is_some() {
+            properties.get("bootstrap.servers")
+        } else {
+            all_servers.as_ref()
+        };
+        Source { servers: all.unwrap_or(servers).clone(), properties }.client(self.env())
     }
 }
 
@@ -176,7 +183,7 @@ impl Service {
             let Some(link) = &state.link else { continue };
             if state.switch.is_none() && matches!(link.goal, Goal::Mirror | Goal::Promote) {
                 // A promotion does not interrupt the copier.
-                let link = Link { goal: Goal::Mirror, ..link.clone() };
+                let link = Link { goal: Goal::Mirror, part: None, fences: false, ..link.clone() };
                 wanted.insert((name.clone(), Role::Copier), link);
             }
             if self.is_coordinator.load(Ordering::Relaxed) {

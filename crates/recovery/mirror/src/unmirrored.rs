@@ -11,20 +11,20 @@ use crate::Error;
 use crate::error::During as _;
 use crate::layout;
 use crate::link::LinkOptions;
-use crate::state::{Topic, id_text};
+use crate::state::{LinkState, Topic, id_text};
 
 /// Returns the unmirrored topics with their partition counts.
 pub(crate) fn topics(
     options: &LinkOptions,
-    mirrors: &BTreeMap<String, Topic>,
+    state: &LinkState,
     source: &ClusterSnapshot,
 ) -> Result<Vec<(Str, i32)>, Error> {
     let (filter, mut found) = (options.topics.compile()?, Vec::new());
     for (name, topic) in &source.topics {
         let is_its =
             |mirror: &Topic| mirror.source_id.is_empty() || mirror.source_id == id_text(topic.id);
-        let has_mirror = mirrors.get(name.as_str()).is_some_and(is_its);
-        if !has_mirror && system_topics::is_mirrored(name) && filter.accepts(name)? {
+        let has_mirror = state.topics.get(name.as_str()).is_some_and(is_its);
+        if !has_mirror && state.services.selects(&filter, name)? {
             found.push((name.clone(), topic.count()));
         }
     }

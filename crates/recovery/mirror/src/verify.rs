@@ -2,77 +2,17 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
-use std::time::Duration;
 
-use client_core::{
-    BoxFuture, Cluster, ClusterSnapshot, ConsumedRecord, Consumer, ConsumerConfig, Isolation,
-    OffsetReset, TopicPartition,
-};
+use client_core::{BoxFuture, Cluster, ClusterSnapshot, ConsumedRecord, Isolation, TopicPartition};
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
-use crate::error::During as _;
 use crate::layout;
+use crate::reader::Reader;
 use crate::state::Topic;
 use crate::{Error, Links, unmirrored};
 
-const POLL_TIMEOUT: Duration = Duration::from_millis(200);
-/// Without progress.
-const TIMEOUT: Duration = Duration::from_secs(60);
 const TAIL_OFFSETS: i64 = 100;
-
-/// Reads the records of a partition in a range of offsets.
-pub(crate) struct Reader {
-    cluster: Cluster,
-    consumer: Consumer,
-    at: TopicPartition,
-    end: i64,
-    records: VecDeque<ConsumedRecord>,
-}
-
-impl Reader {
-    pub(crate) fn new(
-        cluster: &Cluster,
-        at: &TopicPartition,
-        range: (i64, i64),
-        isolation: Isolation,
-    ) -> Self {
-        let config = ConsumerConfig {
-            isolation,
-            offset_reset: OffsetReset::None,
-            may_create_topics: false,
-            poll_records_max: 10_000,
-            fetch_wait_max: POLL_TIMEOUT,
-            ..ConsumerConfig::default()
-        };
-        let mut consumer = Consumer::new(cluster, config);
-        consumer.assign(std::slice::from_ref(at));
-        consumer.seek(at, range.0);
-        Reader {
-            cluster: cluster.clone(),
-            consumer,
-            at: at.clone(),
-            end: range.1,
-            records: VecDeque::new(),
-        }
-    }
-
-    pub(crate) async fn next(&mut self) -> Result<Option<ConsumedRecord>, Error> {
-        let (env, (topic, index)) = (self.cluster.env(), &self.at);
-        let mut progress = (self.consumer.position(&self.at), env.now());
-        while self.records.is_empty() && progress.0.is_none_or(|position| position < self.end) {
-            let polled = self.consumer.poll_once(POLL_TIMEOUT).await;
-            self.records = polled.during(format!("read {topic}-{index}"))?.into();
-            let position = self.consumer.position(&self.at);
-            if position != progress.0 {
-                progress = (position, env.now());
-            } else if env.now() - progress.1 > TIMEOUT {
-                return Err(Error::Unavailable(format!("{topic}-{index} returns no records")));
-            }
-        }
-        Ok(self.records.pop_front().filter(|record| record.offset < self.end))
-    }
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
@@ -125,8 +65,8 @@ impl Verifier {
             let (local, source) = (links.cluster.clone(), source.clone());
             let layout = layout::source(&source, None, &link.cluster_id).await?;
             let existing = layout::local(&local, None).await?.topics;
-            state.topics.retain(|topic, _| existing.contains_key(topic.as_str()));
-            let mut unmirrored = unmirrored::topics(&link.options, &state.topics, &layout)?;
+            state.topics.retain(|topic, it| existing.contains_key(topic.as_str()) || it.has_left());
+            let mut unmirrored = unmirrored::topics(&link.options, &state, &layout)?;
             unmirrored.retain(|(topic, _)| !state.topics.contains_key(topic.as_str()));
             let is_known = |topic: &String| {
                 state.topics.contains_key(topic) || unmirrored.iter().any(|it| *it.0 == **topic)
@@ -135,7 +75,9 @@ impl Verifier {
                 return Err(Error::Rejected(format!("link {name} does not mirror topic {topic}")));
             }
             let is_asked = |topic: &str| only.is_empty() || only.iter().any(|it| it == topic);
-            state.topics.retain(|topic, _| is_asked(topic));
+            state
+                .topics
+                .retain(|topic, _| is_asked(topic) && existing.contains_key(topic.as_str()));
             unmirrored.retain(|(topic, _)| is_asked(topic));
             let topics = state.topics.into_iter().collect();
             Ok(Verifier { local, source, layout, topics, unmirrored })

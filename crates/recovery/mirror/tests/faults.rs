@@ -168,7 +168,7 @@ fn the_mirror_follows_the_log_start_and_reports_what_it_has_missed() {
 }
 
 #[test]
-fn tombstones_that_expire_during_a_pause_stop_the_partition() {
+fn tombstones_that_expire_during_a_pause_have_the_topic_copied_anew() {
     run(5, async |world| {
         let configs = [
             ("cleanup.policy", "compact"),
@@ -184,12 +184,11 @@ fn tombstones_that_expire_during_a_pause_stop_the_partition() {
             a.write("t", &["c"]).await;
         }
         assert!(a.read(("t", 0), Isolation::ReadCommitted).await.iter().all(|row| row.1 != "a"));
-        link.command(Command::Resume).await;
-        link.problem("deleted keys may live on").await;
         assert_eq!(link.verify(&a).await, [Verdict::KeysDiffer(1)]);
-        b.delete("t").await;
+        link.command(Command::Resume).await;
         link.in_sync().await;
         assert_eq!(link.verify(&a).await, [Verdict::Equal]);
+        assert_eq!(b.values("t").await[0], "b");
     });
 }
 

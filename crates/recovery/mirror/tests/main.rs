@@ -1,6 +1,10 @@
 //! Mirror links between simulated clusters.
 
+mod brokers;
+mod failbacks;
 mod faults;
 mod seeds;
+mod standby;
 mod support;
+mod truncation;
 mod verbs;

@@ -76,6 +76,24 @@ async fn check_prefix(a: &Site, b: &Site) -> usize {
     count
 }
 
+/// The old source's writers have gone on since the failover.
+async fn fail_back(world: &World, [a, b]: [&Site; 2], link: &Link) {
+    let reversed = until(&world.env, "the link is reversed", async || {
+        link.reverse(a, b).await.err().is_none_or(|error| error.to_string().contains("has a link"))
+    });
+    futures_util::future::join(reversed, fault(world, [a, b])).await;
+    a.link().await.command(Command::Promote).await;
+    // Another replica may lead afterwards.
+    fault(world, [a, a]).await;
+    for at in (0..PARTITIONS).map(|index| ("t", index)) {
+        let (ours, theirs) = (
+            a.read(at, Isolation::ReadUncommitted).await,
+            b.read(at, Isolation::ReadUncommitted).await,
+        );
+        assert!(ours.starts_with(&theirs), "{at:?} differs after the failback");
+    }
+}
+
 #[test]
 fn the_mirror_is_always_a_prefix_of_its_source() {
     let number =
@@ -119,6 +137,9 @@ fn the_mirror_is_always_a_prefix_of_its_source() {
                 }
                 write(&local, at, "k", Some("local")).await.expect("the topic accepts writes");
                 assert_eq!(b.read(at, Isolation::ReadCommitted).await.len(), copied.len() + 1);
+            }
+            if seed % 4 == 1 {
+                Box::pin(fail_back(world, [&a, &b], &link)).await;
             }
         });
     }

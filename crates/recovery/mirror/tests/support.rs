@@ -10,14 +10,19 @@ use client_core::{
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, Sim, SimNode};
 use mirror::{
-    Command, Host, LinkOptions, LinkReport, Links, Phase, STATE_TOPIC, Service, Source, Verdict,
-    Verifier,
+    Command, Host, LinkOptions, LinkReport, Links, Phase, Reversal, STATE_TOPIC, SavedRecord,
+    Scope, Service, Source, Verdict, Verifier,
 };
 use node::{Loggers, Node, NodeOptions};
 use wire::Str;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const LINK: &str = "dr";
+
+pub(crate) const AUTHORIZER: [(&str, &str); 2] = [
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+];
 
 pub(crate) struct World {
     pub(crate) sim: Sim,
@@ -104,6 +109,7 @@ async fn serve(env: Env, options: NodeOptions, address: String) {
         node_id,
         metadata,
         secret: Box::new(secret),
+        served_topics: vec!["connect-configs".to_owned()],
         topics_in_use: vec!["connect-configs".to_owned()],
     };
     let local = Cluster::new(&env, ClientConfig::new(&address, "mirror").expect("an address"));
@@ -156,8 +162,12 @@ impl Site {
     }
 
     pub(crate) async fn mirror(&self, source: &Site) -> Link {
+        self.mirror_with(source, LinkOptions::default()).await
+    }
+
+    pub(crate) async fn mirror_with(&self, source: &Site, options: LinkOptions) -> Link {
         let mut links = Links::open(&self.cluster).await.expect("links");
-        links.create(LINK, &source.source(), LinkOptions::default()).await.expect("a link");
+        links.create(LINK, &source.source(), options).await.expect("a link");
         Link { links, env: self.cluster.env().clone() }
     }
 
@@ -211,6 +221,37 @@ impl Site {
             self.admin().describe_config_synonyms(TOPIC_RESOURCE, &Str::copy_from(topic)).await;
         let entry = entries.unwrap_or_default().into_iter().find(|entry| *entry.name == *key);
         entry.and_then(|entry| entry.value).unwrap_or_default().to_string()
+    }
+
+    /// Grants or revokes Read on a topic.
+    pub(crate) async fn permit(&self, user: &str, topic: &str, is_allowed: bool) {
+        let pattern = client_core::ResourcePattern {
+            resource_type: 2,
+            name: Str::copy_from(topic),
+            pattern_type: 3,
+        };
+        let rules = [client_core::AclRule {
+            principal: format!("User:{user}").into(),
+            host: "*".into(),
+            operation: 3,
+            permission: 3,
+        }];
+        let admin = self.admin();
+        let call = if is_allowed {
+            admin.create_acls(&pattern, &rules)
+        } else {
+            admin.delete_acls(&pattern, &rules)
+        };
+        call.await.expect("an ACL");
+    }
+
+    /// The ACLs as `USER TOPIC`, sorted.
+    pub(crate) async fn acls(&self) -> Vec<String> {
+        let acls = self.admin().describe_acls(None).await.expect("ACLs");
+        let mut acls: Vec<_> =
+            acls.iter().map(|(on, rule)| format!("{} {}", &rule.principal[5..], on.name)).collect();
+        acls.sort();
+        acls
     }
 
     pub(crate) fn producer(&self, transactional_id: Option<&str>) -> Producer {
@@ -346,6 +387,35 @@ impl Link {
         self.links.command(LINK, command).await.expect("a command");
         self.env.sleep(SECOND).await;
         self.until(|it| !matches!(it.phase, Phase::Promoting | Phase::Stopping)).await
+    }
+
+    /// Promotes these topics and groups, and fences the topics.
+    pub(crate) async fn promote(&self, topics: &[&str], groups: &[&str]) {
+        let [topics, groups] =
+            [topics, groups].map(|names| names.iter().map(|it| (*it).to_owned()).collect());
+        self.links
+            .switch(LINK, Command::Promote, &Scope { topics, groups, fence: true })
+            .await
+            .expect("a command");
+        self.until(|it| !it.is_switching_part).await;
+    }
+
+    /// Returns the plan's steps and warnings, and the saved values that a replay would write.
+    pub(crate) async fn reverse(
+        &self,
+        old: &Site,
+        new: &Site,
+    ) -> Result<(String, Vec<Bytes>), mirror::Error> {
+        let plan = Reversal::plan(&self.links, LINK, &old.cluster).await?;
+        let (text, mut saved) =
+            ([plan.steps(), plan.skipped.clone()].concat().join("\n"), Vec::new());
+        let mut save = |record: Option<&SavedRecord>| {
+            let replayed = record.filter(|it| it.skip_reason().is_none()).cloned();
+            saved.extend(replayed.and_then(|it| it.into_record().ok()?.value));
+            Ok(())
+        };
+        plan.execute(&self.links, &new.source(), &mut save).await?;
+        Ok((text, saved))
     }
 
     pub(crate) async fn verify(&self, source: &Site) -> Vec<Verdict> {

@@ -6,11 +6,6 @@ use wire::Str;
 
 use crate::support::*;
 
-const AUTHORIZER: [(&str, &str); 2] = [
-    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-    ("super.users", "User:ANONYMOUS"),
-];
-
 #[test]
 fn a_mirror_is_read_only_until_a_promotion_that_loses_and_repeats_nothing() {
     run(1, async |world| {
@@ -110,8 +105,8 @@ fn a_failover_needs_no_source_and_the_way_back_saves_what_was_not_copied() {
             (vec![&"whole".to_owned()], 2)
         );
         let mut saved = Vec::new();
-        let mut save = |record: Option<&client_core::ConsumedRecord>| {
-            saved.extend(record.and_then(|it| it.value.clone()));
+        let mut save = |record: Option<&mirror::SavedRecord>| {
+            saved.extend(record.and_then(|it| it.clone().into_record().unwrap().value));
             Ok(())
         };
         plan.execute(&link.links, &b.source(), &mut save).await.unwrap();
@@ -169,7 +164,10 @@ fn acls_quotas_and_schemas_are_copied_and_only_copies_are_removed() {
         let quota = vec![QuotaOp { key: "producer_byte_rate".into(), value: Some(5_000.0) }];
         a.admin().alter_quotas(vec![("user".into(), Some("ann".into()))], quota).await.unwrap();
         a.create("_schemas", 1, &[("cleanup.policy", "compact")]).await;
-        a.create("connect-configs", 1, &[]).await;
+        for site in [&a, &b] {
+            site.create("connect-configs", 1, &[]).await;
+        }
+        b.write("connect-configs", &["connector-own"]).await;
         let key = r#"{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}"#;
         write(&a.producer(None), ("_schemas", 0), key, Some(r#"{"id":7}"#)).await.unwrap();
 
@@ -270,8 +268,8 @@ fn a_reversal_saves_a_transaction_that_only_the_old_source_has_committed() {
             .await;
         let plan = Reversal::plan(&link.links, LINK, &a.cluster).await.unwrap();
         let mut saved = Vec::new();
-        let mut save = |record: Option<&client_core::ConsumedRecord>| {
-            saved.extend(record.and_then(|it| it.value.clone()));
+        let mut save = |record: Option<&mirror::SavedRecord>| {
+            saved.extend(record.and_then(|it| it.clone().into_record().unwrap().value));
             Ok(())
         };
         plan.execute(&link.links, &b.source(), &mut save).await.unwrap();

@@ -1,7 +1,6 @@
 //! Takes every declared topic through backup, restore, a mirror link, encryption and the deletion of a
 //! tenant. The cases follow from the table.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use backup::{CreateOptions, Passphrase, Plan, Progress, RestoreOptions};
@@ -220,9 +219,6 @@ fn schemas_follow_a_new_registrys_tombstones_and_survive_a_restore_to_an_earlier
     });
 }
 
-/// A failover should bring all that a restore brings. These services lose state in one: a known fault.
-const LOST_IN_A_FAILOVER: [&str; 5] = ["amqp", "connect", "console", "schemas", "sql"];
-
 #[test]
 fn a_mirror_link_copies_what_is_declared() {
     let sim = Sim::new(1);
@@ -231,25 +227,17 @@ fn a_mirror_link_copies_what_is_declared() {
         old.fill().await;
         new.ottla("mirror create dr --from old:9092").await;
         new.env.sleep(Duration::from_secs(30)).await;
-        let mut lost = BTreeSet::new();
+        let not_copied =
+            mirror::Links::open(&new.cluster).await.unwrap().report("dr").unwrap().not_copied;
         // A merge needs records of the service's format, which the tests of `mirror` have.
         for case in cases().iter().filter(|it| it.is_of_tenant || it.row.mirror != Mirror::Merge) {
             let is_copied = new.has(case).await;
-            assert_eq!(
-                is_copied,
-                case.is_of_tenant || case.row.mirror == Mirror::Copy,
-                "{}",
-                case.name
-            );
+            assert_eq!(is_copied, case.row.mirror != Mirror::Skip, "{}", case.name);
             if !is_copied && case.row.backup != Backup::Skip {
-                let owners = DECLARATIONS
-                    .iter()
-                    .filter(|it| it.topics.iter().any(|row| row.name == case.row.name));
-                lost.extend(owners.map(|it| it.name));
+                assert!(not_copied.iter().any(|it| it.contains(&case.name)), "{}", case.name);
             }
         }
-        assert_eq!(lost, LOST_IN_A_FAILOVER.into());
-        assert!(!new.has_group_settings().await, "the known fault is fixed: queues fail over");
+        assert!(new.has_group_settings().await);
     });
 }
 

@@ -1,157 +1,289 @@
-//! Copies the committed offsets of groups, as far as the mirror has the records.
+//! Reads the offsets of the source's groups, and later commits them here.
+//!
+//! A group moves backwards here only if it did on the source: its members may have moved here already.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use client_core::{Admin, Cluster, GroupOffset, Partitions, TopicPartition};
+use client_core::{Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
+use system_topics::{Names, SQL_PREFIX};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
 
 use super::{Ends, Notes};
 use crate::Error;
 use crate::error::During as _;
+use crate::offsets::{self, Position, share_state};
+use crate::state::{self, Key, LinkState};
 use crate::supervisor::Context;
 
 const CONCURRENCY: usize = 64;
 
-type Offsets = Partitions<GroupOffset>;
+/// A group of the source at one moment.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Reading {
+    pub(super) listed: ListedGroup,
+    pub(super) positions: Partitions<Position>,
+    /// For drained partitions: the source's ends before the group was read.
+    drained_at: Partitions<i64>,
+}
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Group {
-    /// The source's offsets, as last read.
-    source: Offsets,
-    /// What needs no commit here any more.
-    settled: Offsets,
-    has_members: bool,
+pub(super) type Readings = BTreeMap<Str, Reading>;
+
+/// What a reading needs of the source.
+pub(super) struct Source<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) layout: &'a ClusterSnapshot,
+    pub(super) earlier_ends: &'a Ends,
+    pub(super) reveals_share_state: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Groups {
-    groups: BTreeMap<Str, Group>,
-    /// A group whose offsets on the source have changed.
-    pub(super) moved: Option<Str>,
+    pub(super) latest: Readings,
+    /// When each group last moved on the source, by group and topic.
+    pub(super) moved: BTreeMap<(Str, Str), i64>,
+    /// The positions that need no commit here any more, and whether the group was ahead of them.
+    settled: BTreeMap<Str, (Partitions<Position>, bool)>,
+    has_read: bool,
 }
 
 impl Groups {
     /// The number of groups, and some of those that have members on the source.
     pub(super) fn summary(&self, names_max: usize) -> (usize, Vec<String>) {
-        let active = self.groups.iter().filter(|(_, group)| group.has_members);
-        (self.groups.len(), active.take(names_max).map(|(id, _)| id.to_string()).collect())
+        let active = self
+            .latest
+            .iter()
+            .filter(|(_, it)| !matches!(it.listed.group_state.as_str(), "" | "Empty" | "Dead"));
+        (self.latest.len(), active.take(names_max).map(|(id, _)| id.to_string()).collect())
     }
 
-    pub(super) async fn copy(
+    /// Has all offsets compared again, because a mirror topic is new.
+    pub(super) fn unsettle(&mut self) {
+        self.settled.clear();
+    }
+
+    /// Whether this cluster has the group's last reading in these topics.
+    pub(super) fn is_copied(&self, id: &Str, source_ends: &Ends) -> bool {
+        let wanted = self.latest.get(id).map(|it| it.within(source_ends)).unwrap_or_default();
+        wanted
+            .iter()
+            .all(|(key, it)| self.settled.get(id).is_some_and(|(all, _)| all.get(key) == Some(it)))
+    }
+
+    pub(super) async fn read(
         &mut self,
         context: &Context,
-        source: &Cluster,
-        ends: &Ends,
+        source: &Source<'_>,
     ) -> Result<Notes, Error> {
-        let (filter, mut notes) = (context.link.options.groups.compile()?, Notes::default());
-        let (source, local) = (Admin::new(source), Admin::new(&context.local));
-        let mut wanted = Vec::new();
-        for group in source.list_groups(&[], &[]).await.during("list the source's groups")? {
-            let commits =
-                matches!(group.protocol_type.as_str(), "" | "consumer" | "streams" | "share");
-            if commits && filter.accepts(&group.group_id)? {
+        let (filter, mut wanted) = (context.link.options.groups.compile()?, Vec::new());
+        for group in offsets::groups(source.cluster).await.during("list the source's groups")? {
+            let id = &group.group_id;
+            let forced = context.store.with(&context.name, |state| decided_by_state(state, id));
+            if forced.map_or_else(|| filter.accepts(id), Ok)? {
                 wanted.push(group);
             }
         }
-        let mut groups = BTreeMap::new();
+        let (mut latest, mut notes) = (Readings::new(), Notes::default());
         for some in wanted.chunks(CONCURRENCY) {
-            let known =
-                |it: &ListedGroup| self.groups.get(&it.group_id).cloned().unwrap_or_default();
-            let copies = some.iter().map(|it| copy((&source, &local), it, known(it), ends));
-            for (listed, copied) in some.iter().zip(join_all(copies).await) {
-                let (known, id) = (known(listed), &listed.group_id);
-                let group = copied.unwrap_or_else(|error| {
-                    let why = explain(&error);
-                    notes.problems.push(format!("cannot copy the offsets of group {id}: {why}"));
-                    known.clone()
-                });
-                if group.source != known.source {
-                    self.moved = Some(id.detach());
+            let readings = join_all(some.iter().map(|it| read(context, source, it))).await;
+            for (listed, reading) in some.iter().zip(readings) {
+                let (id, known) = (listed.group_id.detach(), self.latest.get(&listed.group_id));
+                let reading = reading.map_err(|error| notes.problems.push(explain(&id, &error)));
+                let Some(reading) = reading.ok().or_else(|| known.cloned()) else { continue };
+                for (key, now) in &reading.positions {
+                    let before = known.and_then(|it| it.positions.get(key));
+                    if self.has_read
+                        && before.is_none_or(|it| {
+                            (it.offset, &it.deliveries) != (now.offset, &now.deliveries)
+                        })
+                    {
+                        self.moved.insert((id.clone(), key.0.detach()), context.now_ms());
+                    }
                 }
-                groups.extend((!group.source.is_empty()).then(|| (id.detach(), group)));
+                latest.extend((!reading.positions.is_empty()).then_some((id, reading)));
             }
         }
-        self.groups = groups;
+        let changes = context.store.with(&context.name, |state| {
+            let is_gone = |id: &&String| {
+                notes.problems.is_empty()
+                    && !latest.contains_key(id.as_str())
+                    && !state.group_has_left(id)
+            };
+            let gone =
+                state.groups.keys().filter(is_gone).map(|id| Key::Group(id).remove(&context.name));
+            let new = latest.keys().filter(|id| !state.groups.contains_key(id.as_str()));
+            gone.chain(new.map(|id| Key::Group(id).put(&context.name, &state::Group::default())))
+                .collect()
+        });
+        self.moved.retain(|(id, _), _| latest.contains_key(id));
+        self.settled.retain(|id, _| latest.contains_key(id));
+        (self.latest, self.has_read) = (latest, true);
+        context.store.write(changes).await?;
+        Ok(notes)
+    }
+
+    /// Commits readings, in the topics of `ends` and at most up to those.
+    pub(super) async fn commit(
+        &mut self,
+        context: &Context,
+        readings: &Readings,
+        ends: &Ends,
+    ) -> Result<Notes, Error> {
+        let (mut notes, mut changes, mut due) = (Notes::default(), Vec::new(), Vec::new());
+        for (id, reading) in readings {
+            let (wanted, known) = (
+                reading.within(ends),
+                context.store.with(&context.name, |state| state.groups.get(id.as_str()).cloned()),
+            );
+            let known = known.unwrap_or_default();
+            if !known.has_left && self.settled.get(id).is_none_or(|(settled, _)| *settled != wanted)
+            {
+                due.push((id, reading, wanted, known));
+            }
+        }
+        for some in due.chunks(CONCURRENCY) {
+            let commits = some
+                .iter()
+                .map(|(_, reading, wanted, known)| commit(context, reading, wanted, known));
+            for (result, (id, reading, wanted, known)) in
+                join_all(commits).await.into_iter().zip(some)
+            {
+                let Ok(is_ahead) = result.map_err(|error| notes.problems.push(explain(id, &error)))
+                else {
+                    continue;
+                };
+                let mut now = known.clone();
+                for key in wanted.keys() {
+                    now.offsets
+                        .entry(key.0.to_string())
+                        .or_default()
+                        .insert(key.1, reading.positions[key].offset);
+                }
+                changes.extend((now != *known).then(|| Key::Group(id).put(&context.name, &now)));
+                self.settled.insert((*id).clone(), (wanted.clone(), is_ahead));
+            }
+        }
+        let ahead = self.settled.iter().filter(|(_, (_, is_ahead))| *is_ahead);
+        notes.not_copied.extend(
+            ahead.map(|(id, _)| {
+                format!("offsets of group {id}: it has read further in this cluster")
+            }),
+        );
+        context.store.write(changes).await.inspect_err(|_| self.unsettle())?;
         Ok(notes)
     }
 }
 
-fn explain(error: &client_core::Error) -> String {
-    match error {
-        client_core::Error::Refused {
-            code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup,
-            ..
-        } => "it has members in this cluster, and is behind the source's group; stop them, or \
-              exclude the group from the link"
-            .to_owned(),
+/// Whether a group is copied, if the link's filter has no say. The offsets of a query are one unit with
+/// its statement and its changelogs.
+fn decided_by_state(state: &LinkState, id: &str) -> Option<bool> {
+    if state.group_has_left(id) {
+        return Some(false);
+    }
+    let (instance, _) = Names::default().instance(id).filter(|_| id.contains(SQL_PREFIX))?;
+    Some(state.services.instances.contains(&instance.to_string()))
+}
+
+impl Reading {
+    fn within(&self, ends: &Ends) -> Partitions<Position> {
+        let clip = |(key, position): (&(Str, i32), &Position)| {
+            let (end, mut position) = (end_of(ends, key)?, position.clone());
+            position.offset = self
+                .drained_at
+                .get(key)
+                .map_or(position.offset, |it| position.offset.max(*it))
+                .min(end);
+            position.deliveries.retain(|it| it.last_offset < end);
+            Some((key.clone(), position))
+        };
+        self.positions.iter().filter_map(clip).collect()
+    }
+}
+
+fn end_of(ends: &Ends, (topic, index): &(Str, i32)) -> Option<i64> {
+    ends.get(topic)?.get(usize::try_from(*index).ok()?).copied()
+}
+
+async fn read(
+    context: &Context,
+    source: &Source<'_>,
+    listed: &ListedGroup,
+) -> Result<Reading, client_core::Error> {
+    let (mut positions, mut drained_at) =
+        (offsets::read(source.cluster, listed).await?, Partitions::new());
+    context.store.with(&context.name, |state| {
+        positions.retain(|(topic, _), _| state.topics.contains_key(topic.as_str()))
+    });
+    for (key, position) in &mut positions {
+        if source.reveals_share_state
+            && offsets::is_share_group(listed)
+            && let Some(topic) = source.layout.topics.get(&key.0)
+        {
+            let (_, state) =
+                share_state::read(source.cluster, &listed.group_id, topic.id, key.1).await?;
+            (position.offset, position.deliveries) =
+                (state.start_offset.max(0), state.state_batches);
+            while position.deliveries.first().is_some_and(|it| {
+                it.first_offset <= position.offset
+                    && share_state::FINISHED.contains(&it.delivery_state)
+            }) {
+                position.offset =
+                    position.offset.max(position.deliveries.remove(0).last_offset + 1);
+            }
+        } else if position.is_drained {
+            drained_at.extend(end_of(source.earlier_ends, key).map(|end| (key.clone(), end)));
+        }
+    }
+    Ok(Reading { listed: listed.clone(), positions, drained_at })
+}
+
+/// Returns whether the group is further here.
+async fn commit(
+    context: &Context,
+    reading: &Reading,
+    wanted: &Partitions<Position>,
+    known: &state::Group,
+) -> Result<bool, client_core::Error> {
+    let local = &context.local;
+    let (ours, mut due) = (offsets::read(local, &reading.listed).await?, Partitions::new());
+    let (mut must_move, mut is_ahead) = (false, false);
+    for (key, position) in wanted {
+        let (own, theirs) = (ours.get(key), reading.positions[key].offset);
+        let was_reset = known
+            .offsets
+            .get(key.0.as_str())
+            .and_then(|it| it.get(&key.1))
+            .is_some_and(|it| *it > theirs);
+        let has_left = !context.store.with(&context.name, |state| state.follows(&key.0));
+        match own {
+            Some(own) if has_left && own.offset >= position.offset => continue,
+            Some(own) if own.offset > position.offset && !was_reset => {
+                is_ahead |= own.offset > theirs && !offsets::is_share_group(&reading.listed);
+                continue;
+            }
+            Some(own) if own == position => continue,
+            own => must_move |= own.is_none_or(|own| own.offset != position.offset),
+        }
+        due.insert(key.clone(), position.clone());
+    }
+    match offsets::write(local, &reading.listed, &due).await {
+        Err(error) if must_move || !offsets::has_members(&error) => Err(error),
+        _ => Ok(is_ahead),
+    }
+}
+
+fn explain(id: &str, error: &client_core::Error) -> String {
+    let why = match error {
+        _ if offsets::has_members(error) => {
+            "it has members in this cluster, and is behind the source's group; stop them, or \
+             exclude the group from the link"
+                .to_owned()
+        }
         client_core::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. } => {
             "the link's user needs Describe on the group".to_owned()
         }
         error => error.to_string(),
-    }
-}
-
-/// Also returns the partitions in which a share group has acknowledged every record: its stored start
-/// offset can be far behind that.
-async fn read(
-    admin: &Admin,
-    group: &ListedGroup,
-) -> Result<(Offsets, BTreeSet<TopicPartition>), client_core::Error> {
-    let mut drained = BTreeSet::new();
-    let read = if group.protocol_type == *"share" {
-        let starts = admin.share_group_offsets(&group.group_id).await;
-        let offset = |(key, start): (TopicPartition, Option<client_core::ShareOffset>)| {
-            let start = start?;
-            drained.extend((start.lag == Some(0)).then(|| key.clone()));
-            Some((key, GroupOffset::new(start.start_offset)))
-        };
-        starts.map(|starts| starts.into_iter().filter_map(offset).collect())
-    } else {
-        admin.group_offsets(&group.group_id, None).await
     };
-    match read {
-        Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {
-            Ok(Default::default())
-        }
-        read => Ok((read?, drained)),
-    }
-}
-
-/// A group moves backwards here only if it did on the source: its members may have moved here already.
-async fn copy(
-    (source, local): (&Admin, &Admin),
-    listed: &ListedGroup,
-    known: Group,
-    ends: &Ends,
-) -> Result<Group, client_core::Error> {
-    let (mut theirs, drained) = read(source, listed).await?;
-    theirs.retain(|(topic, _), _| ends.contains_key(topic));
-    // Leader epochs are left out: those of the mirror are its own.
-    let clip = |(key, it): (&(Str, i32), &GroupOffset)| {
-        let end = *ends.get(&key.0)?.get(usize::try_from(key.1).ok()?)?;
-        // The mirror's end was read before the group's lag.
-        let offset = if drained.contains(key) { end } else { it.offset.min(end) };
-        Some((
-            key.clone(),
-            GroupOffset { metadata: it.metadata.clone(), ..GroupOffset::new(offset) },
-        ))
-    };
-    let settled: Offsets = theirs.iter().filter_map(clip).collect();
-    if settled != known.settled {
-        let (ours, mut due) = (read(local, listed).await?.0, settled.clone());
-        due.retain(|key, wanted| {
-            let was_reset = known.source.get(key).is_some_and(|it| it.offset > theirs[key].offset);
-            was_reset || ours.get(key).is_none_or(|it| it.offset < wanted.offset)
-        });
-        if !due.is_empty() && listed.protocol_type == *"share" {
-            let starts = due.into_iter().map(|(key, it)| (key, it.offset)).collect();
-            local.alter_share_group_offsets(&listed.group_id, &starts).await?;
-        } else if !due.is_empty() {
-            local.alter_group_offsets(&listed.group_id, &due).await?;
-        }
-    }
-    let has_members = !matches!(listed.group_state.as_str(), "" | "Empty" | "Dead");
-    Ok(Group { source: theirs, settled, has_members })
+    format!("cannot copy the offsets of group {id}: {why}")
 }

@@ -1,9 +1,15 @@
 //! Coordinates a link: everything but copying records. Every step can be interrupted and repeated.
 
 mod access;
+mod cut;
+mod fence;
 mod groups;
 mod lag;
-mod schemas;
+mod promotion;
+mod sampling;
+pub(crate) mod schemas;
+mod settings;
+mod standby;
 mod switch;
 mod topics;
 
@@ -12,18 +18,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Cluster, ClusterSnapshot};
-use wire::Str;
-use wire::offset_spec::LATEST;
+use wire::{Str, Uuid};
 
+use self::cut::Cut;
 use self::groups::Groups;
 use self::lag::Lags;
-pub(crate) use self::switch::frozen_ends;
+pub(crate) use self::switch::{abort_transactions, frozen_ends};
+use crate::Error;
 use crate::layout;
 use crate::link::Goal;
-use crate::report::LinkReport;
-use crate::state::{Key, Lag, Status, id_text};
+use crate::state::{Key, Status};
 use crate::supervisor::Context;
-use crate::{Error, unmirrored};
 
 /// Between two rounds; longer with many partitions, so that an idle link costs next to nothing.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -33,8 +38,6 @@ const GROUP_ROUNDS: u64 = 3;
 const SETTINGS_ROUNDS: u64 = 10;
 /// An unchanged status is written again after this time.
 const STATUS_INTERVAL_MS: i64 = 10_000;
-/// A promotion takes the source for idle when nothing has changed there for this long.
-const QUIET_MS: i64 = 2_000;
 /// After its end, a link watches this long for records that were left behind on the source.
 const WATCH_MS: i64 = 3_600_000;
 /// Texts of one kind in a status.
@@ -57,12 +60,18 @@ impl Notes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Source,
+    Switch,
+    Fence,
+    Services,
     Topics,
+    Repair,
     Settings,
     Offsets,
     Unmirrored,
     Schemas,
     Groups,
+    Cut,
+    Commits,
     Access,
 }
 
@@ -77,8 +86,18 @@ struct Coordinator {
     groups: Groups,
     source_ends: Ends,
     local_ends: Ends,
-    /// When the source's records or group offsets last changed, and who changed them.
-    changed: (i64, String),
+    /// The oldest reading of the groups that is not committed yet.
+    cut: Option<Cut>,
+    /// A topic whose ends the source did not return in this round.
+    unsampled: Option<Str>,
+    /// When each topic last grew in the source.
+    written: BTreeMap<Str, i64>,
+    /// Since when the source is watched with its present fences.
+    watched_since_ms: i64,
+    /// The source's topics when its services were last surveyed.
+    surveyed: Option<Vec<(Str, Uuid)>>,
+    /// Whether the source is Ottla, and the link's user has a broker's permissions there.
+    is_trusted: bool,
     status: Status,
     round: u64,
 }
@@ -94,8 +113,13 @@ pub(crate) async fn run(context: Arc<Context>) {
         groups: Groups::default(),
         source_ends: Ends::new(),
         local_ends: Ends::new(),
-        changed: (context.now_ms(), "clients".to_owned()),
-        status,
+        cut: None,
+        unsampled: None,
+        written: BTreeMap::new(),
+        watched_since_ms: context.now_ms(),
+        surveyed: None,
+        is_trusted: false,
+        status: Status { version: crate::state::VERSION, ..status },
         round: 0,
         context,
     };
@@ -108,38 +132,59 @@ impl Coordinator {
     /// Returns the delay before the next round, if there is one.
     async fn round(&mut self) -> Option<Duration> {
         let context = Arc::clone(&self.context);
-        let (switch, partitions) = context.store.with(&context.name, |state| {
-            (
-                state.switch.clone(),
-                state.topics.values().map(|it| it.partitions.unsigned_abs()).sum::<u32>(),
-            )
+        let (switch, partitions, is_fencing) = context.store.with(&context.name, |state| {
+            let partitions: u32 =
+                state.topics.values().map(|it| it.partitions.unsigned_abs()).sum();
+            (state.switch.clone(), partitions, state.fences.values().any(|is_set| !is_set))
         });
         let interval = INTERVAL.max(INTERVAL_PER_PARTITION * partitions);
         match (switch.as_ref().map(|it| it.finished_ms), context.link.goal) {
-            (_, Goal::Reversed) => return None,
+            (_, Goal::Reversed) => None,
             (Some(Some(finished_ms)), _) => {
-                let _ = self.observe(false).await;
+                let _ = self.observe(false, true).await;
                 self.publish().await;
-                return (context.now_ms() - finished_ms < WATCH_MS).then_some(interval * 2);
+                (is_fencing || context.now_ms() - finished_ms < WATCH_MS).then_some(interval * 2)
             }
-            (Some(None), _) | (None, Goal::Failover) => return Some(self.stop(false).await),
-            (None, goal) => {
-                let observed = self.observe(goal != Goal::Pause).await;
-                self.notes.insert(Step::Source, Notes::of(observed.map(|()| Notes::default())));
-                self.round += 1;
-                self.status.waiting_for = match goal {
-                    Goal::Promote => self.waiting_for().await,
-                    _ => None,
-                };
-                self.publish().await;
-                match (goal, &self.status.waiting_for) {
-                    (Goal::Promote, None) => return Some(self.stop(true).await),
-                    (Goal::Promote, Some(_)) => return Some(INTERVAL / 2),
-                    _ => {}
-                }
+            (Some(None), _) | (None, Goal::Failover) => Some(self.stop(false).await),
+            (None, goal) => Some(self.follow(goal).await.unwrap_or(interval)),
+        }
+    }
+
+    /// A round of a link that has not ended. Returns a delay if the next one is urgent.
+    async fn follow(&mut self, goal: Goal) -> Option<Duration> {
+        let context = Arc::clone(&self.context);
+        let part = context.store.with(&context.name, |state| state.waiting_part());
+        let opened = switch::run_part(&context, part.as_ref().filter(|it| !it.is_planned)).await;
+        self.note(Step::Switch, opened);
+        let part = part.filter(|it| it.is_planned);
+        let is_promoting = goal == Goal::Promote || part.is_some();
+        let observed = self.observe(goal != Goal::Pause, is_promoting).await;
+        self.note(Step::Source, observed);
+        self.round += 1;
+        self.status.waiting_for =
+            if is_promoting { self.waiting_for(part.as_ref()).await } else { None };
+        self.publish().await;
+        match (is_promoting, &self.status.waiting_for, part) {
+            (false, ..) => return None,
+            (true, Some(_), _) => {}
+            (true, None, None) => return Some(self.stop(true).await),
+            (true, None, Some(part)) => {
+                let opened = switch::run_part(&context, Some(&part)).await;
+                self.note(Step::Switch, opened);
             }
         }
-        Some(interval)
+        Some(INTERVAL / 2)
+    }
+
+    fn note(&mut self, step: Step, result: Result<(), Error>) {
+        self.notes.insert(step, Notes::of(result.map(|()| Notes::default())));
+    }
+
+    fn source(&mut self) -> Result<Cluster, Error> {
+        match &self.source {
+            Some(source) => Ok(source.clone()),
+            None => Ok(self.source.insert(self.context.source()?).clone()),
+        }
     }
 
     async fn stop(&mut self, is_planned: bool) -> Duration {
@@ -153,176 +198,96 @@ impl Coordinator {
     }
 
     /// Measures the lag; with `copies`, copies everything but records too.
-    async fn observe(&mut self, copies: bool) -> Result<(), Error> {
+    async fn observe(&mut self, copies: bool, is_switching: bool) -> Result<(), Error> {
         let context = &*Arc::clone(&self.context);
         self.status.time_ms = context.now_ms();
         self.track();
-        let source = &match &self.source {
-            Some(source) => source.clone(),
-            None => self.source.insert(context.source()?).clone(),
-        };
-        let remote = layout::source(source, None, &context.link.cluster_id).await?;
+        let source = &self.source()?;
+        let remote = &layout::source(source, None, &context.link.cluster_id).await?;
         self.status.contact_ms = Some(self.status.time_ms);
-        let is_due = |rounds| {
-            copies && (self.round.is_multiple_of(rounds) || context.link.goal == Goal::Promote)
+        let fenced = async {
+            if !is_switching {
+                fence::lift(context, source, remote).await?;
+            }
+            fence::set(context, source, remote).await.map(drop)
         };
+        self.note(Step::Fence, fenced.await);
+        let is_due = |rounds| copies && (is_switching || self.round.is_multiple_of(rounds));
         let (are_groups_due, are_settings_due) = (is_due(GROUP_ROUNDS), is_due(SETTINGS_ROUNDS));
         if copies {
-            self.notes
-                .insert(Step::Schemas, Notes::of(schemas::copy(context, source, &remote).await));
-            self.notes
-                .insert(Step::Topics, Notes::of(topics::create(context, source, &remote).await));
-            self.track();
+            self.copy_metadata(source, remote, are_settings_due).await;
         }
-        if are_settings_due {
-            self.notes.insert(
-                Step::Settings,
-                Notes::of(topics::copy_settings(context, source, &remote).await),
-            );
-            self.notes.insert(Step::Access, Notes::of(access::copy(context, source).await));
-        }
-        let sampled = self.sample(source, &remote).await;
-        self.notes.insert(Step::Offsets, Notes::of(sampled));
-        let counted = self.count_unmirrored(source, &remote).await;
-        self.notes.insert(Step::Unmirrored, Notes::of(counted.map(|()| Notes::default())));
+        let earlier_ends = self.source_ends.clone();
         if are_groups_due {
-            let copied = self.groups.copy(context, source, &self.followed_ends()).await;
-            self.notes.insert(Step::Groups, Notes::of(copied));
+            let source = groups::Source {
+                cluster: source,
+                layout: remote,
+                earlier_ends: &earlier_ends,
+                reveals_share_state: self.is_trusted,
+            };
+            let read = self.groups.read(context, &source).await;
+            self.notes.insert(Step::Groups, Notes::of(read));
             (self.status.groups, self.status.active_groups) = self.groups.summary(TEXTS_MAX);
         }
-        if let Some(group) = self.groups.moved.take() {
-            self.changed = (context.now_ms(), format!("consumers of group {group}"));
+        let sampled = self.sample(source, remote).await;
+        let is_sampled = sampled.is_ok();
+        self.notes.insert(Step::Offsets, Notes::of(sampled));
+        let counted = self.count_unmirrored(source, remote).await;
+        self.note(Step::Unmirrored, counted);
+        if copies && is_sampled {
+            let advanced = self.advance_cut(are_groups_due.then_some(earlier_ends)).await;
+            self.notes.insert(Step::Cut, Notes::of(advanced));
         }
         Ok(())
     }
 
-    /// The mirror's ends of the topics in which an offset of the source means the same record.
-    fn followed_ends(&self) -> Ends {
-        let mut ends = self.local_ends.clone();
-        self.context.store.with(&self.context.name, |state| {
-            ends.retain(|name, ends| {
-                let is_stopped = |index| state.finding(name, index).is_some_and(|it| it.is_stopped);
-                self.source_ends.contains_key(name) && !(0..ends.len() as i32).any(is_stopped)
-            });
-        });
-        ends
-    }
-
-    async fn count_unmirrored(
-        &mut self,
-        source: &Cluster,
-        remote: &ClusterSnapshot,
-    ) -> Result<(), Error> {
-        let Context { store, name, link, host, .. } = &*self.context;
-        let mut topics =
-            store.with(name, |state| unmirrored::topics(&link.options, &state.topics, remote))?;
-        // These have a note of their own.
-        topics.retain(|(name, _)| !host.topics_in_use.iter().any(|topic| **name == **topic));
-        let mut sizes = Vec::from_iter(unmirrored::sizes(source, &topics).await?);
-        sizes.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
-        self.status.unmirrored_records = sizes.iter().map(|(_, size)| size).sum();
-        self.status.unmirrored = sizes.into_iter().take(TEXTS_MAX).collect();
-        Ok(())
-    }
-
-    fn track(&mut self) {
-        let topics = self.context.store.with(&self.context.name, |state| {
-            let records = |name| {
-                state.status.as_ref().and_then(|it| it.behind.get(name)).map_or(0, |it| it.records)
+    async fn copy_metadata(&mut self, source: &Cluster, remote: &ClusterSnapshot, is_due: bool) {
+        let context = &*Arc::clone(&self.context);
+        self.notes.insert(Step::Schemas, Notes::of(schemas::copy(context, source, remote).await));
+        let seen = Some(remote.topics.iter().map(|(name, it)| (name.clone(), it.id)).collect());
+        let has_failed = self.notes.get(&Step::Services).is_some_and(|it| !it.problems.is_empty());
+        let mut export = None;
+        if is_due || has_failed || seen != self.surveyed {
+            let surveyed = async {
+                let found = crate::access::export(source).await?;
+                let notes = standby::survey(context, source, remote, &found).await?;
+                export = Some(found);
+                Ok(notes)
             };
-            let lag = |name| Lag { records: records(name), synced_ms: state.synced_ms(name) };
-            state.topics.keys().map(|name| (name.clone(), lag(name))).collect()
-        });
-        self.lags.track(topics);
-    }
-
-    async fn sample(&mut self, source: &Cluster, remote: &ClusterSnapshot) -> Result<Notes, Error> {
-        let (context, time_ms, mut notes) = (&self.context, self.status.time_ms, Notes::default());
-        let (mut ours, mut theirs, mut ended) = (Vec::new(), Vec::new(), Ends::new());
-        context.store.with(&context.name, |state| {
-            for (name, topic) in &state.topics {
-                let name = Str::copy_from(name);
-                match remote.topics.get(&name) {
-                    Some(found) if id_text(found.id) == topic.source_id => {
-                        theirs.push((name.clone(), found.count()))
-                    }
-                    Some(_) => {}
-                    None => self.lags.sample(&name, time_ms, &[], &[]),
-                }
-                match &topic.ends {
-                    Some(ends) => _ = ended.insert(name, ends.clone()),
-                    None => ours.push((name, topic.partitions)),
-                }
-            }
-        });
-        let mut known = |offsets: layout::TopicOffsets, whose: &str| -> Ends {
-            let failed = |name: &Str, error| {
-                format!("cannot list the offsets of {name} in {whose}: {error}")
-            };
-            let ends = offsets.into_iter().filter_map(|(name, ends)| {
-                ends.map_err(|error| notes.problems.push(failed(&name, error)))
-                    .ok()
-                    .map(|ends| (name, ends))
-            });
-            ends.collect()
+            self.notes.insert(Step::Services, Notes::of(surveyed.await));
+            self.surveyed = seen.filter(|_| export.is_some());
+        }
+        // Tenants and ACLs come before their topics, and queues after them.
+        if let Some(export) = &export {
+            self.is_trusted = export.is_ok();
+            self.notes.insert(
+                Step::Access,
+                Notes::of(access::copy(context, source, remote, export).await),
+            );
+        }
+        let newest = || {
+            context
+                .store
+                .with(&context.name, |state| state.topics.values().map(|it| it.added_ms).max())
         };
-        // A mirror is never ahead of its source, if its ends were read before.
-        let earlier = std::mem::take(&mut self.local_ends);
-        let source_ends =
-            known(layout::offsets(source, &theirs, (LATEST, false)).await?, "the source");
-        self.local_ends =
-            known(layout::offsets(&context.local, &ours, (LATEST, false)).await?, "this cluster");
-        self.local_ends.append(&mut ended);
-        for (name, ends) in &source_ends {
-            if let Some(local) = self.local_ends.get(name) {
-                self.lags.sample(name, time_ms, ends, local);
-            }
-            let mut pairs = earlier.get(name).into_iter().flatten().zip(ends);
-            if let Some(index) = pairs.position(|(ours, theirs)| ours > theirs) {
-                notes.problems.push(format!(
-                    "{name}-{index} ends at a higher offset here than in the source"
-                ));
+        let before = newest();
+        let created = topics::create(context, source, remote, self.surveyed.is_some()).await;
+        self.notes.insert(Step::Topics, Notes::of(created));
+        self.notes.insert(Step::Repair, Notes::of(topics::repair(context, remote).await));
+        self.track();
+        if newest() != before {
+            self.groups.unsettle();
+            if let Some(export) = &export {
+                self.notes.insert(
+                    Step::Access,
+                    Notes::of(access::copy(context, source, remote, export).await),
+                );
             }
         }
-        let mut written =
-            source_ends.iter().filter(|(name, ends)| self.source_ends.get(*name) != Some(ends));
-        if let Some((name, _)) = written.next() {
-            self.changed = (context.now_ms(), format!("producers of topic {name}"));
+        if is_due {
+            self.notes
+                .insert(Step::Settings, Notes::of(settings::copy(context, source, remote).await));
         }
-        self.source_ends = source_ends;
-        Ok(notes)
-    }
-
-    /// What keeps a promotion from losing and repeating nothing.
-    async fn waiting_for(&mut self) -> Option<String> {
-        self.fill_status();
-        let context = &self.context;
-        let report = context.store.with(&context.name, |state| {
-            let state =
-                crate::state::LinkState { status: Some(self.status.clone()), ..state.clone() };
-            LinkReport::of(&context.name, &state, context.now_ms())
-        });
-        let Some(report) = report else { return Some("the link, which was deleted".to_owned()) };
-        if let Some(problem) = report.problems.first() {
-            return Some(format!("a problem to be fixed: {problem}"));
-        }
-        if self.status.lag_records > 0 || !self.status.behind.is_empty() {
-            return Some(format!("{} records to be copied", self.status.lag_records));
-        }
-        if self.status.time_ms - self.changed.0 < QUIET_MS {
-            return Some(format!("the source's {} to stop", self.changed.1));
-        }
-        // The mirror has every batch of the source, so its open transactions are the source's.
-        let topics: Vec<_> =
-            self.local_ends.iter().map(|(name, ends)| (name.clone(), ends.len() as i32)).collect();
-        let stable = match layout::offsets(&context.local, &topics, (LATEST, true)).await {
-            Ok(stable) => stable,
-            Err(error) => return Some(format!("a problem to be fixed: {error}")),
-        };
-        let open = self.source_ends.keys().find(|name| {
-            stable.get(*name).and_then(|it| it.as_ref().ok()) != self.local_ends.get(*name)
-        });
-        open.map(|name| format!("an open transaction in topic {name} to end"))
     }
 
     fn fill_status(&mut self) {
@@ -350,10 +315,10 @@ impl Coordinator {
             for problem in now.problems.iter().filter(|it| !stored.problems.contains(it)) {
                 tracing::warn!("mirror link {}: {problem}", context.name);
             }
-            let Status { time_ms, contact_ms, synced_ms, .. } = *now;
+            let Status { time_ms, contact_ms, synced_ms, offsets_ms, .. } = *now;
             self.round <= 1
                 || now.time_ms - stored.time_ms >= STATUS_INTERVAL_MS
-                || *now != Status { time_ms, contact_ms, synced_ms, ..stored }
+                || *now != Status { time_ms, contact_ms, synced_ms, offsets_ms, ..stored }
         });
         if is_new {
             self.write_status().await;

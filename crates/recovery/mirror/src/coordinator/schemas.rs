@@ -19,9 +19,9 @@ use super::Notes;
 use crate::Error;
 use crate::error::During as _;
 use crate::layout;
+use crate::reader::Reader;
 use crate::state::{Key, Schemas, id_text};
 use crate::supervisor::Context;
-use crate::verify::Reader;
 
 const MODE_KEY: &str = r#"{"keytype":"MODE","magic":0}"#;
 const RECORD_BYTES_MAX: usize = 16 << 20;
@@ -40,7 +40,7 @@ pub(super) async fn copy(
     };
     let source_id = id_text(topic.id);
     let from = copied.as_ref().filter(|it| it.source_id == source_id).map(|it| it.next_offset);
-    let (mut records, next_offset) = match read(source, from.unwrap_or(0)).await {
+    let (mut records, next_offset) = match read(source, SCHEMAS, from.unwrap_or(0)).await {
         Err(error) if error.code() == Some(wire::ErrorCode::TopicAuthorizationFailed) => {
             notes.not_copied.push(format!("schemas: {error}"));
             return Ok(notes);
@@ -54,13 +54,20 @@ pub(super) async fn copy(
     if from.is_none() {
         let topic = StateTopic::new(&context.local, Str::from_static(SCHEMAS));
         topic.ensure_compacted(3).await.during(format!("create topic {SCHEMAS}"))?;
-        check_no_conflict(&read(&context.local, 0).await?.0, &records)?;
+        if let Some(Stray { subject, .. }) =
+            strays(&read(&context.local, SCHEMAS, 0).await?.0, &records).first()
+        {
+            return Err(Error::Rejected(format!(
+                "schemas are not copied, because this cluster has a schema of subject {subject} that the \
+                 source lacks; delete it permanently, or update the link with --schemas=false"
+            )));
+        }
         // The record comes first, so that the end of the link always lifts the mode.
         let begun = Schemas { source_id: "-".to_owned(), next_offset: 0 };
         context.store.write(vec![Key::Schemas.put(&context.name, &begun)]).await?;
         records.insert(0, (MODE_KEY.into(), Some(r#"{"mode":"READONLY"}"#.into())));
     }
-    write(context, records).await?;
+    write(&context.local, records).await?;
     context
         .store
         .write(vec![Key::Schemas.put(&context.name, &Schemas { source_id, next_offset })])
@@ -71,7 +78,7 @@ pub(super) async fn copy(
 /// Lets the registry accept writes again.
 pub(super) async fn release(context: &Context) -> Result<(), Error> {
     if context.store.with(&context.name, |state| state.schemas.is_some()) {
-        write(context, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
+        write(&context.local, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
     } else {
         Ok(())
     }
@@ -86,40 +93,57 @@ fn is_copied(key: &[u8]) -> bool {
     json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
 }
 
-/// A schema that only this cluster has could have an ID that the source gives to another.
-fn check_no_conflict(ours: &Records, theirs: &Records) -> Result<(), Error> {
-    let ids = |records: &Records| {
-        let mut ids = BTreeMap::new();
+/// A schema that only one cluster has. The other can give its ID to another schema.
+#[derive(Clone, Debug)]
+pub(crate) struct Stray {
+    pub(crate) subject: String,
+    pub(crate) id: i64,
+    /// Whether the other cluster has the same schema with this ID, under another subject.
+    pub(crate) is_known: bool,
+    pub(crate) key: Bytes,
+    pub(crate) value: Bytes,
+}
+
+pub(crate) fn strays(ours: &Records, theirs: &Records) -> Vec<Stray> {
+    let versions = |records: &Records| {
+        let mut versions = BTreeMap::new();
         for (key, value) in records {
-            let key = json(key);
-            if key["keytype"] == "SCHEMA" {
-                let version = (
-                    key["subject"].as_str().unwrap_or_default().to_owned(),
-                    key["version"].as_i64(),
+            let parsed = json(key);
+            if parsed["keytype"] == "SCHEMA" {
+                let subject = parsed["subject"].as_str().unwrap_or_default().to_owned();
+                versions.insert(
+                    (subject, parsed["version"].as_i64()),
+                    value.clone().map(|it| (key.clone(), it)),
                 );
-                let value = value.as_deref().map(json);
-                ids.insert(version, value.map(|it| (it["id"].clone(), it["schema"].clone())));
             }
         }
-        ids
+        versions
     };
-    let theirs = ids(theirs);
-    let differs = |(version, schema): &(_, Option<_>)| {
-        schema.is_some()
-            && theirs.get(version).is_none_or(|theirs| theirs.is_some() && theirs != schema)
+    let schema = |value: &[u8]| {
+        let mut parsed = json(value);
+        (parsed["id"].as_i64().unwrap_or(-1), parsed.get_mut("schema").map(Value::take))
     };
-    match ids(ours).into_iter().find(differs) {
-        None => Ok(()),
-        Some(((subject, _), _)) => Err(Error::Rejected(format!(
-            "schemas are not copied, because this cluster has a schema of subject {subject} that the \
-             source lacks; delete it permanently, or update the link with --schemas=false"
-        ))),
+    let (theirs, mut strays) = (versions(theirs), Vec::new());
+    let by_id: BTreeMap<_, _> = theirs.values().flatten().map(|(_, value)| schema(value)).collect();
+    for (version, record) in versions(ours) {
+        let Some((key, value)) = record else { continue };
+        let own = schema(&value);
+        if theirs.get(&version).is_none_or(|it| it.as_ref().is_some_and(|it| schema(&it.1) != own))
+        {
+            let is_known = by_id.get(&own.0) == Some(&own.1);
+            strays.push(Stray { subject: version.0, id: own.0, is_known, key, value });
+        }
     }
+    strays
 }
 
 /// Returns the records from an offset on, and the offset after them.
-async fn read(cluster: &Cluster, from: i64) -> Result<(Records, i64), Error> {
-    let at = (Str::from_static(SCHEMAS), 0);
+pub(crate) async fn read(
+    cluster: &Cluster,
+    topic: &str,
+    from: i64,
+) -> Result<(Records, i64), Error> {
+    let at = (Str::copy_from(topic), 0);
     let offset = async |which| {
         Ok::<_, Error>(layout::offsets_of(cluster, (at.0.clone(), 1), (which, true)).await?[0])
     };
@@ -134,11 +158,11 @@ async fn read(cluster: &Cluster, from: i64) -> Result<(Records, i64), Error> {
     Ok((records, end))
 }
 
-async fn write(context: &Context, records: Records) -> Result<(), Error> {
+pub(crate) async fn write(cluster: &Cluster, records: Records) -> Result<(), Error> {
     let topic = Str::from_static(SCHEMAS);
     let step = format!("write to topic {topic}");
     let config = ProducerConfig { request_size_max: RECORD_BYTES_MAX, ..ProducerConfig::default() };
-    let producer = Producer::new(&context.local, config);
+    let producer = Producer::new(cluster, config);
     let mut deliveries = Vec::new();
     for (key, value) in records {
         let record = ProducerRecord {

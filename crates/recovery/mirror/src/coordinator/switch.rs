@@ -1,4 +1,4 @@
-//! Ends a link and opens its topics to clients. It never waits for the source.
+//! Opens the topics of a link, or some of them, to clients. It succeeds without the source.
 //!
 //! Each topic goes through the same steps, and its gate and record show how far it has come:
 //! the gate shuts out the copiers; the log ends are stored; open transactions are aborted; the gate
@@ -12,55 +12,172 @@ use wire::Str;
 use wire::extensions::ImportRequest;
 use wire::offset_spec::LATEST;
 
-use crate::Error;
+use super::fence;
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
 use crate::layout;
-use crate::state::{Key, Switch, Topic, id_text};
+use crate::link::Part;
+use crate::services::Role;
+use crate::state::{Finding, Group, Key, Switch, Topic, id_text};
 use crate::supervisor::Context;
+use crate::{Error, truncate};
 
 const CONCURRENCY: usize = 32;
 const TIMEOUT_MS: i32 = 10_000;
 /// For a leader to hear of the gate.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 const RETRIES: usize = 100;
+/// How long a failover tries to fence the source before it opens the topics.
+const FENCE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(context: &Context, is_planned: bool) -> Result<(), Error> {
     let Context { name, store, .. } = context;
-    let (switch, topics) = store.with(name, |state| (state.switch.clone(), state.topics.clone()));
-    let is_new = switch.is_none();
-    let switch = switch.unwrap_or_else(|| Switch {
-        is_planned,
-        began_ms: context.now_ms(),
-        finished_ms: None,
+    let (stored, topics) = store.with(name, |state| {
+        let topics = state
+            .topics
+            .keys()
+            .filter(|it| context.link.options.services || !state.services.topics.contains_key(*it));
+        (state.switch.clone(), Vec::from_iter(topics.map(|it| Str::copy_from(it))))
     });
-    if is_new {
+    let switch = stored.clone().unwrap_or_else(|| Switch::begun(is_planned, context.now_ms()));
+    if stored.is_none() {
+        try_to_fence(context, &switch, &topics).await?;
         store.write(vec![Key::Switch.put(name, &switch)]).await?;
     }
+    let released = super::schemas::release(context).await;
+    released.and(open_all(context, None, switch.is_planned).await)?;
+    tracing::info!("mirror link {name} has ended; its topics accept writes");
+    let finished_ms = Some(context.now_ms());
+    store.write(vec![Key::Switch.put(name, &Switch { finished_ms, ..switch })]).await
+}
+
+/// Has `part` leave the link, and opens all topics that have left and are still closed.
+pub(super) async fn run_part(context: &Context, part: Option<&Part>) -> Result<(), Error> {
+    let Context { name, store, .. } = context;
+    if let Some(part) = part {
+        let switch = Switch::begun(part.is_planned, context.now_ms());
+        let topics: Vec<Str> = part.topics.keys().map(|it| Str::copy_from(it)).collect();
+        try_to_fence(context, &switch, &topics).await?;
+        let left = Group { has_left: true, ..Group::default() };
+        let mut changes = change_topics(context, &topics, |it| it.switch = Some(switch.clone()));
+        changes.extend(part.groups.iter().map(|id| Key::Group(id).put(name, &left)));
+        store.write(changes).await?;
+    }
+    let closed: Vec<Str> = store.with(name, |state| {
+        state
+            .topics
+            .iter()
+            .filter(|(_, it)| it.is_opening())
+            .map(|(name, _)| Str::copy_from(name))
+            .collect()
+    });
+    if closed.is_empty() {
+        return Ok(());
+    }
+    open_all(context, Some(&closed), true).await?;
+    tracing::info!(
+        "mirror link {name}: {} topics have left the link, and accept writes",
+        closed.len()
+    );
+    let finish = |it: &mut Topic| {
+        it.switch.iter_mut().for_each(|it| it.finished_ms = Some(context.now_ms()))
+    };
+    store.write(change_topics(context, &closed, finish)).await
+}
+
+fn change_topics(
+    context: &Context,
+    names: &[Str],
+    change: impl Fn(&mut Topic),
+) -> Vec<crate::state::Change> {
+    let changed = |name: &Str| {
+        let mut topic =
+            context.store.with(&context.name, |state| state.topics.get(name.as_str()).cloned())?;
+        change(&mut topic);
+        Some(Key::Topic(name).put(&context.name, &topic))
+    };
+    names.iter().filter_map(changed).collect()
+}
+
+/// The coordinator sets the remaining fences when the source returns.
+async fn try_to_fence(context: &Context, switch: &Switch, topics: &[Str]) -> Result<(), Error> {
+    if switch.is_planned || !context.link.fences {
+        return Ok(());
+    }
+    fence::record(context, topics).await?;
+    let attempt = async {
+        let source = context.source()?;
+        let remote = layout::source(&source, None, &context.link.cluster_id).await?;
+        fence::set(context, &source, &remote).await
+    };
+    tokio::select! {
+        biased;
+        _ = Box::pin(attempt) => {}
+        () = context.env().sleep(FENCE_TIMEOUT) => {}
+    }
+    Ok(())
+}
+
+/// Unless `is_complete`, positions may be ahead of the records.
+async fn open_all(context: &Context, only: Option<&[Str]>, is_complete: bool) -> Result<(), Error> {
+    let Context { name, store, .. } = context;
+    let (topics, services) =
+        store.with(name, |state| (state.topics.clone(), state.services.clone()));
     // The gates count, not the records: a topic may have been created and not recorded yet.
-    let layout = layout::local(&context.local, None).await?;
+    let layout = layout::local(&context.local, only).await?;
     let names: Vec<Str> = layout.topics.keys().cloned().collect();
     let mut gated = Vec::new();
     for (topic, settings) in Settings::of(&context.local, &names).await? {
         let settings = settings.during(format!("read the settings of topic {topic}"))?;
         let value = settings.get(GATE);
-        if value == name || value == gate::stopping(name) {
+        let stays_held = !context.link.options.services && services.has(&topic, Role::Definitions);
+        if (value == name || value == gate::stopping(name)) && !stays_held {
             let id = id_text(layout.topics[&topic].id);
             let known = topics.get(topic.as_str()).filter(|known| known.local_id == id);
             gated.push((topic, value == name, known));
         }
     }
-    // One topic that is offline does not keep the others closed.
-    let mut result = super::schemas::release(context).await;
-    for some in gated.chunks(CONCURRENCY) {
-        let opened =
-            some.iter().map(|(topic, is_copied, known)| open(context, topic, *is_copied, *known));
-        result = join_all(opened).await.into_iter().fold(result, Result::and);
+    gated.sort_by_key(|(topic, ..)| services.start_rank(topic));
+    for stage in gated.chunk_by(|a, b| services.start_rank(&a.0) == services.start_rank(&b.0)) {
+        // One topic that is offline does not keep the others of its stage closed.
+        let mut result = Ok(());
+        for some in stage.chunks(CONCURRENCY) {
+            let opened = some.iter().map(|(topic, is_copied, known)| {
+                open(
+                    context,
+                    topic,
+                    *is_copied,
+                    *known,
+                    !is_complete && services.has(topic, Role::Positions),
+                )
+            });
+            result = join_all(opened).await.into_iter().fold(result, Result::and);
+        }
+        result?;
     }
-    result?;
-    tracing::info!("mirror link {name} has ended; its topics accept writes");
-    let finished_ms = Some(context.now_ms());
-    store.write(vec![Key::Switch.put(name, &Switch { finished_ms, ..switch })]).await
+    Ok(())
+}
+
+/// Removes the positions after the last consistent cut, so that connectors read their records again.
+async fn rewind(context: &Context, topic: &Str, known: &Topic) -> Result<(), Error> {
+    let Context { name, local, store, link, .. } = context;
+    let cut = store.with(name, |state| state.cut.get(topic.as_str()).cloned());
+    let cut = cut.or_else(|| {
+        (!link.continued.contains_key(topic.as_str())).then(|| vec![0; known.partitions as usize])
+    });
+    let ends: Vec<(i32, i64)> = (0..).zip(cut.unwrap_or_default()).collect();
+    let Some(reason) = truncate::check(local, topic, &ends).await? else {
+        return truncate::run(local, topic, &gate::stopping(name), &ends).await;
+    };
+    let text = format!("source connectors may skip records that were not copied: {reason}");
+    let finding = Finding {
+        local_id: known.local_id.clone(),
+        text,
+        is_stopped: false,
+        time_ms: context.now_ms(),
+        needs_new_copy: false,
+    };
+    store.write(vec![Key::Finding(&format!("{topic}/0")).put(name, &finding)]).await
 }
 
 async fn open(
@@ -68,12 +185,16 @@ async fn open(
     topic: &Str,
     is_copied: bool,
     known: Option<&Topic>,
+    rewinds: bool,
 ) -> Result<(), Error> {
     let Context { name, local, store, .. } = context;
     if is_copied {
         gate::set(local, topic, Some(&gate::stopping(name))).await?;
     }
     if let Some(known) = known.filter(|known| known.ends.is_none()) {
+        if rewinds {
+            rewind(context, topic, known).await?;
+        }
         let ends = frozen_ends(local, topic, name).await?;
         let stable =
             layout::offsets_of(local, (topic.clone(), ends.len() as i32), (LATEST, true)).await?;
@@ -88,7 +209,16 @@ async fn open(
         };
         store.write(vec![Key::Topic(topic).put(name, &ended)]).await?;
     }
-    import(local, topic, name, true).await?;
+    let ends = import(local, topic, name, true).await?;
+    let used = context.link.used_offsets.get(topic.as_str()).map_or(&[][..], Vec::as_slice);
+    for (index, (end, used)) in (0..).zip(ends.into_iter().zip(used)) {
+        if end < *used {
+            let (link, records) = (gate::stopping(name).into(), records::empty_batch(used - 1));
+            let request =
+                ImportRequest { link, records, expected_end_offset: end, ..Default::default() };
+            on_every_leader(local, topic, Some(&[index]), request).await?;
+        }
+    }
     gate::set(local, topic, None).await?;
     wait_until_open(local, topic).await
 }
@@ -102,6 +232,21 @@ pub(crate) async fn frozen_ends(
     import(cluster, topic, link, false).await
 }
 
+/// Aborts the open transactions in some partitions of a topic whose gate says that the link stops.
+pub(crate) async fn abort_transactions(
+    cluster: &Cluster,
+    topic: &Str,
+    link: &str,
+    partitions: &[i32],
+) -> Result<(), Error> {
+    let request = ImportRequest {
+        link: gate::stopping(link).into(),
+        end_producers: true,
+        ..ImportRequest::default()
+    };
+    on_every_leader(cluster, topic, Some(partitions), request).await.map(drop)
+}
+
 async fn import(
     cluster: &Cluster,
     topic: &Str,
@@ -113,18 +258,19 @@ async fn import(
         end_producers,
         ..ImportRequest::default()
     };
-    on_every_leader(cluster, topic, request).await
+    on_every_leader(cluster, topic, None, request).await
 }
 
 /// A leader takes an import without a link as soon as it takes records from clients.
 async fn wait_until_open(cluster: &Cluster, topic: &Str) -> Result<(), Error> {
-    on_every_leader(cluster, topic, ImportRequest::default()).await.map(drop)
+    on_every_leader(cluster, topic, None, ImportRequest::default()).await.map(drop)
 }
 
-/// Sends an import without records to each partition, and returns the log ends.
+/// Sends an import to each partition, and returns the log ends.
 async fn on_every_leader(
     cluster: &Cluster,
     topic: &Str,
+    only: Option<&[i32]>,
     request: ImportRequest,
 ) -> Result<Vec<i64>, Error> {
     let attempt = async || {
@@ -133,7 +279,9 @@ async fn on_every_leader(
             .topics
             .get(topic)
             .ok_or_else(|| Error::Unavailable(format!("topic {topic} does not exist")))?;
-        let calls = found.partitions.iter().map(|it| async {
+        let mut partitions = Vec::from_iter(&found.partitions);
+        partitions.retain(|it| only.is_none_or(|only| only.contains(&it.partition_index)));
+        let calls = partitions.into_iter().map(|it| async {
             let (topic, partition) = (topic.clone(), it.partition_index);
             let step = format!("open {topic}-{partition} to clients");
             let request = ImportRequest {

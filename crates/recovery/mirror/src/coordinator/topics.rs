@@ -1,13 +1,15 @@
-//! Creates mirror topics and their partitions, and copies their settings. It deletes none.
+//! Creates mirror topics and their partitions. It deletes none.
 
-use std::collections::BTreeMap;
-
-use client_core::{Admin, Cluster, ClusterSnapshot, NewTopic, TopicSnapshot};
+use client_core::{Admin, Cluster, ClusterSnapshot, NewTopic, TopicSnapshot, check};
 use futures_util::future::join_all;
+use system_topics::Mirror;
+use wire::extension::tag::MIRROR_LINK;
+use wire::messages::CreatePartitionsRequest;
+use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::offset_spec::LATEST;
-use wire::{Str, Uuid};
+use wire::{ErrorCode, Str, Uuid};
 
-use super::Notes;
+use super::{Notes, standby};
 use crate::Error;
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
@@ -16,21 +18,24 @@ use crate::state::{Key, Topic, id_text};
 use crate::supervisor::Context;
 
 const CONCURRENCY: usize = 32;
+const TIMEOUT_MS: i32 = 10_000;
 
-fn known(context: &Context) -> BTreeMap<String, Topic> {
-    context.store.with(&context.name, |state| state.topics.clone())
-}
-
-/// Makes a mirror of every source topic that the link wants.
+/// Follows the mirror topics. With `may_add`, makes a mirror of every source topic that the link wants.
 pub(super) async fn create(
     context: &Context,
     source: &Cluster,
     remote: &ClusterSnapshot,
+    may_add: bool,
 ) -> Result<Notes, Error> {
-    let (known, filter) = (known(context), context.link.options.topics.compile()?);
+    let (known, services) =
+        context.store.with(&context.name, |state| (state.topics.clone(), state.services.clone()));
+    let filter = context.link.options.topics.compile()?;
     let (local, mut notes) = (layout::local(&context.local, None).await?, Notes::default());
     let (mut new, mut changes) = (Vec::new(), Vec::new());
     for (name, theirs) in &remote.topics {
+        if known.get(name.as_str()).is_some_and(Topic::has_left) {
+            continue;
+        }
         let ours = local.topics.get(name);
         let mirror = known
             .get(name.as_str())
@@ -42,24 +47,20 @@ pub(super) async fn create(
                 ),
                 Err(error) => notes.problems.push(error.to_string()),
             }
-        } else if !system_topics::is_mirrored(name) || !filter.accepts(name)? {
+        } else if !may_add || !services.selects(&filter, name)? {
             changes
                 .extend(known.get(name.as_str()).map(|_| Key::Topic(name).remove(&context.name)));
-        } else if context.host.topics_in_use.iter().any(|topic| **name == **topic) {
-            notes.not_copied.push(format!(
-                "topic {name}: this cluster's Connect workers use a topic of that name"
-            ));
         } else {
             new.push(name.clone());
         }
     }
     for name in known.keys().filter(|name| !remote.topics.contains_key(name.as_str())) {
-        if local.topics.contains_key(name.as_str()) {
+        if !local.topics.contains_key(name.as_str()) {
+            changes.push(Key::Topic(name).remove(&context.name));
+        } else if !known[name].has_left() {
             notes.not_copied.push(format!(
                 "topic {name} is gone from the source, or may not be described; its mirror stays"
-            ))
-        } else {
-            changes.push(Key::Topic(name).remove(&context.name))
+            ));
         }
     }
     let (settings, local) = (&Settings::of(source, &new).await?, &local);
@@ -67,7 +68,7 @@ pub(super) async fn create(
         let added = some.iter().map(|name| async move {
             let settings = settings.get(name).cloned().unwrap_or_else(|| Ok(Settings::default()));
             let settings = settings.during(format!("read the settings of topic {name}"))?;
-            add(context, name, (local, &remote.topics[name]), &settings).await
+            add(context, name, (local, remote), &settings).await
         });
         for (name, added) in some.iter().zip(join_all(added).await) {
             match added {
@@ -111,8 +112,22 @@ async fn match_partitions(
         )));
     }
     if ours < theirs {
-        let created = Admin::new(&context.local).create_partitions(name, theirs, None).await;
-        created.during(format!("add partitions to topic {name}"))?;
+        let topic = CreatePartitionsTopic {
+            name: name.clone(),
+            count: theirs,
+            assignments: None,
+            ..Default::default()
+        };
+        let mut request = CreatePartitionsRequest {
+            topics: vec![topic],
+            timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        };
+        request.unknown_tagged_fields.push(MIRROR_LINK, bytes::Bytes::new());
+        let step = format!("add partitions to topic {name}");
+        for result in context.local.call(&request).await.during(&step)?.results {
+            check(result.error_code, result.error_message.as_deref()).during(&step)?;
+        }
     }
     Ok(())
 }
@@ -120,15 +135,19 @@ async fn match_partitions(
 async fn add(
     context: &Context,
     name: &Str,
-    (local, theirs): (&ClusterSnapshot, &TopicSnapshot),
+    (local, remote): (&ClusterSnapshot, &ClusterSnapshot),
     settings: &Settings,
 ) -> Result<Topic, Error> {
-    let (mut configs, _) = settings.for_mirror();
+    let ((mut configs, _), theirs) = (settings.for_mirror(), &remote.topics[name]);
     let (local_id, since_ms) = match local.topics.get(name) {
         Some(ours) => (ours.id, adopt(context, name, (ours, theirs), &configs).await?),
         None => {
             let replicas = theirs.partitions.first().map_or(1, |it| it.replica_nodes.len());
-            let factor = i16::try_from(replicas.clamp(1, local.brokers.len().max(1))).ok();
+            // In a failback, a topic that is new on a small standby must not stay that weak.
+            let was_limited =
+                !context.link.continued.is_empty() && replicas >= remote.brokers.len();
+            let wanted = if was_limited { replicas.max(layout::USUAL_REPLICAS) } else { replicas };
+            let factor = Some(layout::replication_factor(&context.local, wanted).await?);
             configs.push((Str::from_static(GATE), Str::copy_from(&context.name)));
             let spec = NewTopic {
                 name: name.clone(),
@@ -137,43 +156,65 @@ async fn add(
                 configs,
                 ..NewTopic::default()
             };
-            let created = Admin::new(&context.local).create_topics(vec![spec]).await;
-            let created = created.and_then(|mut it| it.pop().map_or(Ok(Uuid::ZERO), |(_, id)| id));
-            (created.during(format!("create topic {name}"))?, context.now_ms())
+            let mut tiered = spec.clone();
+            tiered.configs.extend(settings.tiering());
+            let created = match create_topic(context, tiered).await {
+                // This cluster may have no tiered storage, which the status then says.
+                Err(client_core::Error::Refused { code: ErrorCode::InvalidConfig, .. }) => {
+                    create_topic(context, spec).await
+                }
+                created => created,
+            };
+            (created.during(format!("create topic {name}"))?, None)
         }
     };
     tracing::info!("mirror link {}: topic {name} is mirrored", context.name);
+    let added_ms = context.now_ms();
     Ok(Topic {
         source_id: id_text(theirs.id),
         local_id: id_text(local_id),
         partitions: theirs.count(),
         tombstone_retention_ms: settings.tombstone_retention_ms(),
-        since_ms,
-        added_ms: context.now_ms(),
-        ends: None,
-        aborted: Vec::new(),
-        stable: Vec::new(),
+        since_ms: since_ms.unwrap_or(added_ms),
+        added_ms,
+        retention: settings.retention(),
+        has_own_retention: context.link.own_retention.contains(name.as_str()),
+        ..Topic::default()
     })
 }
 
+async fn create_topic(context: &Context, spec: NewTopic) -> Result<Uuid, client_core::Error> {
+    let mut created = Admin::new(&context.local).create_topics(vec![spec]).await?;
+    created.pop().map_or(Ok(Uuid::ZERO), |(_, id)| id)
+}
+
 /// Takes over a topic that is empty, that the link has created, or that it was told to continue.
-/// Returns since when it is known to have missed nothing. Copiers find out if its records differ.
+/// If it has records, returns since when it has missed nothing. Copiers find out if they differ.
 async fn adopt(
     context: &Context,
     name: &Str,
     (ours, theirs): (&TopicSnapshot, &TopicSnapshot),
     configs: &[(Str, Str)],
-) -> Result<i64, Error> {
-    let settings = Settings::of(&context.local, std::slice::from_ref(name)).await?.remove(name);
-    let settings = settings
-        .unwrap_or_else(|| Ok(Settings::default()))
-        .during(format!("read the settings of {name}"))?;
+) -> Result<Option<i64>, Error> {
+    let settings = Settings::of_one(&context.local, name).await?;
     let ends =
         layout::offsets_of(&context.local, (name.clone(), ours.count()), (LATEST, false)).await?;
-    let is_empty = ends.iter().all(|end| *end == 0);
+    let mut is_empty = ends.iter().all(|end| *end == 0);
     let continued_ms = context.link.continued.get(name.as_str()).copied();
+    // A tenant's registry writes tombstones at its first request.
+    let registry = system_topics::find(name).filter(|row| row.mirror == Mirror::Merge);
+    let is_stopping = settings.get(GATE) == gate::stopping(&context.name);
+    if let Some(row) = registry
+        && !is_empty
+        && (settings.get(GATE).is_empty() || is_stopping)
+        && !standby::has_entries(&context.local, (name, ours.count()), row).await?
+    {
+        standby::empty(context, name, ours.count()).await?;
+        is_empty = true;
+    }
     match settings.get(GATE) {
         link if link == context.name => {}
+        _ if is_stopping && (is_empty || continued_ms.is_some()) => {}
         "" if is_empty || continued_ms.is_some() => {}
         "" => {
             return Err(Error::Rejected(format!(
@@ -186,57 +227,50 @@ async fn adopt(
     }
     match_partitions(context, name, (ours.count(), theirs.count())).await?;
     let mut changes = settings.changes_to(configs);
+    if context.link.own_retention.contains(name.as_str()) {
+        changes.retain(|(name, _)| !gate::RETENTION.contains(&name.as_str()));
+    }
     changes.push((
         Str::from_static(GATE),
         client_core::ConfigChange::Set(Str::copy_from(&context.name)),
     ));
     gate::alter(&context.local, name, changes).await?;
-    Ok(if is_empty { context.now_ms() } else { continued_ms.unwrap_or(0) })
+    Ok((!is_empty).then(|| continued_ms.unwrap_or(0)))
 }
 
-pub(super) async fn copy_settings(
-    context: &Context,
-    source: &Cluster,
-    remote: &ClusterSnapshot,
-) -> Result<Notes, Error> {
-    let mut known = known(context);
-    known.retain(|name, it| {
-        remote.topics.get(name.as_str()).is_some_and(|theirs| id_text(theirs.id) == it.source_id)
+/// Copies a compacted topic anew if it may have missed tombstones. One that has never caught up stays
+/// stopped, since the next copy would end the same way.
+pub(super) async fn repair(context: &Context, remote: &ClusterSnapshot) -> Result<Notes, Error> {
+    let Context { name: link, store, local, .. } = context;
+    let due = store.with(link, |state| {
+        let is_due = |(name, topic): &(&String, &Topic)| {
+            let findings = (0..topic.partitions).filter_map(|index| state.finding(name, index));
+            let stops: Vec<_> = findings.filter(|it| it.is_stopped).collect();
+            !stops.is_empty()
+                && stops.iter().all(|it| it.needs_new_copy)
+                && !topic.has_left()
+                && !topic.has_own_retention
+                && state.synced_ms(name) != topic.added_ms
+                && remote
+                    .topics
+                    .get(name.as_str())
+                    .is_some_and(|it| id_text(it.id) == topic.source_id)
+        };
+        state.topics.iter().find(is_due).map(|(name, topic)| (Str::copy_from(name), topic.clone()))
     });
-    let names: Vec<Str> = known.keys().map(|name| Str::copy_from(name)).collect();
-    let (theirs, mut ours) =
-        (Settings::of(source, &names).await?, Settings::of(&context.local, &names).await?);
-    let (mut notes, mut changes) = (Notes::default(), Vec::new());
-    for (name, theirs) in theirs {
-        // The topic may have been deleted, or be too new for the broker that answered.
-        let (Some(Ok(ours)), Some(topic)) = (ours.remove(&name), known.get(name.as_str())) else {
-            continue;
-        };
-        let copied = async {
-            let theirs = theirs.during(format!("read the settings of topic {name}"))?;
-            if ours.get(GATE) != context.name {
-                return Err(Error::Rejected(format!(
-                    "topic {name} is not mirrored any more, because its {GATE} was changed"
-                )));
-            }
-            let (wanted, rejected) = theirs.for_mirror();
-            let altered = ours.changes_to(&wanted);
-            if !altered.is_empty() {
-                gate::alter(&context.local, &name, altered).await?;
-            }
-            Ok((theirs.tombstone_retention_ms(), rejected))
-        };
-        match copied.await {
-            Ok((tombstone_retention_ms, rejected)) => {
-                notes
-                    .not_copied
-                    .extend(rejected.iter().map(|it| format!("the setting {it} of topic {name}")));
-                let now = Topic { tombstone_retention_ms, ..topic.clone() };
-                changes.extend((now != *topic).then(|| Key::Topic(&name).put(&context.name, &now)));
-            }
-            Err(error) => notes.problems.push(error.to_string()),
-        }
+    if let Some((name, topic)) = due {
+        tracing::warn!(
+            "mirror link {link}: topic {name} may have missed tombstones, and is copied anew"
+        );
+        standby::empty(context, &name, topic.partitions).await?;
+        gate::set(local, &name, Some(link)).await?;
+        let (now_ms, partitions) = (context.now_ms(), 0..topic.partitions);
+        let mut changes = vec![
+            Key::Topic(&name).put(link, &Topic { since_ms: now_ms, added_ms: now_ms, ..topic }),
+        ];
+        changes
+            .extend(partitions.map(|index| Key::Finding(&format!("{name}/{index}")).remove(link)));
+        store.write(changes).await?;
     }
-    context.store.write(changes).await?;
-    Ok(notes)
+    Ok(Notes::default())
 }

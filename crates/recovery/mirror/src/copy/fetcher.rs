@@ -276,6 +276,7 @@ impl Fetcher {
         let records =
             data.records.as_ref().and_then(|it| it.as_bytes()).cloned().unwrap_or_default();
         let PartitionData { high_watermark, log_start_offset, .. } = data;
+        let log_start_offset = log_start_offset.min(at.log_start_max(context));
         let append = cursor
             .accept(&Fetched { records, high_watermark, log_start_offset }, gaps_are_unsafe)?;
         self.session.set(slot, Some((cursor.fetch_offset(), cursor.epoch)));
@@ -305,7 +306,7 @@ impl Fetcher {
     /// Goes on after offsets that are lost.
     async fn skip(&mut self, slot: usize, (first, last): (i64, i64)) {
         let text = format!("the source deleted offsets {first} to {last} before they were copied");
-        if let Err(error) = self.record(slot, text, false).await {
+        if let Err(error) = self.record(slot, text, None).await {
             return self.close(slot, error.to_string());
         }
         match self.target.abort_transactions(&self.assigned[slot]).await {
@@ -322,16 +323,21 @@ impl Fetcher {
     async fn stop(&mut self, slot: usize, stop: &Stop) {
         self.cursors.remove(&slot);
         self.session.set(slot, None);
-        if let Err(error) = self.record(slot, stop.to_string(), true).await {
+        if let Err(error) = self.record(slot, stop.to_string(), Some(stop)).await {
             self.close(slot, format!("{stop}; {error}"));
         }
     }
 
-    async fn record(&self, slot: usize, text: String, is_stopped: bool) -> Result<(), Error> {
+    async fn record(&self, slot: usize, text: String, stop: Option<&Stop>) -> Result<(), Error> {
         let (context, at) = (&self.shared.context, &self.assigned[slot]);
         tracing::warn!("mirror link {}: {at}: {text}", context.name);
-        let finding =
-            Finding { local_id: id_text(at.local_id), text, is_stopped, time_ms: context.now_ms() };
+        let finding = Finding {
+            local_id: id_text(at.local_id),
+            text,
+            is_stopped: stop.is_some(),
+            needs_new_copy: matches!(stop, Some(Stop::MissedTombstones(_))),
+            time_ms: context.now_ms(),
+        };
         let key = format!("{}/{}", at.topic, at.index);
         context.store.write(vec![Key::Finding(&key).put(&context.name, &finding)]).await
     }

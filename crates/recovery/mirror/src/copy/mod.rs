@@ -45,6 +45,28 @@ struct Assigned {
     /// The source's. Its broker rejects a fetch with another, so no election goes unnoticed.
     leader_epoch: i32,
     tombstone_retention_ms: Option<i64>,
+    has_own_retention: bool,
+    /// A new copy of the topic restarts its fetchers.
+    added_ms: i64,
+}
+
+impl Assigned {
+    /// How far the log start offset may follow the source's.
+    fn log_start_max(&self, context: &Context) -> i64 {
+        if self.has_own_retention {
+            return 0;
+        }
+        if !self.topic.ends_with("-repartition") {
+            return i64::MAX;
+        }
+        // A stream processor deletes these records when it commits, and its offsets arrive here later.
+        context.store.with(&context.name, |state| {
+            let groups = state.groups.iter().filter(|(id, _)| self.topic.starts_with(id.as_str()));
+            let offsets =
+                groups.filter_map(|(_, it)| it.offsets.get(self.topic.as_str())?.get(&self.index));
+            offsets.min().copied().unwrap_or(i64::MAX)
+        })
+    }
 }
 
 impl std::fmt::Display for Assigned {
@@ -198,7 +220,10 @@ fn of_topic(
     else {
         return Vec::new();
     };
-    if id_text(ours.id) != topic.local_id || id_text(theirs.id) != topic.source_id {
+    if topic.has_left()
+        || id_text(ours.id) != topic.local_id
+        || id_text(theirs.id) != topic.source_id
+    {
         return Vec::new();
     }
     let is_copied = |index: &i32| {
@@ -214,6 +239,8 @@ fn of_topic(
             local_id: ours.id,
             leader_epoch: epoch.unwrap_or(-1),
             tombstone_retention_ms: topic.tombstone_retention_ms,
+            has_own_retention: topic.has_own_retention,
+            added_ms: topic.added_ms,
         };
         (leader, assigned)
     };

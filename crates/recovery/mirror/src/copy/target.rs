@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use client_core::{Cluster, check};
+use client_core::{Admin, Cluster, check};
 use records::BatchView;
 use wire::extensions::ImportRequest;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use wire::offset_spec::LATEST;
 use wire::{ErrorCode, Str};
 
 use super::Assigned;
@@ -59,7 +60,12 @@ impl Target {
         &self,
         at: &Assigned,
     ) -> Result<Cursor, client_core::Error> {
-        let request = ImportRequest { end_producers: true, ..self.request(at) };
+        let end = self.cluster.import(self.broker, &self.request(at)).await?;
+        let partition = vec![(at.topic.clone(), at.index)];
+        let stable = Admin::new(&self.cluster).offsets(partition, LATEST, true).await?;
+        // After a failback, every earlier producer would get markers too, and those take offsets.
+        let end_producers = stable.into_values().next().transpose()? != Some(end);
+        let request = ImportRequest { end_producers, ..self.request(at) };
         Ok(Cursor::new(self.cluster.import(self.broker, &request).await?, None))
     }
 

@@ -1,5 +1,6 @@
 //! `ottla mirror`: its commands, and those that define a link.
 
+mod replay;
 mod reverse;
 mod status;
 mod switch;
@@ -26,7 +27,7 @@ pub enum MirrorCommand {
     /// Lists the links with their lag.
     List,
     /// Starts to mirror a cluster: records with their offsets, settings, group offsets, ACLs, quotas
-    /// and schemas.
+    /// and schemas; from Ottla also users, tenants, queues, connectors and SQL.
     ///
     /// The mirror topics are read-only until the link is promoted or failed over.
     Create {
@@ -75,27 +76,19 @@ pub enum MirrorCommand {
     /// topics to producers.
     ///
     /// Without `--execute` it only shows the plan. The brokers go on if this command is interrupted.
-    Promote {
-        /// The link.
-        name: String,
-        /// Applies the plan.
-        #[arg(long)]
-        execute: bool,
-    },
+    Promote(switch::Switch),
     /// Opens the topics to producers at once, without the source, and reports what may be missing.
     ///
     /// Without `--execute` it only shows the plan.
-    Failover {
-        /// The link.
-        name: String,
-        /// Applies the plan.
-        #[arg(long)]
-        execute: bool,
-    },
+    Failover(switch::Switch),
     /// After a promotion or failover, makes the old source a mirror of this cluster. It must be Ottla.
     ///
     /// Without `--execute` it only shows the plan.
     Reverse(reverse::Reverse),
+    /// Writes the committed records that `reverse` has saved to their topics.
+    ///
+    /// Without `--execute` it only shows the plan. Each run writes the records again.
+    Replay(replay::Replay),
     /// Deletes a link that is paused or has ended. No topic is deleted.
     Delete {
         /// The link.
@@ -144,6 +137,20 @@ pub struct Options {
     /// Whether to copy the schemas in the source's `_schemas` topic. The default is true.
     #[arg(long, value_name = "BOOLEAN")]
     schemas: Option<bool>,
+    /// Whether to copy the users and tenants of an Ottla source. The default is true.
+    #[arg(long, value_name = "BOOLEAN")]
+    users: Option<bool>,
+    /// Whether to copy the queues, push subscriptions, connectors, SQL and AMQP definitions of an Ottla
+    /// source. They stay inactive until the promotion. The default is true.
+    #[arg(long, value_name = "BOOLEAN")]
+    services: Option<bool>,
+    /// Copies all ACLs of the principals that match, such as `User:shop-.*`, in place of the ACLs of the
+    /// selected topics. Can be repeated.
+    #[arg(long, value_name = "REGEX")]
+    acl_principals: Vec<String>,
+    /// Leaves out the users and ALLOW ACLs of the principals that match. Can be repeated.
+    #[arg(long, value_name = "REGEX")]
+    exclude_acl_principals: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -163,6 +170,13 @@ impl Options {
         LinkOptions {
             topics: filter(self.topics, self.exclude_topics, before.topics),
             groups: filter(self.groups, self.exclude_groups, before.groups),
+            users: self.users.unwrap_or(before.users),
+            services: self.services.unwrap_or(before.services),
+            acl_principals: filter(
+                self.acl_principals,
+                self.exclude_acl_principals,
+                before.acl_principals,
+            ),
             acls: self.acls.unwrap_or(before.acls),
             quotas: self.quotas.unwrap_or(before.quotas),
             schemas: self.schemas.unwrap_or(before.schemas),
@@ -255,12 +269,9 @@ pub(super) async fn run(command: MirrorCommand, context: &mut Context<'_>) -> Re
         MirrorCommand::Verify { name, topics, from } => {
             verify::run(context, &links, &name, &topics, &from).await
         }
-        MirrorCommand::Promote { name, execute } => {
-            switch::run(context, &links, &name, Command::Promote, execute).await
-        }
-        MirrorCommand::Failover { name, execute } => {
-            switch::run(context, &links, &name, Command::Failover, execute).await
-        }
+        MirrorCommand::Promote(switch) => switch.run(context, &links, Command::Promote).await,
+        MirrorCommand::Failover(switch) => switch.run(context, &links, Command::Failover).await,
+        MirrorCommand::Replay(replay) => replay.run(context, &cluster).await,
         MirrorCommand::Reverse(reverse) => reverse.run(context, &links).await,
     }
 }

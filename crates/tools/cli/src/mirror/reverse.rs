@@ -2,15 +2,11 @@
 
 use std::io;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use clap::Args;
-use client_core::ConsumedRecord;
-use env::{File, OpenOptions};
+use env::{File, Files, OpenOptions};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
-use mirror::{Links, Reversal};
-use serde_json::json;
+use mirror::{Links, Reversal, SavedRecord};
 
 use super::{From, failed, first_report, source};
 use crate::Context;
@@ -69,83 +65,75 @@ impl Reverse {
         let path = self.save.unwrap_or_else(|| {
             format!("{}-unmirrored-{}.jsonl", self.name, env.clock().wall_ms() / 1_000)
         });
-        show(context, &plan, (servers, &new.servers), &path)?;
+        note(
+            context,
+            &format!(
+                "Plan: {servers} becomes a read-only mirror of {}. In that cluster:",
+                new.servers
+            ),
+        )?;
+        plan.steps().iter().try_for_each(|step| note(context, &format!("  {step}")))?;
+        plan.skipped.iter().for_each(|text| warn(context, text));
         if !self.execute {
             return note(context, DRY_RUN);
         }
-        let opened = (!plan.surplus.is_empty())
-            .then(|| env.files().open(&path, OpenOptions::create_private()));
-        let file = opened
-            .transpose()
-            .map_err(|error| Error::Refused(format!("cannot create {path}: {error}")))?;
-        let mut saved = Saved { file, written: 0, buffer: Vec::new() };
-        plan.execute(links, &new, &mut |record| saved.add(record)).await.map_err(failed)?;
+        let mut saved = Saved {
+            files: env.files(),
+            path: &path,
+            file: None,
+            count: 0,
+            written: 0,
+            buffer: Vec::new(),
+        };
+        let result = plan.execute(links, &new, &mut |record| saved.add(record)).await;
+        if saved.written > 0 {
+            note(
+                context,
+                &format!(
+                    "saved {} to {path}; to write them again: ottla mirror replay {path}",
+                    counted(saved.count, "record")
+                ),
+            )?;
+        }
+        result.map_err(failed)?;
         first_report(context, &Links::open(&old).await.map_err(failed)?, &self.name).await
     }
 }
 
-fn show(
-    context: &mut Context<'_>,
-    plan: &Reversal,
-    (old, new): (&str, &str),
-    path: &str,
-) -> Result<(), Error> {
-    let continued = counted(plan.continued.len() as u64, "topic");
-    note(
-        context,
-        &format!(
-            "Plan: {old} becomes a read-only mirror of {new}. Continued in place: {continued}."
-        ),
-    )?;
-    for text in &plan.skipped {
-        warn(context, text);
-    }
-    if plan.surplus.is_empty() {
-        return Ok(());
-    }
-    note(
-        context,
-        &format!(
-            "Only the old source has these offsets. They are saved to {path}; then their topics are deleted \
-         there, and copied anew."
-        ),
-    )?;
-    for it in &plan.surplus {
-        note(context, &format!("  {}-{}: {} to {}", it.topic, it.partition, it.start, it.end - 1))?;
-    }
-    Ok(())
-}
-
-/// A file of records, with their bytes in Base64.
-struct Saved {
+/// A file of records, which is created with the first.
+struct Saved<'a> {
+    files: &'a Files,
+    path: &'a str,
     file: Option<File>,
+    count: u64,
     written: u64,
     buffer: Vec<u8>,
 }
 
-impl Saved {
+impl Saved<'_> {
     /// `None` makes the file durable.
-    fn add(&mut self, record: Option<&ConsumedRecord>) -> io::Result<()> {
-        let Some(file) = &self.file else { return Ok(()) };
-        if let Some(it) = record {
-            let text =
-                |bytes: &Option<bytes::Bytes>| bytes.as_ref().map(|it| BASE64_STANDARD.encode(it));
-            let header = |it: &client_core::Header| json!({"key": String::from_utf8_lossy(&it.key), "value": text(&it.value)});
-            let line = json!({
-                "topic": it.topic.as_str(),
-                "partition": it.partition,
-                "offset": it.offset,
-                "timestamp": it.timestamp,
-                "key": text(&it.key),
-                "value": text(&it.value),
-                "headers": it.headers.iter().map(header).collect::<Vec<_>>(),
-            });
-            self.buffer.extend_from_slice(format!("{line}\n").as_bytes());
+    fn add(&mut self, record: Option<&SavedRecord>) -> io::Result<()> {
+        if let Some(record) = record {
+            self.create()?;
+            serde_json::to_writer(&mut self.buffer, record)?;
+            self.buffer.push(b'\n');
+            self.count += 1;
         }
+        let Some(file) = &self.file else { return Ok(()) };
         if record.is_none() || self.buffer.len() >= BUFFER_BYTES {
             file.write_all_at(&self.buffer, self.written)?;
             self.written += std::mem::take(&mut self.buffer).len() as u64;
         }
         if record.is_none() { file.sync_all() } else { Ok(()) }
+    }
+
+    fn create(&mut self) -> io::Result<()> {
+        if self.file.is_none() {
+            let opened = self.files.open(self.path, OpenOptions::create_private());
+            self.file = Some(opened.map_err(|error| {
+                io::Error::other(format!("cannot create {}: {error}", self.path))
+            })?);
+        }
+        Ok(())
     }
 }

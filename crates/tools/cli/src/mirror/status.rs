@@ -81,6 +81,9 @@ pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), E
         ),
         format!("{lag}  {}, {age}", counted(link.lag_records, "record")),
     ];
+    lines.extend(
+        (!link.standby.is_empty()).then(|| format!("standby  {}", link.standby.join(", "))),
+    );
     lines.extend(link.options.throttle.map(|rate| format!("throttle {}/s", bytes(rate as i64))));
     lines.extend(link.waiting_for.as_ref().map(|what| format!("waiting  for {what}")));
     for line in lines {
@@ -105,6 +108,7 @@ fn topics(context: &mut Context<'_>, topics: &[TopicReport]) -> Result<(), Error
     let row = |topic: &TopicReport| {
         let (state, tint) = match (topic.stopped_partitions.len(), topic.lag_records, topic.lag_ms)
         {
+            _ if topic.is_promoted => ("promoted".to_owned(), Tint::Good),
             _ if topic.is_recreated => ("re-created in the source".to_owned(), Tint::Bad),
             (0, _, _) if topic.is_first_copy => ("first copy".to_owned(), Tint::Warning),
             (0, 0, 0) => ("in sync".to_owned(), Tint::Good),

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use kafka_tools::error::Error;
-use mirror::{Command, LinkReport, Links, Phase};
+use mirror::{Command, LinkReport, Links, Phase, Scope, SwitchPlan};
 
 use super::status::{seconds, show, unfinished};
 use super::{POLL_INTERVAL, failed};
@@ -13,38 +14,97 @@ use crate::{Context, Format};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(
-    context: &mut Context<'_>,
-    links: &Links,
-    name: &str,
-    command: Command,
+#[derive(Debug, Args)]
+pub struct Switch {
+    /// The link.
+    name: String,
+    /// Moves only the topics that match this regular expression; the link goes on. Can be repeated.
+    #[arg(long, visible_alias = "topic", value_name = "REGEX")]
+    topics: Vec<String>,
+    /// Moves the groups that match, so that their offsets are no longer copied. Can be repeated.
+    #[arg(long, visible_alias = "group", value_name = "REGEX")]
+    groups: Vec<String>,
+    /// Makes the topics read-only in the source. In Apache Kafka that is a DENY ACL, which does not stop
+    /// super users.
+    #[arg(long)]
+    fence: bool,
+    /// Applies the plan.
+    #[arg(long)]
     execute: bool,
-) -> Result<(), Error> {
-    let link = links.report(name).map_err(failed)?;
-    if link.phase.has_ended() {
-        return outcome(context, &link);
+}
+
+impl Switch {
+    pub(super) async fn run(
+        self,
+        context: &mut Context<'_>,
+        links: &Links,
+        command: Command,
+    ) -> Result<(), Error> {
+        let Switch { name, topics, groups, fence, execute } = self;
+        let (link, scope) = (links.report(&name).map_err(failed)?, Scope { topics, groups, fence });
+        if link.phase.has_ended() {
+            if fence && link.topics.iter().any(|it| !it.is_fenced) {
+                warn(context, "the link has ended already, so --fence has no effect");
+            }
+            return outcome(context, &link);
+        }
+        let plan = links.plan(&name, command, &scope).map_err(failed)?;
+        if !execute {
+            show(context, &link)?;
+            note(context, "")?;
+            note(context, "Plan:")?;
+            plan.steps.iter().try_for_each(|step| note(context, &format!("  {step}")))?;
+        }
+        plan.warnings.iter().for_each(|text| warn(context, text));
+        if !execute {
+            return note(context, DRY_RUN);
+        }
+        links.switch(&name, command, &scope).await.map_err(failed)?;
+        let after = wait(context, links, &name).await?;
+        let has_moved =
+            |topic: &String| after.topics.iter().any(|it| it.name == *topic && it.is_promoted);
+        if after.phase.has_ended() {
+            outcome(context, &after)
+        } else if !scope.is_whole()
+            && plan.topics.iter().all(has_moved)
+            && plan.groups.iter().all(|it| after.promoted_groups.contains(it))
+        {
+            let missing: i64 = link
+                .topics
+                .iter()
+                .filter(|it| plan.topics.contains(&it.name))
+                .map(|it| it.lag_records)
+                .sum();
+            if command == Command::Failover {
+                warn(
+                    context,
+                    &format!(
+                        "the last records may be missing; the last known lag was {}",
+                        counted(missing, "record")
+                    ),
+                );
+            }
+            part_outcome(context, &after, &plan)
+        } else {
+            Err(Error::Refused(format!(
+                "the promotion was cancelled; the link is {}",
+                after.phase.name()
+            )))
+        }
     }
-    if !execute {
-        return plan(context, &link, command);
-    }
-    links.command(name, command).await.map_err(failed)?;
+}
+
+async fn wait(context: &mut Context<'_>, links: &Links, name: &str) -> Result<LinkReport, Error> {
     let mut progress_at = context.env.now() + PROGRESS_INTERVAL;
     loop {
         let link = links.report(name).map_err(failed)?;
-        let progress = match link.phase {
-            phase if phase.has_ended() => return outcome(context, &link),
-            Phase::Promoting => {
-                format!("waiting for {}", link.waiting_for.as_deref().unwrap_or("the brokers"))
-            }
-            Phase::Stopping => {
+        let progress = match (link.phase, &link.waiting_for) {
+            (_, Some(what)) => format!("waiting for {what}"),
+            (Phase::Promoting, None) => "waiting for the brokers".to_owned(),
+            (phase, None) if phase == Phase::Stopping || link.is_switching_part => {
                 format!("opening the topics {}", link.problems.first().map_or("", String::as_str))
             }
-            other => {
-                return Err(Error::Refused(format!(
-                    "the promotion was cancelled; the link is {}",
-                    other.name()
-                )));
-            }
+            _ => return Ok(link),
         };
         if context.env.now() >= progress_at {
             progress_at = context.env.now() + PROGRESS_INTERVAL;
@@ -54,29 +114,20 @@ pub(super) async fn run(
     }
 }
 
-fn plan(context: &mut Context<'_>, link: &LinkReport, command: Command) -> Result<(), Error> {
-    show(context, link)?;
-    let topics = counted(link.topics.len() as u64, "topic");
-    let steps = match command {
-        Command::Promote => format!(
-            "Plan: wait until nothing is written or committed on the source for 2 s, no transaction is \
-             open and all is copied; then open {topics} to producers. Stop the source's producers, and \
-             then its consumers: what they write later is not copied."
-        ),
-        _ => format!(
-            "Plan: stop copying, abort open transactions, and open {topics} to producers. What the \
-             mirror lacks now stays missing."
-        ),
-    };
-    note(context, "")?;
-    note(context, &steps)?;
-    if command == Command::Promote && !link.active_groups.is_empty() {
-        warn(
-            context,
-            &format!("these groups have members on the source: {}", link.active_groups.join(", ")),
-        );
+fn part_outcome(
+    context: &mut Context<'_>,
+    link: &LinkReport,
+    plan: &SwitchPlan,
+) -> Result<(), Error> {
+    if context.format == Format::Json {
+        return show(context, link);
     }
-    note(context, DRY_RUN)
+    let (topics, groups) =
+        (counted(plan.topics.len() as u64, "topic"), counted(plan.groups.len() as u64, "group"));
+    note(
+        context,
+        &format!("{topics} and {groups} have left mirror link {}, which goes on", link.name),
+    )
 }
 
 fn outcome(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
@@ -120,6 +171,7 @@ fn outcome(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
             ),
         );
     }
+    link.problems.iter().for_each(|text| warn(context, text));
     for text in &link.not_copied {
         warn(context, &format!("not copied: {text}"));
     }

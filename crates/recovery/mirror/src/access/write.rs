@@ -1,0 +1,93 @@
+//! Creates, changes and removes items.
+
+use client_core::{
+    AclRule, Admin, Cluster, ConfigChange, Error, QuotaOp, ResourcePattern, ScramChange, check,
+};
+use wire::Str;
+use wire::extension::Extension as _;
+use wire::extensions::ScramKeys;
+use wire::extensions::export_credentials_response::ExportedCredential;
+use wire::messages::AlterUserScramCredentialsRequest;
+use wire::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+
+use super::item::{BROKER_RESOURCE, GROUP_RESOURCE};
+use super::{Item, Value};
+
+/// Changes an item from one value to another. `None` stands for an item that does not exist.
+pub(crate) async fn write(
+    cluster: &Cluster,
+    item: &Item,
+    from: Option<&Value>,
+    to: Option<&Value>,
+) -> Result<(), Error> {
+    let (admin, none) = (Admin::new(cluster), Value::default());
+    let (before, after) = (from.unwrap_or(&none), to.unwrap_or(&none));
+    match item.clone() {
+        Item::Acl(
+            (resource_type, name, pattern_type),
+            (principal, host, operation, permission),
+        ) => {
+            let pattern = ResourcePattern { resource_type, name: name.into(), pattern_type };
+            let rules =
+                [AclRule { principal: principal.into(), host: host.into(), operation, permission }];
+            match to {
+                Some(_) => admin.create_acls(&pattern, &rules).await,
+                None => admin.delete_acls(&pattern, &rules).await,
+            }
+        }
+        Item::Quota(entity, key) => {
+            let entity = entity.into_iter().map(|(kind, name)| (kind.into(), name.map(Str::from)));
+            let change = QuotaOp { key: key.into(), value: to.map(|it| it.quota) };
+            admin.alter_quotas(entity.collect(), vec![change]).await
+        }
+        Item::Tenant(_) => {
+            admin.alter_configs(BROKER_RESOURCE, &Str::new(), changes(before, after)).await
+        }
+        Item::Group(id) => {
+            admin.alter_configs(GROUP_RESOURCE, &id.into(), changes(before, after)).await
+        }
+        Item::User(_) => {
+            for credential in &after.credentials {
+                store_credential(cluster, credential).await?;
+            }
+            for ExportedCredential { user, mechanism, .. } in &before.credentials {
+                if after.credentials.iter().all(|it| it.mechanism != *mechanism) {
+                    admin
+                        .alter_scram(user, vec![ScramChange::Delete { mechanism: *mechanism }])
+                        .await?;
+                }
+            }
+            Ok(())
+        }
+    }
+}
+
+fn changes(before: &Value, after: &Value) -> Vec<(Str, ConfigChange)> {
+    let set =
+        after.settings.iter().map(|(name, value)| (name, ConfigChange::Set(Str::copy_from(value))));
+    let gone = before.settings.keys().filter(|name| !after.settings.contains_key(*name));
+    let all = set.chain(gone.map(|name| (name, ConfigChange::Delete)));
+    all.map(|(name, change)| (Str::copy_from(name), change)).collect()
+}
+
+async fn store_credential(cluster: &Cluster, credential: &ExportedCredential) -> Result<(), Error> {
+    let ExportedCredential {
+        user: name, mechanism, iterations, salt, stored_key, server_key, ..
+    } = credential.clone();
+    // A controller that ignores the keys stores a password that nobody knows.
+    let mut unknown = vec![0; stored_key.len()];
+    cluster.env().random().fill(&mut unknown);
+    let unknown_tagged_fields =
+        ScramKeys { stored_key, server_key, ..ScramKeys::default() }.to_tags()?;
+    let upsertions = vec![ScramCredentialUpsertion {
+        name,
+        mechanism,
+        iterations,
+        salt,
+        salted_password: unknown.into(),
+        unknown_tagged_fields,
+    }];
+    let request = AlterUserScramCredentialsRequest { upsertions, ..Default::default() };
+    let results = cluster.call_control(&request).await?.results;
+    results.iter().try_for_each(|it| check(it.error_code, it.error_message.as_deref()))
+}

@@ -1,0 +1,63 @@
+//! A consistent cut of the source: positions, and the log ends after they were read. It does no I/O.
+//!
+//! An application commits a position after its output. So once the mirror has reached those ends, it has
+//! the output for every position, in whichever topic.
+
+use super::Ends;
+use super::groups::Readings;
+
+/// The commit markers of a transaction are taken to be written within this time.
+const MARKERS_MS: i64 = 5_000;
+
+pub(super) struct Cut {
+    pub(super) groups: Readings,
+    /// The ends of the topics with the positions of source connectors.
+    pub(super) positions: Ends,
+    pub(super) time_ms: i64,
+    pub(super) ends: Ends,
+    /// The ends at least [`MARKERS_MS`] later.
+    pub(super) later_ends: Option<Ends>,
+}
+
+impl Cut {
+    pub(super) fn sample(&mut self, time_ms: i64, source_ends: &Ends) {
+        if self.later_ends.is_none() && time_ms - self.time_ms >= MARKERS_MS {
+            self.later_ends = Some(source_ends.clone());
+        }
+    }
+
+    /// Whether a mirror topic with these high watermarks and last stable offsets has reached the cut.
+    ///
+    /// Offsets can become visible before the markers of their transaction reach the output, which a
+    /// failover would abort. A transaction that stays open for longer was not committed at the cut.
+    pub(super) fn is_reached(&self, topic: &str, ends: &[i64], stable: &[i64]) -> bool {
+        let later = self.later_ends.as_ref().and_then(|later| later.get(topic));
+        self.ends.get(topic).is_none_or(|it| reaches(stable, it))
+            || later.is_some_and(|it| reaches(ends, it))
+    }
+}
+
+fn reaches(ends: &[i64], wanted: &[i64]) -> bool {
+    wanted.iter().enumerate().all(|(index, wanted)| ends.get(index).unwrap_or(&0) >= wanted)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cut_waits_for_commit_markers_but_not_for_a_long_transaction() {
+        let at = |offset| Ends::from([("out".into(), vec![offset])]);
+        let mut cut = Cut {
+            groups: Readings::new(),
+            positions: Ends::new(),
+            time_ms: 0,
+            ends: at(5),
+            later_ends: None,
+        };
+        cut.sample(MARKERS_MS - 1, &at(5));
+        assert!(cut.is_reached("out", &[5], &[5]) && !cut.is_reached("out", &[5], &[3]));
+        cut.sample(MARKERS_MS, &at(6));
+        assert!(cut.is_reached("out", &[6], &[3]) && !cut.is_reached("out", &[5], &[3]));
+    }
+}

@@ -1,0 +1,224 @@
+//! Decides which of the source's services are copied, from their declarations.
+//!
+//! An instance is copied with all its topics or not at all, and never over one that has jobs here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client_core::{Cluster, ClusterSnapshot, Isolation};
+use system_topics::{Backup, Instance, Mirror, Names, SystemTopic};
+use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
+
+use super::Notes;
+use crate::access::Export;
+use crate::gate::{self, GATE, Settings};
+use crate::reader::Reader;
+use crate::services::{self, Role, Services};
+use crate::state::{Key, id_text};
+use crate::supervisor::Context;
+use crate::{Error, layout, truncate};
+
+type Topics<'a> = Vec<(&'a Str, &'static SystemTopic)>;
+
+pub(super) async fn survey(
+    context: &Context,
+    source: &Cluster,
+    remote: &ClusterSnapshot,
+    export: &Export,
+) -> Result<Notes, Error> {
+    let (mut names, mut notes) = (Names::default(), Notes::default());
+    let known = context.store.with(&context.name, |state| state.services.clone());
+    let mut history = known.history.clone();
+    if export.is_ok() || !known.topics.is_empty() {
+        for (key, value) in services::reports(source).await? {
+            names.add(&key, &value);
+            if key == *"history" && !value.is_empty() {
+                history = value.to_string();
+            }
+        }
+    }
+    if !known.history.is_empty() && history != known.history {
+        check_nothing_is_lost(context, remote)?;
+    }
+    let instances = instances(&names, remote, &mut notes);
+    let in_use = &context.host.topics_in_use;
+    let mut found = Services {
+        history,
+        pushed: known.pushed.clone(),
+        trimmed: known.trimmed.clone(),
+        skipped: in_use.iter().cloned().collect(),
+        ..Services::default()
+    };
+    // A mirror stays if the source deletes its topic.
+    context.store.with(&context.name, |state| {
+        let mirrors = known.topics.iter().filter(|(name, _)| state.follows(name));
+        found.topics.extend(mirrors.map(|(name, role)| (name.clone(), *role)));
+    });
+    for (instance, topics) in &instances {
+        let Some((defining, row)) = topics.iter().find(|(_, row)| row.defines_jobs) else {
+            continue;
+        };
+        let is_copied = found.topics.contains_key(defining.as_str());
+        match if is_copied { Ok(None) } else { admit(context, defining, topics, export).await } {
+            Ok(None) => {
+                found
+                    .topics
+                    .extend(topics.iter().map(|(name, row)| (name.to_string(), Role::of(row))));
+                found.instances.push(instance.to_string());
+                let served = if instance.tenant.is_some() {
+                    row.per_tenant
+                } else {
+                    Some(defining.as_str())
+                };
+                if !context.host.served_topics.iter().any(|it| Some(it.as_str()) == served) {
+                    notes.not_copied.push(format!(
+                        "the settings of {instance}: it will not start here, because \
+                         it is disabled or does not use topic {defining}"
+                    ));
+                }
+                continue;
+            }
+            Ok(Some(reason)) => notes
+                .not_copied
+                .push(format!("{} of {instance} (topic {defining}): {reason}", row.contents)),
+            Err(error) => notes.problems.push(format!("{instance} is not copied yet: {error}")),
+        }
+        // Topics that no node here would read may be those of workers outside the nodes.
+        if instance.tenant.is_some() || in_use.iter().any(|it| it == defining.as_str()) {
+            found.skipped.extend(topics.iter().map(|(name, _)| name.to_string()));
+        }
+    }
+    if found != known {
+        context.store.write(vec![Key::Services.put(&context.name, &found)]).await?;
+    }
+    Ok(notes)
+}
+
+/// Groups the topics that are copied with a service, and lists the state that is never copied.
+fn instances<'a>(
+    names: &Names,
+    remote: &'a ClusterSnapshot,
+    notes: &mut Notes,
+) -> BTreeMap<Instance<'a>, Topics<'a>> {
+    let mut instances = BTreeMap::<_, Topics<'_>>::new();
+    for name in remote.topics.keys() {
+        let Some((instance, row)) = names.instance(name) else { continue };
+        if row.mirror == Mirror::WithService {
+            instances.entry(instance).or_default().push((name, row));
+        } else if row.mirror == Mirror::Skip && row.backup != Backup::Skip {
+            notes
+                .not_copied
+                .push(format!("{} (topic {name}): each cluster has its own", row.contents));
+        }
+    }
+    instances
+}
+
+/// An empty cluster with the source's ID must not remove the standby's users and ACLs.
+fn check_nothing_is_lost(context: &Context, remote: &ClusterSnapshot) -> Result<(), Error> {
+    let lost = context.store.with(&context.name, |state| {
+        let is_lost = |name: &&String| {
+            remote
+                .topics
+                .get(name.as_str())
+                .is_none_or(|it| id_text(it.id) != state.topics[*name].source_id)
+        };
+        state.topics.keys().filter(|name| state.follows(name)).find(is_lost).cloned()
+    });
+    lost.map_or(Ok(()), |topic| Err(Error::Rejected(format!(
+        "the source was rebuilt with the same cluster ID, so users, ACLs and new topics are not copied; \
+         fail over, or delete the old mirrors, such as {topic}"
+    ))))
+}
+
+/// Makes room for an instance, or returns why it is not copied.
+async fn admit(
+    context: &Context,
+    defining: &Str,
+    topics: &Topics<'_>,
+    export: &Export,
+) -> Result<Option<String>, Error> {
+    let options = &context.link.options;
+    let reason = match export {
+        Err(reason) => reason,
+        _ if !options.services => "the link has --services=false",
+        _ if !options.is_whole() => "the link selects only some topics",
+        _ if options.topics.compile()?.excludes(defining)? => "the link excludes that topic",
+        _ if take_over(context, defining, topics).await? => return Ok(None),
+        _ => "this cluster has its own",
+    };
+    Ok(Some(reason.to_owned()))
+}
+
+/// Empties the topics of this cluster's instance, unless it has jobs. Returns whether they are free.
+async fn take_over(context: &Context, defining: &Str, topics: &Topics<'_>) -> Result<bool, Error> {
+    let (Context { name, local, link, .. }, stopping) = (context, gate::stopping(&context.name));
+    let existing = layout::local(local, None).await?.topics;
+    if !existing.contains_key(defining) || link.continued.contains_key(defining.as_str()) {
+        return Ok(true);
+    }
+    let settings = Settings::of_one(local, defining).await?;
+    let is_held = settings.get(GATE) == stopping;
+    if !is_held && !settings.get(GATE).is_empty() {
+        return Ok(settings.get(GATE) == name);
+    }
+    let mut own = Vec::new();
+    for (topic, row) in topics {
+        let Some(count) = existing.get(*topic).map(|it| it.count()) else { continue };
+        if Role::of(row) != Role::State && has_entries(local, (topic, count), row).await? {
+            if is_held {
+                gate::set(local, defining, None).await?;
+            }
+            return Ok(false);
+        }
+        if !context.store.with(name, |state| state.follows(topic)) {
+            own.push((*topic, count));
+        }
+    }
+    // A job may have been created just before the gate, so the next round looks again.
+    gate::set(local, defining, Some(&stopping)).await?;
+    if !is_held || services::running(local, std::slice::from_ref(defining)).await?.is_some() {
+        return Err(Error::Unavailable("this cluster's own is stopping".to_owned()));
+    }
+    own.sort_by_key(|(topic, _)| *topic == defining);
+    for (topic, count) in own {
+        empty(context, topic, count).await?;
+        gate::set(local, topic, Some(name)).await?;
+    }
+    Ok(true)
+}
+
+/// Removes all records of a topic, and leaves it closed to clients and copiers.
+pub(super) async fn empty(context: &Context, topic: &Str, partitions: i32) -> Result<(), Error> {
+    let stopping = gate::stopping(&context.name);
+    let ends: Vec<(i32, i64)> = (0..partitions).map(|index| (index, 0)).collect();
+    if let Some(reason) = truncate::check(&context.local, topic, &ends).await? {
+        return Err(Error::Rejected(format!("cannot empty topic {topic}: {reason}")));
+    }
+    gate::set(&context.local, topic, Some(&stopping)).await?;
+    truncate::run(&context.local, topic, &stopping, &ends).await
+}
+
+/// Whether some key has a value, apart from the service's bookkeeping.
+pub(super) async fn has_entries(
+    cluster: &Cluster,
+    (topic, count): (&Str, i32),
+    row: &SystemTopic,
+) -> Result<bool, Error> {
+    let starts = layout::offsets_of(cluster, (topic.clone(), count), (EARLIEST, false)).await?;
+    let ends = layout::offsets_of(cluster, (topic.clone(), count), (LATEST, false)).await?;
+    let mut live = BTreeSet::new();
+    for (index, range) in (0..).zip(starts.into_iter().zip(ends)) {
+        let mut reader =
+            Reader::new(cluster, &(topic.clone(), index), range, Isolation::ReadUncommitted);
+        while let Some(record) = reader.next().await? {
+            let key = record.key.unwrap_or_default().to_vec();
+            if record.value.is_some() {
+                live.insert(key)
+            } else {
+                live.remove(&key)
+            };
+        }
+    }
+    Ok(live.iter().any(|key| !row.bookkeeping.iter().any(|it| key.starts_with(it.as_bytes()))))
+}

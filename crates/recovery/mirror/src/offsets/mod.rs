@@ -1,0 +1,94 @@
+//! Reads and writes the offsets of consumer, streams and share groups alike.
+
+pub(crate) mod share_state;
+
+use client_core::{Admin, Cluster, Error, GroupOffset, Partitions};
+use wire::messages::list_groups_response::ListedGroup;
+use wire::{ErrorCode, Str};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Position {
+    pub(crate) offset: i64,
+    /// As a copy of the group needs it.
+    pub(crate) metadata: String,
+    /// A share group has acknowledged every record. Its stored start offset can be far behind that.
+    pub(crate) is_drained: bool,
+    /// A share group's acknowledgements and attempts above its start offset.
+    pub(crate) deliveries: Vec<share_state::StateBatch>,
+}
+
+/// Lists the groups that can have offsets.
+pub(crate) async fn groups(cluster: &Cluster) -> Result<Vec<ListedGroup>, Error> {
+    let mut groups = Admin::new(cluster).list_groups(&[], &[]).await?;
+    groups.retain(|it| matches!(it.protocol_type.as_str(), "" | "consumer" | "streams" | "share"));
+    Ok(groups)
+}
+
+pub(crate) fn is_share_group(group: &ListedGroup) -> bool {
+    group.protocol_type == *"share"
+}
+
+/// Reads all but [`Position::deliveries`].
+pub(crate) async fn read(
+    cluster: &Cluster,
+    group: &ListedGroup,
+) -> Result<Partitions<Position>, Error> {
+    let admin = Admin::new(cluster);
+    let read = if is_share_group(group) {
+        let position = |it: client_core::ShareOffset| Position {
+            offset: it.start_offset,
+            is_drained: it.lag == Some(0),
+            ..Position::default()
+        };
+        let starts = admin.share_group_offsets(&group.group_id).await;
+        starts
+            .map(|all| all.into_iter().filter_map(|(key, it)| Some((key, position(it?)))).collect())
+    } else {
+        let position = |it: GroupOffset| Position {
+            offset: it.offset,
+            metadata: system_topics::commit_metadata::for_copy(&it.metadata),
+            ..Position::default()
+        };
+        let offsets = admin.group_offsets(&group.group_id, None).await;
+        offsets.map(|all| all.into_iter().map(|(key, it)| (key, position(it))).collect())
+    };
+    match read {
+        Err(Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => Ok(Partitions::new()),
+        read => read,
+    }
+}
+
+/// Leader epochs are left out: those of each cluster are its own.
+pub(crate) async fn write(
+    cluster: &Cluster,
+    group: &ListedGroup,
+    positions: &Partitions<Position>,
+) -> Result<(), Error> {
+    let (admin, id) = (Admin::new(cluster), &group.group_id);
+    if positions.is_empty() {
+        return Ok(());
+    }
+    if !is_share_group(group) {
+        let offset = |it: &Position| GroupOffset {
+            metadata: Str::copy_from(&it.metadata),
+            ..GroupOffset::new(it.offset)
+        };
+        let offsets = positions.iter().map(|(key, it)| (key.clone(), offset(it))).collect();
+        return admin.alter_group_offsets(id, &offsets).await;
+    }
+    let starts = positions.iter().map(|(key, it)| (key.clone(), it.offset)).collect();
+    admin.alter_share_group_offsets(id, &starts).await?;
+    for (at, position) in positions {
+        if !position.deliveries.is_empty() {
+            share_state::write(cluster, id, at, position).await?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn has_members(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Refused { code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup, .. }
+    )
+}

@@ -1,0 +1,201 @@
+//! Makes one topic of the old source a prefix of the new source's.
+
+use client_core::{Admin, Cluster, ConfigChange, NewTopic, TopicSnapshot};
+use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
+
+use super::Surplus;
+use crate::error::During as _;
+use crate::gate::{self, GATE, RETENTION, Settings};
+use crate::state::Topic;
+use crate::verify::have_same_tail;
+use crate::{Error, layout, truncate};
+
+/// The other methods come with the reason against truncation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Method {
+    Truncate,
+    /// The diverged partitions are emptied.
+    Empty(String),
+    /// The topic is created again, with its replicas and settings.
+    Replace(String),
+}
+
+pub(super) struct TopicPlan {
+    name: Str,
+    starts: Vec<i64>,
+    pub(super) ends: Vec<i64>,
+    /// Below these offsets, both clusters have the same records with the same outcome.
+    pub(super) common: Vec<i64>,
+    /// Where the new source's copies of the old source's records begin and end.
+    pub(super) copied: Vec<(i64, i64)>,
+    pub(super) method: Method,
+    /// The mirror had its own retention, so each cluster keeps its own.
+    pub(super) has_own_retention: bool,
+    assignment: Vec<Vec<i32>>,
+    settings: Settings,
+    changed_settings: Vec<String>,
+}
+
+impl TopicPlan {
+    pub(super) async fn new(
+        [old, new]: [&Cluster; 2],
+        name: &Str,
+        known: &Topic,
+        [there, here]: [&TopicSnapshot; 2],
+    ) -> Result<Self, Error> {
+        let offsets = |cluster, count, which| {
+            layout::offsets_of(cluster, (name.clone(), count), (which, false))
+        };
+        let (starts, ends) = (
+            offsets(old, there.count(), EARLIEST).await?,
+            offsets(old, there.count(), LATEST).await?,
+        );
+        let new_starts = offsets(new, here.count(), EARLIEST).await?;
+        let (mut common, mut copied) = (Vec::new(), Vec::new());
+        for (index, (&start, &end)) in starts.iter().zip(&ends).enumerate() {
+            let (partition, at) =
+                (index as i32, |all: &[i64]| all.get(index).copied().unwrap_or(0));
+            let copied_end = at(known.ends.as_deref().unwrap_or_default());
+            // The old source may commit a transaction that was aborted here.
+            let agreed =
+                if known.aborted.contains(&partition) { at(&known.stable) } else { copied_end };
+            // The old source may have been restored from a backup, and written to since.
+            let range = (start.max(at(&new_starts)), end.min(agreed));
+            let agrees = have_same_tail([old, new], &(name.clone(), partition), range).await?;
+            common.push(if agrees { range.1 } else { 0 });
+            copied.push((at(&new_starts), if agrees { copied_end } else { 0 }));
+        }
+        let (settings, theirs) =
+            (Settings::of_one(old, name).await?, Settings::of_one(new, name).await?);
+        let mut changes = settings.changes_to(&theirs.for_mirror().0);
+        changes.retain(|(key, _)| !known.has_own_retention || !RETENTION.contains(&key.as_str()));
+        let describe = |key: &Str| {
+            format!(
+                "Change {key} of topic {name} from {} to {}.",
+                settings.get(key),
+                theirs.get(key)
+            )
+        };
+        let mut plan = TopicPlan {
+            name: name.clone(),
+            starts,
+            ends,
+            common,
+            copied,
+            method: Method::Truncate,
+            has_own_retention: known.has_own_retention,
+            assignment: there
+                .partitions
+                .iter()
+                .take(here.partitions.len())
+                .map(|it| it.replica_nodes.clone())
+                .collect(),
+            changed_settings: changes
+                .iter()
+                .filter(|(key, _)| settings.get(key) != theirs.get(key))
+                .map(|(key, _)| describe(key))
+                .collect(),
+            settings,
+        };
+        plan.method = plan.choose_method(old, &plan.ends).await?;
+        Ok(plan)
+    }
+
+    pub(super) async fn choose_method(&self, old: &Cluster, ends: &[i64]) -> Result<Method, Error> {
+        if self.assignment.len() < ends.len() {
+            return Ok(Method::Replace("it has more partitions there".to_owned()));
+        }
+        let cuts = self.cuts(ends, false);
+        let reason =
+            if cuts.is_empty() { None } else { truncate::check(old, &self.name, &cuts).await? };
+        let Some(reason) = reason else { return Ok(Method::Truncate) };
+        let against_emptying = truncate::check(old, &self.name, &self.cuts(ends, true)).await?;
+        Ok(if against_emptying.is_none() { Method::Empty(reason) } else { Method::Replace(reason) })
+    }
+
+    /// A new copy would lack what the new source's shorter retention has deleted.
+    pub(super) fn is_possible(&self) -> bool {
+        let has_older =
+            self.starts.iter().zip(&self.copied).any(|(start, (theirs, _))| start < theirs);
+        self.method == Method::Truncate || !(self.has_own_retention && has_older)
+    }
+
+    fn cuts(&self, ends: &[i64], empties: bool) -> Vec<(i32, i64)> {
+        let cut = |it: Surplus| {
+            (it.partition, if empties { 0 } else { self.common[it.partition as usize] })
+        };
+        self.surplus(ends).into_iter().map(cut).collect()
+    }
+
+    pub(super) fn surplus(&self, ends: &[i64]) -> Vec<Surplus> {
+        let partitions = (0..).zip(self.starts.iter().zip(&self.common).zip(ends));
+        let diverged = partitions.filter(|(_, ((_, common), end))| end > common);
+        diverged
+            .map(|(partition, ((start, common), end))| Surplus {
+                topic: self.name.to_string(),
+                partition,
+                start: *start.max(common),
+                end: *end,
+            })
+            .collect()
+    }
+
+    pub(super) fn steps(&self) -> Vec<String> {
+        let (name, surplus) = (&self.name, self.surplus(&self.ends));
+        let truncate = |it: &Surplus| {
+            format!(
+                "Save and truncate offsets {} to {} of {name}-{}.",
+                it.start,
+                it.end - 1,
+                it.partition
+            )
+        };
+        let mut steps: Vec<String> =
+            surplus.iter().filter(|it| it.start < it.end).map(truncate).collect();
+        steps.extend(match &self.method {
+            Method::Truncate => None,
+            Method::Empty(why) => Some(format!("Copy these partitions of {name} anew: {why}.")),
+            Method::Replace(why) => Some(format!(
+                "Delete {name}, create it with the same replicas and settings, and \
+                 copy it anew: {why}."
+            )),
+        });
+        steps.extend(self.changed_settings.iter().cloned());
+        steps
+    }
+
+    /// Removes the surplus below `ends`. The gate says that the link stops, and stays so.
+    pub(super) async fn apply(&self, old: &Cluster, link: &str, ends: &[i64]) -> Result<(), Error> {
+        let (name, stopping) = (&self.name, gate::stopping(link));
+        let cuts = self.cuts(ends, self.method != Method::Truncate);
+        if matches!(self.method, Method::Replace(_)) {
+            let (admin, mut configs) = (Admin::new(old), self.settings.own());
+            configs.push((Str::from_static(GATE), stopping.into()));
+            let step = format!("replace topic {name}");
+            for (_, deleted) in
+                admin.delete_topics(std::slice::from_ref(name)).await.during(&step)?
+            {
+                deleted.during(&step)?;
+            }
+            let topic = NewTopic {
+                name: name.clone(),
+                assignment: self.assignment.clone(),
+                configs,
+                ..NewTopic::default()
+            };
+            for (_, created) in admin.create_topics(vec![topic]).await.during(&step)? {
+                created.during(&step)?;
+            }
+        } else if !cuts.is_empty() {
+            truncate::run(old, name, &stopping, &cuts).await?;
+        }
+        if self.has_own_retention {
+            let set = |key| {
+                (Str::from_static(key), ConfigChange::Set(Str::copy_from(self.settings.get(key))))
+            };
+            gate::alter(old, name, RETENTION.map(set).into()).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,95 @@
+//! The topics of the services that a link copies, and whether those services run.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client_core::{Admin, Cluster};
+use serde::{Deserialize, Serialize};
+use system_topics::{CutOrder, SystemTopic};
+use wire::Str;
+use wire::extension::report;
+
+use crate::error::During as _;
+use crate::link::Matcher;
+use crate::{Error, layout};
+
+/// What a topic is to its service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Role {
+    /// The service is held while this topic has a gate.
+    Definitions,
+    /// Must not be ahead of the records that they stand for.
+    Positions,
+    State,
+}
+
+impl Role {
+    pub(crate) fn of(row: &SystemTopic) -> Self {
+        match row.cut_order {
+            _ if row.defines_jobs => Role::Definitions,
+            CutOrder::BeforeRecords => Role::Positions,
+            _ => Role::State,
+        }
+    }
+}
+
+/// The coordinator's decision about the source's services.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Services {
+    /// The topics of the instances that are copied.
+    pub(crate) topics: BTreeMap<String, Role>,
+    /// The titles of those instances.
+    pub(crate) instances: Vec<String>,
+    /// The topics of the other instances.
+    pub(crate) skipped: BTreeSet<String>,
+    /// The topics whose push subscriptions are copied.
+    pub(crate) pushed: BTreeSet<String>,
+    /// The topics whose queues delete finished records.
+    pub(crate) trimmed: BTreeSet<String>,
+    /// Tells the source from a cluster that was rebuilt with its ID. Empty if unknown.
+    pub(crate) history: String,
+}
+
+impl Services {
+    /// Whether a link with this filter mirrors the topic.
+    pub(crate) fn selects(&self, filter: &Matcher, topic: &str) -> Result<bool, Error> {
+        let is_plain = system_topics::is_mirrored(topic) && !self.skipped.contains(topic);
+        Ok(self.topics.contains_key(topic) || (is_plain && filter.accepts(topic)?))
+    }
+
+    /// Whether records are deleted as soon as they are processed, so that a mirror need not see them.
+    pub(crate) fn is_trimmed(&self, topic: &str) -> bool {
+        self.trimmed.contains(topic) || topic.ends_with("-repartition")
+    }
+
+    /// Topics open in this order, because a service or a subscription may write to any other.
+    pub(crate) fn start_rank(&self, topic: &str) -> (bool, bool) {
+        (self.has(topic, Role::Definitions), self.pushed.contains(topic))
+    }
+
+    pub(crate) fn has(&self, topic: &str, role: Role) -> bool {
+        self.topics.get(topic) == Some(&role)
+    }
+}
+
+/// The entries of all brokers' reports about their services. Apache Kafka has none.
+pub(crate) async fn reports(cluster: &Cluster) -> Result<Vec<(Str, Str)>, Error> {
+    let (admin, mut entries) = (Admin::new(cluster), Vec::new());
+    for broker in layout::of(cluster, Some(&[]), "the brokers").await?.broker_ids() {
+        let found = admin.report(broker, report::SERVICES).await;
+        entries.extend(found.during(format!("read the services of broker {broker}"))?);
+    }
+    Ok(entries)
+}
+
+/// Returns one of these topics whose service or push subscription still runs on some broker.
+pub(crate) async fn running(cluster: &Cluster, topics: &[Str]) -> Result<Option<Str>, Error> {
+    if topics.is_empty() {
+        return Ok(None);
+    }
+    let entries = reports(cluster).await?;
+    let running: BTreeSet<&str> =
+        entries.iter().filter_map(|(key, _)| key.strip_prefix("running.")).collect();
+    Ok(topics.iter().find(|topic| running.contains(topic.as_str())).cloned())
+}

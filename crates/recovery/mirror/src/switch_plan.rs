@@ -1,0 +1,179 @@
+//! What a promotion or a failover is for, and what it will do. It does no I/O.
+
+use serde::{Deserialize, Serialize};
+
+use crate::link::{Filter, Part};
+use crate::state::LinkState;
+use crate::{Command, Error, LinkReport};
+
+const NAMES_MAX: usize = 20;
+
+/// Without topics and groups, it is the whole link.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Scope {
+    /// Regular expressions.
+    pub topics: Vec<String>,
+    pub groups: Vec<String>,
+    /// Makes the topics read-only in the source.
+    pub fence: bool,
+}
+
+impl Scope {
+    pub fn is_whole(&self) -> bool {
+        self.topics.is_empty() && self.groups.is_empty()
+    }
+
+    pub(crate) fn part(&self, state: &LinkState, command: Command) -> Result<Option<Part>, Error> {
+        if self.is_whole() || matches!(command, Command::Pause | Command::Resume) {
+            return Ok(None);
+        }
+        // A service moves with the whole link, because its jobs can use any topic.
+        let topics = state.topics.keys().filter(|it| !state.services.topics.contains_key(*it));
+        let topics = matching(&self.topics, topics, "mirror topic of an application")?;
+        let groups = state.groups.keys().filter(|id| !id.contains(system_topics::SQL_PREFIX));
+        Ok(Some(Part {
+            topics: topics
+                .into_iter()
+                .filter(|it| state.follows(it))
+                .map(|it| (it.clone(), state.topics[it].local_id.clone()))
+                .collect(),
+            groups: matching(&self.groups, groups, "group whose offsets are copied")?
+                .into_iter()
+                .cloned()
+                .collect(),
+            is_planned: command == Command::Promote,
+        }))
+    }
+}
+
+fn matching<'a>(
+    patterns: &[String],
+    names: impl Iterator<Item = &'a String> + Clone,
+    kind: &str,
+) -> Result<Vec<&'a String>, Error> {
+    let mut found = Vec::new();
+    for pattern in patterns {
+        let (filter, before) = (
+            Filter { include: vec![pattern.clone()], exclude: Vec::new() }.compile()?,
+            found.len(),
+        );
+        for name in names.clone() {
+            found.extend(filter.includes(name)?.then_some(name));
+        }
+        if found.len() == before {
+            return Err(Error::Rejected(format!("{pattern} matches no {kind}")));
+        }
+    }
+    Ok(found)
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SwitchPlan {
+    pub steps: Vec<String>,
+    pub warnings: Vec<String>,
+    /// The topics that open to producers.
+    pub topics: Vec<String>,
+    /// The groups that leave a link that goes on.
+    pub groups: Vec<String>,
+}
+
+impl SwitchPlan {
+    pub(crate) fn new(
+        state: &LinkState,
+        report: &LinkReport,
+        command: Command,
+        scope: &Scope,
+    ) -> Result<Self, Error> {
+        let part = scope.part(state, command)?;
+        let moves = |name: &&String| {
+            state.follows(name) && part.as_ref().is_none_or(|it| it.topics.contains_key(*name))
+        };
+        let mut plan = SwitchPlan {
+            topics: state.topics.keys().filter(moves).cloned().collect(),
+            groups: part.iter().flat_map(|it| &it.groups).cloned().collect(),
+            ..SwitchPlan::default()
+        };
+        let pushed = listed(state.services.pushed.iter().filter(moves));
+        let mut instances = listed(&state.services.instances);
+        let mut started =
+            Vec::from_iter(instances.take_if(|_| part.is_none() && report.options.services));
+        started.extend(pushed.as_ref().map(|it| format!("the push subscriptions of {it}")));
+        let started = listed(&started);
+        if command == Command::Promote {
+            plan.steps.extend(started.as_ref().map(|it| format!("Stop in the source: {it}.")));
+            let fenced = if scope.fence { listed(&plan.topics) } else { pushed };
+            plan.steps.extend(fenced.map(|it| format!("Make read-only in the source: {it}.")));
+            plan.add_promotion(state, report, scope)?;
+        } else {
+            plan.add_failover(report, scope, started.as_deref());
+        }
+        let SwitchPlan { steps, warnings, topics, groups } = &mut plan;
+        steps.extend(listed(&*topics).map(|it| format!("Open to producers: {it}.")));
+        steps.extend(started.map(|it| format!("Start here: {it}.")));
+        steps.extend(listed(&*groups).map(|it| format!("Stop copying the offsets of: {it}.")));
+        let until = "until the whole link is promoted";
+        let why = if part.is_some() { until } else { "because the link has --services=false" };
+        warnings.extend(instances.map(|it| format!("these stay inactive here {why}: {it}")));
+        if part.is_some() && state.schemas.is_some() {
+            warnings.push(format!("register new schemas in the source {until}"));
+        }
+        Ok(plan)
+    }
+
+    fn add_promotion(
+        &mut self,
+        state: &LinkState,
+        report: &LinkReport,
+        scope: &Scope,
+    ) -> Result<(), Error> {
+        let SwitchPlan { steps, warnings, topics, groups } = self;
+        let wait =
+            "Wait until the source is idle for 2 s, no transaction is open and all is copied.";
+        steps.push(wait.to_owned());
+        if !scope.fence && !topics.is_empty() {
+            let text = "stop the source's producers, or use --fence: later records are not copied";
+            warnings.push(text.to_owned());
+        }
+        let is_awaited = |id: &&String| {
+            let mut read = state.groups.get(*id).into_iter().flat_map(|it| it.offsets.keys());
+            scope.is_whole() || groups.contains(id) || read.any(|topic| topics.contains(topic))
+        };
+        let active = listed(report.active_groups.iter().filter(is_awaited));
+        warnings.extend(active.map(|it| format!("these groups have members on the source: {it}")));
+        let filter = report.options.topics.compile()?;
+        let is_excluded = |it: &&String| matches!(state.services.selects(&filter, it), Ok(false));
+        let excluded = listed(topics.iter().filter(is_excluded)).filter(|_| scope.is_whole());
+        warnings.extend(excluded.map(|it| format!("excluded topics may lack records: {it}")));
+        Ok(())
+    }
+
+    fn add_failover(&mut self, report: &LinkReport, scope: &Scope, started: Option<&str>) {
+        if scope.fence {
+            self.steps.push("Make the source's topics read-only, now or when it returns.".into());
+        } else if let Some(started) = started {
+            self.warnings.push(format!(
+                "if the source runs or returns, both clusters run {started}; --fence stops \
+                 them there"
+            ));
+        }
+        let stop =
+            "Stop copying, and abort open transactions. What the mirror lacks stays missing.";
+        self.steps.push(stop.to_owned());
+        if report.groups > 0 {
+            let text = "groups read their last records again, so queries and stream processors can \
+                        count those twice, also with exactly-once";
+            self.warnings.push(text.to_owned());
+        }
+    }
+}
+
+/// `None` without names.
+pub(crate) fn listed<'a>(names: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let names: Vec<&str> = names.into_iter().map(String::as_str).collect();
+    match names.len() {
+        0 => None,
+        1..=NAMES_MAX => Some(names.join(", ")),
+        count => Some(format!("{} and {} more", names[..NAMES_MAX].join(", "), count - NAMES_MAX)),
+    }
+}

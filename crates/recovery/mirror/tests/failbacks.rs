@@ -1,0 +1,146 @@
+//! The way back: what the old source keeps, and what it takes from the cluster that was active last.
+
+use mirror::Command;
+
+use crate::support::*;
+
+#[test]
+fn a_failback_keeps_the_topic_and_gives_out_no_offset_twice() {
+    run(1, async |world| {
+        let (a, b) = (world.site("a", 3, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[("min.insync.replicas", "3")]).await;
+        a.create("dropped", 1, &[]).await;
+        a.write("t", &["first"]).await;
+        let id = a.cluster.snapshot(None).await.unwrap().topics["t"].id;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        link.command(Command::Failover).await;
+        let writer = a.producer(Some("writer"));
+        writer.init_transactions().await.unwrap();
+        writer.begin_transaction().unwrap();
+        write(&writer, ("t", 0), "k", Some("open")).await.unwrap();
+        a.write("t", &["x", "y"]).await;
+        a.commit("stayed", "t", 4).await;
+        b.write("t", &["second"]).await;
+        b.delete("dropped").await;
+        b.create("new", 1, &[]).await;
+        let (plan, saved) = link.reverse(&a, &b).await.unwrap();
+        assert!(
+            plan.contains("offsets 1 to 3 of t-0") && plan.contains("dropped was deleted"),
+            "{plan}"
+        );
+        assert_eq!(saved, ["x", "y"]);
+        a.link().await.command(Command::Promote).await;
+        assert!(write(&a.producer(None), ("t", 0), "k", Some("third")).await.unwrap() >= 4);
+        assert_eq!(a.values("t").await, ["first", "second", "third"]);
+        let topics = a.cluster.snapshot(None).await.unwrap().topics;
+        assert_eq!((topics["t"].id, topics["new"].partitions[0].replica_nodes.len()), (id, 3));
+        assert_eq!(
+            (&*a.setting("t", "min.insync.replicas").await, a.committed("stayed").await),
+            ("3", Some(1))
+        );
+        let again = link.reverse(&a, &b).await.unwrap_err();
+        assert!(again.to_string().contains("has taken over again"), "{again}");
+    });
+}
+
+#[test]
+fn access_and_offsets_follow_the_cluster_that_was_active_last() {
+    run(2, async |world| {
+        let (a, b) = (world.site("a", 1, &AUTHORIZER).await, world.site("b", 1, &AUTHORIZER).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["a", "b"]).await;
+        a.commit("g", "t", 2).await;
+        for (site, user) in [(&a, "leaver"), (&a, "both"), (&b, "both")] {
+            site.permit(user, "t", true).await;
+        }
+        let link = b.mirror(&a).await;
+        link.command(Command::Promote).await;
+        for (site, user, is_allowed) in
+            [(&b, "leaver", false), (&b, "both", false), (&b, "new", true), (&a, "late", true)]
+        {
+            site.permit(user, "t", is_allowed).await;
+        }
+        b.commit("g", "t", 1).await;
+        let (plan, _) = link.reverse(&a, &b).await.unwrap();
+        for (verb, user) in
+            [("Remove", "leaver"), ("Remove", "both"), ("Add", "new"), ("keeps", "late")]
+        {
+            assert!(
+                plan.contains(&format!("{verb} the ACL ALLOW User:{user} Read on Topic:t")),
+                "{plan}"
+            );
+        }
+        a.link().await.command(Command::Promote).await;
+        assert_eq!(a.acls().await, ["late t", "new t"]);
+        assert_eq!(a.committed("g").await, Some(1));
+    });
+}
+
+#[test]
+fn a_value_that_a_truncated_record_has_replaced_comes_back() {
+    run(3, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create(
+            "t",
+            1,
+            &[
+                ("cleanup.policy", "compact"),
+                ("segment.ms", "100"),
+                ("min.cleanable.dirty.ratio", "0"),
+            ],
+        )
+        .await;
+        a.create("grown", 1, &[("segment.ms", "777777")]).await;
+        a.write("t", &["k"]).await;
+        let link = b.mirror(&a).await;
+        link.command(Command::Promote).await;
+        until(&world.env, "the value is compacted away", async || {
+            write(&a.producer(None), ("t", 0), "k", Some("stray")).await.unwrap();
+            a.values("t").await[0] == "stray"
+        })
+        .await;
+        a.admin().create_partitions(&"grown".into(), 2, None).await.unwrap();
+        write(&a.producer(None), ("grown", 1), "k", Some("beyond")).await.unwrap();
+        assert_eq!(link.reverse(&a, &b).await.unwrap().1[0], "beyond");
+        a.link().await.command(Command::Promote).await;
+        assert_eq!(a.values("t").await, ["k"]);
+    });
+}
+
+#[test]
+fn a_standbys_short_retention_deletes_nothing_in_the_old_source() {
+    run(4, async |world| {
+        let a = world.site("a", 1, &[]).await;
+        let b = world.site("b", 1, &[("log.retention.check.interval.ms", "500")]).await;
+        a.create("t", 1, &[]).await;
+        a.write("t", &["old"]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        b.set("t", "retention.ms", "30000").await;
+        until(&world.env, "the record expires", async || b.offset(("t", 0), -2).await == 1).await;
+        link.command(Command::Promote).await;
+        b.write("t", &["new"]).await;
+        link.reverse(&a, &b).await.unwrap();
+        a.link().await.command(Command::Promote).await;
+        assert_eq!(a.values("t").await, ["old", "new"]);
+        assert_eq!(a.setting("t", "retention.ms").await, "604800000");
+    });
+}
+
+#[test]
+fn a_failback_continues_after_records_that_were_processed_and_deleted() {
+    run(5, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        let topic = "app-repartition";
+        a.create(topic, 1, &[]).await;
+        a.write(topic, &["a"]).await;
+        let link = b.mirror(&a).await;
+        link.command(Command::Promote).await;
+        b.write(topic, &["b", "c"]).await;
+        b.admin().delete_records([((topic.into(), 0), 2)].into()).await.unwrap();
+        link.reverse(&a, &b).await.unwrap();
+        a.link().await.in_sync().await;
+        assert_eq!(a.values(topic).await, ["c"]);
+    });
+}

@@ -1,0 +1,141 @@
+//! `ottla mirror replay`.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead as _, BufReader, Read};
+
+use clap::Args;
+use client_core::{Cluster, Producer, ProducerConfig, ProducerRecord};
+use env::{Env, File, OpenOptions};
+use kafka_tools::error::Error;
+use mirror::SavedRecord;
+
+use crate::Context;
+use crate::backup::{DRY_RUN, note};
+use crate::show::{Cell, counted, table};
+
+const RECORD_BYTES_MAX: usize = 16 << 20;
+const IN_FLIGHT_MAX: usize = 1_000;
+
+#[derive(Debug, Args)]
+pub struct Replay {
+    /// The file that `reverse` has written.
+    file: String,
+    /// Replays only this topic. Can be repeated.
+    #[arg(long = "topic", value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// Applies the plan.
+    #[arg(long)]
+    execute: bool,
+}
+
+/// A record, and why it is skipped.
+type Line = (ProducerRecord, Option<&'static str>);
+
+impl Replay {
+    pub(super) async fn run(
+        self,
+        context: &mut Context<'_>,
+        cluster: &Cluster,
+    ) -> Result<(), Error> {
+        let (layout, mut counts) = (cluster.snapshot(None).await?, BTreeMap::<_, i64>::new());
+        // The whole file is checked before anything is written.
+        for line in self.lines(cluster.env())? {
+            let (ProducerRecord { topic, partition, .. }, skipped) = line?;
+            let (index, count) =
+                (partition.unwrap_or(0), layout.topics.get(&topic).map_or(0, |it| it.count()));
+            if skipped.is_none() && !(0..count).contains(&index) {
+                return Err(Error::Refused(format!(
+                    "{topic}-{index} does not exist; create it, or select others with --topic"
+                )));
+            }
+            *counts.entry((topic, skipped)).or_default() += 1;
+        }
+        if let Some(topic) = self
+            .topics
+            .iter()
+            .find(|it| counts.keys().all(|(topic, _)| topic.as_str() != it.as_str()))
+        {
+            return Err(Error::Refused(format!("{} has no record of topic {topic}", self.file)));
+        }
+        let rows = counts.iter().map(|((topic, skipped), count)| {
+            let action = skipped.map_or_else(|| "write".to_owned(), |why| format!("skip: {why}"));
+            vec![Cell::from(&**topic), Cell::Number(*count), Cell::Text(action)]
+        });
+        table(context, &["topic", "records", "action"], rows.collect())?;
+        note(
+            context,
+            "The records follow the newer ones. In a compacted topic they replace the newer values of their keys. \
+             Queries and connectors write their output again by themselves, so select only inputs with --topic.",
+        )?;
+        if !self.execute {
+            return note(context, DRY_RUN);
+        }
+        let written = self.write(cluster).await?;
+        note(context, &format!("wrote {}", counted(written, "record")))
+    }
+
+    async fn write(&self, cluster: &Cluster) -> Result<u64, Error> {
+        let config =
+            ProducerConfig { request_size_max: RECORD_BYTES_MAX, ..ProducerConfig::default() };
+        let (producer, mut lines) =
+            (Producer::new(cluster, config), self.lines(cluster.env())?.peekable());
+        let (mut deliveries, mut written) = (Vec::new(), 0_u64);
+        while let Some(line) = lines.next() {
+            if let (record, None) = line? {
+                deliveries.push((record.topic.clone(), producer.send(record).await?));
+            }
+            if deliveries.len() < IN_FLIGHT_MAX && lines.peek().is_some() {
+                continue;
+            }
+            for (topic, delivery) in std::mem::take(&mut deliveries) {
+                let failed = |error| {
+                    format!(
+                        "cannot write to topic {topic}, after at least {}: {error}",
+                        counted(written, "record")
+                    )
+                };
+                delivery.settled().await.map_err(|error| Error::Refused(failed(error)))?;
+                written += 1;
+            }
+        }
+        Ok(written)
+    }
+
+    fn lines(&self, env: &Env) -> Result<impl Iterator<Item = Result<Line, Error>>, Error> {
+        let file = env.files().open(&self.file, OpenOptions::read());
+        let file =
+            file.map_err(|error| Error::Refused(format!("cannot read {}: {error}", self.file)))?;
+        let lines = (1..).zip(BufReader::new(Sequential { file, position: 0 }).lines());
+        Ok(lines.filter_map(|(number, line)| {
+            let parsed = parse(line)
+                .map_err(|error| Error::Refused(format!("{}, line {number}: {error}", self.file)));
+            let is_selected = |(it, _): &Line| {
+                self.topics.is_empty() || self.topics.iter().any(|topic| topic == it.topic.as_str())
+            };
+            parsed.map(|line| line.filter(is_selected)).transpose()
+        }))
+    }
+}
+
+/// `None` for an empty line.
+fn parse(line: io::Result<String>) -> Result<Option<Line>, Box<dyn std::error::Error>> {
+    let line = line?;
+    let text = line.trim_start_matches('\u{feff}').trim();
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let saved: SavedRecord = serde_json::from_str(text)?;
+    let skipped = saved.skip_reason();
+    Ok(Some((saved.into_record()?, skipped)))
+}
+
+struct Sequential {
+    file: File,
+    position: u64,
+}
+
+impl Read for Sequential {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.file.read_at(buffer, self.position).inspect(|count| self.position += *count as u64)
+    }
+}
