@@ -73,7 +73,9 @@ pub fn log_start(
         if follows_gap { Span { timestamp_ms: i64::MAX, ..span } } else { span }
     });
     let total = remote.size_in(log_start..local_start) + size(local);
-    let ends = breaching(spans, total, limits, now_ms).map(|span| span.end_offset);
+    // An empty segment spans an offset gap, before which groups may stand. It goes with its successor.
+    let expired = breaching(spans, total, limits, now_ms).filter(|span| span.size > 0);
+    let ends = expired.map(|span| span.end_offset);
     ends.filter(|end| *end <= high_watermark).last().unwrap_or(log_start)
 }
 
