@@ -160,7 +160,8 @@ fn a_backup_protects_secrets_and_restores_all_state_that_is_not_local() {
 
         let other = Site::start(&sim, "other", &[("connect.config.storage.topic", "jobs")]).await;
         let mut plan = Plan::new(&other.cluster, &store, &options).await.unwrap();
-        let warnings = plan.execute(&progress).await.unwrap();
+        assert_eq!(plan.execute(&progress).await.unwrap(), [""; 0]);
+        let warnings = Vec::from_iter(plan.warnings.iter().filter(|it| it.contains("as a secret")));
         assert!(
             matches!(&*warnings, [it] if it.contains("no service of this cluster")),
             "{warnings:?}"
