@@ -21,6 +21,7 @@ Site = LocalCluster[nodes.Ottla]
 def site(directory: pathlib.Path, stack: contextlib.ExitStack) -> Site:
     return stack.enter_context(LocalCluster(nodes.Ottla, directory / "site", 1, {
         "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
+        "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
         "remote.log.storage.url": f"file://{directory}/tiered", "remote.log.metadata.topic.num.partitions": 1,
     }))
 
@@ -120,3 +121,22 @@ def test_a_damaged_topic_costs_only_itself(directory: pathlib.Path, site: Site, 
     aside.rename(pack)
     site.ottla("backup", "restore", url, "--execute")
     assert (values(site, "damaged"), values(site, "orders")) == (["a", "b", "c"], ["a", "b", "c", "new"])
+
+
+def test_dead_letters_are_counted_without_the_gap(site: Site, url: str) -> None:
+    site.ottla("queue", "create", "jobs", "--partitions", "1")
+    site.ottla("record", "write", "dlq.jobs", "a", "b", "c")
+    site.ottla("backup", "create", url)
+    site.ottla("topic", "delete", "dlq.jobs")
+    site.ottla("backup", "restore", url, "--topic", "dlq.jobs", "--execute")
+    assert [row["dead_letters"] for row in json.loads(site.ottla("queue", "--format", "json"))] == [3]
+
+
+def test_lag_is_counted_without_the_gap(site: Site, url: str) -> None:
+    create(site, "orders")
+    with contextlib.closing(Consumer({"bootstrap.servers": site.bootstrap, "group.id": "audit"})) as consumer:
+        consumer.commit(offsets=[TopicPartition("orders", 0, 1)], asynchronous=False)
+    site.ottla("backup", "create", url)
+    site.ottla("topic", "delete", "orders")
+    site.ottla("backup", "restore", url, "--execute")
+    assert [row["lag"] for row in json.loads(site.ottla("group", "show", "audit", "--format", "json"))] == [2]

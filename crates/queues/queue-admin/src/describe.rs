@@ -166,7 +166,9 @@ async fn measure(
     add_depth(admin, &mut queue).await;
     if let Some(topic) = settings.dead_letter_topic() {
         let spans = reader::spans(admin, &[Str::copy_from(topic)]).await;
-        queue.dead_letters = queue.note("dead letters", spans).map(|spans| reader::count(&spans));
+        if let Some(spans) = queue.note("dead letters", spans) {
+            queue.dead_letters = Some(reader::count(admin, &spans).await);
+        }
         queue.dead_letter_topic = Some(topic.to_owned());
     }
     (queue.push, queue.settings) = (Push::of(&settings), settings);

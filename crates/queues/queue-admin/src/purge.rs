@@ -53,7 +53,7 @@ impl Purge {
                 return Err(Error::Rejected(format!("queue {other} also uses the topic {topic}")));
             }
             let spans = reader::spans(admin, &[topic]).await?;
-            let records = reader::count(&spans);
+            let records = reader::count(admin, &spans).await;
             let ends = spans.into_iter().map(|(at, span)| (at, span.end)).collect();
             Ok(Purge { queue: queue.clone(), ends, records, deletes_records: true })
         })

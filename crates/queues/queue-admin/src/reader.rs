@@ -40,8 +40,8 @@ pub(crate) async fn spans(
     admin.cluster().retrying(spans).await
 }
 
-pub(crate) fn count(spans: &Partitions<Range<i64>>) -> i64 {
-    spans.values().map(|span| (span.end - span.start).max(0)).sum()
+pub(crate) async fn count(admin: &Admin, spans: &Partitions<Range<i64>>) -> i64 {
+    backup::count_offsets(admin.cluster(), spans).await.values().sum()
 }
 
 /// Deletes the records below these offsets.

@@ -61,7 +61,7 @@ impl Redrive {
             }
             spans.retain(|_, span| !span.is_empty());
             let has_shared_topics = !queue.topics.iter().all(|topic| queue.settings.owns(topic));
-            let records = reader::count(&spans);
+            let records = reader::count(admin, &spans).await;
             Ok(Redrive { queue: queue.clone(), spans, records, has_shared_topics })
         })
     }

@@ -42,7 +42,9 @@ pub use manifest::{FailedTopic, Summary, format_time};
 pub use progress::Progress;
 pub use prune::{Pruned, Retention, prune};
 pub use repository::{Listed, list};
-pub use restore::{Plan, RestoreOptions, TargetState, TopicPlan, gaps, offset_before_end};
+pub use restore::{
+    Plan, RestoreOptions, TargetState, TopicPlan, count_offsets, gaps, offset_before_end,
+};
 pub use schedule::{Schedule, ScheduleOptions};
 pub use secrets::Passphrase;
 pub use selection::Selection;

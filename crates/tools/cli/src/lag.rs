@@ -17,12 +17,13 @@ pub(super) struct GroupPosition {
     pub(super) offset: i64,
     /// The end of the partition, if known.
     pub(super) end: Option<i64>,
+    lag: Option<i64>,
 }
 
 impl GroupPosition {
     /// Returns the number of unread records.
     pub(super) fn lag(&self) -> Option<i64> {
-        self.end.map(|end| (end - self.offset).max(0))
+        self.lag
     }
 }
 
@@ -30,9 +31,19 @@ impl GroupPosition {
 pub(super) async fn positions(admin: &Admin, group: &Str) -> Result<Vec<GroupPosition>, Error> {
     let committed = admin.group_offsets(group, None).await?;
     let ends = offsets(admin, committed.keys().cloned(), END).await?;
+    let unread = committed
+        .iter()
+        .filter_map(|(key, it)| Some((key.clone(), it.offset..*ends.get(key)?)))
+        .collect();
+    let lags = ::backup::count_offsets(admin.cluster(), &unread).await;
     let position = |(partition, committed): ((Str, i32), GroupOffset)| {
         let end = ends.get(&partition).copied();
-        GroupPosition { partition, offset: committed.offset, end }
+        GroupPosition {
+            lag: lags.get(&partition).copied(),
+            partition,
+            offset: committed.offset,
+            end,
+        }
     };
     Ok(committed.into_iter().map(position).collect())
 }

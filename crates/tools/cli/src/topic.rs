@@ -80,14 +80,9 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let ends = offsets(&context.admin, keys(), END).await?;
     let range = |key: (Str, i32)| Some((key.clone(), *begins.get(&key)?..*ends.get(&key)?));
     let ranges: Partitions<_> = keys().filter_map(range).collect();
-    // The offsets that a restore has skipped have no records.
-    let gaps = ::backup::gaps(context.admin.cluster(), &ranges).await.unwrap_or_default();
+    let counts = ::backup::count_offsets(context.admin.cluster(), &ranges).await;
     let rows = topics.iter().map(|topic| {
-        let records = partitions_of(topic).map(|key| {
-            let skipped: i64 =
-                gaps.get(&key).into_iter().flatten().map(|it| it.end - it.start).sum();
-            ranges.get(&key).map(|it| it.end - it.start - skipped)
-        });
+        let records = partitions_of(topic).map(|key| counts.get(&key).copied());
         let replicas = topic.partitions.first().map(|first| first.replica_nodes.len() as i64);
         let name: &str = topic.name.as_ref().map_or("", Str::as_str);
         vec![

@@ -1,8 +1,10 @@
 //! The offsets that a restore skips, because the old cluster may have given them to lost records.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use client_core::{BoxFuture, Cluster, Partitions, check};
+use futures_util::future::{Either, select};
 use wire::Str;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -16,6 +18,8 @@ const RECORDS_PER_MS: i64 = 10_000;
 const SKEW_MS: i64 = 60_000;
 const ROUNDING: i64 = 1_000_000;
 const SMALLEST_GAP: i64 = RECORDS_PER_MS * SKEW_MS;
+/// A listing must not wait for an object store that is down.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An offset that a partition cannot have reached `elapsed_ms` after it ended at `end`.
 pub(super) fn unreached(end: i64, elapsed_ms: i64) -> i64 {
@@ -56,6 +60,27 @@ pub fn gaps<'a>(
             all.insert(partition.clone(), gaps);
         }
         Ok(all)
+    })
+}
+
+/// Counts the offsets of each range, without the gaps if the user may read them.
+pub fn count_offsets<'a>(
+    cluster: &'a Cluster,
+    ranges: &'a Partitions<Range<i64>>,
+) -> BoxFuture<'a, Partitions<i64>> {
+    Box::pin(async move {
+        let gaps = match select(gaps(cluster, ranges), Box::pin(cluster.env().sleep(COUNT_TIMEOUT)))
+            .await
+        {
+            Either::Left((Ok(gaps), _)) => gaps,
+            _ => Partitions::new(),
+        };
+        let skipped =
+            |key| gaps.get(key).into_iter().flatten().map(|it| it.end - it.start).sum::<i64>();
+        ranges
+            .iter()
+            .map(|(key, it)| (key.clone(), (it.end - it.start - skipped(key)).max(0)))
+            .collect()
     })
 }
 

@@ -30,7 +30,7 @@ use object_storage::Store;
 use system_topics::SystemTopic;
 use wire::Str;
 
-pub use self::gap::{gaps, offset_before_end};
+pub use self::gap::{count_offsets, gaps, offset_before_end};
 use self::mark::Mark;
 use self::part::Part;
 use self::source::{Origin, Source};
