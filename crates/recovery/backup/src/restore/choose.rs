@@ -94,9 +94,13 @@ fn passed_over(
         .rfind(|it| wants_newest && is_selective(it));
     let others = rebuilt.chain(selective.map(|it| (it, "has only selected topics")));
     let newer = others.filter(|(it, _)| it.id > chosen.id);
-    newer
-        .map(|(it, why)| format!("backup {} is newer, but {why}; --backup chooses it", it.id))
-        .collect()
+    let newer = newer.map(|(it, why)| format!("backup {} is newer, but {why}", it.id));
+    // The chosen cluster may have been restored from that one.
+    let spans_time = |it: &&Summary| before(all, it, options.at_ms).is_some();
+    let other = all.iter().filter_map(|it| it.summary.as_ref().ok()).find(spans_time);
+    let other = other.filter(|it| it.cluster_id != chosen.cluster_id && !spans_time(&chosen));
+    let other = other.map(|it| format!("backup {} of another cluster covers that time", it.id));
+    newer.chain(other).map(|text| format!("{text}; --backup chooses it")).collect()
 }
 
 /// A backup that only excludes some topics still stands for its cluster.
@@ -139,10 +143,10 @@ fn ranked<'a>(
     candidates.sort_by_cached_key(|it| {
         it.summary.as_ref().map_or([false; 4], |summary| {
             [
-                rebuilds.iter().any(|rebuild| it.is_of(&History::from(*rebuild))),
                 alive.is_some_and(|alive| {
                     alive.cluster_id == summary.cluster_id && alive.history != summary.history
                 }),
+                rebuilds.iter().any(|rebuild| it.is_of(&History::from(*rebuild))),
                 it.is_of(own) == is_whole,
                 is_whole && is_selective(summary),
             ]
