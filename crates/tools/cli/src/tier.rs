@@ -78,7 +78,9 @@ pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Resu
 
 async fn select(admin: &Admin, names: &[String]) -> Result<Vec<Str>, Error> {
     if names.is_empty() {
-        return Ok(tier_admin::tiered_topics(admin.cluster()).await?);
+        let topics = tier_admin::tiered_topics(admin.cluster()).await?;
+        let none = "there is no tiered topic that this user may describe";
+        return if topics.is_empty() { Err(Error::Refused(none.to_owned())) } else { Ok(topics) };
     }
     let all = admin.list_topics().await?;
     let find = |name: &String| {
