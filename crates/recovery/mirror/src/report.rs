@@ -187,8 +187,11 @@ impl LinkReport {
             match (at, state.finding(name, index)) {
                 (Ok(at), Some(_)) if finding.is_stopped && state.follows(name) => {
                     self.topics[at].stopped_partitions.push(index);
-                    let advice =
-                        if is_copying { "; delete the mirror topic to copy it anew" } else { "" };
+                    let advice = if is_copying {
+                        "; save what only the mirror has, then delete it to copy the topic anew"
+                    } else {
+                        ""
+                    };
                     self.problems
                         .push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
                 }

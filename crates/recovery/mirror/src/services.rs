@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Admin, Cluster};
 use serde::{Deserialize, Serialize};
-use system_topics::{CutOrder, SystemTopic};
+use system_topics::{
+    AMQP, AMQP_TRANSIT, CONNECT, CutOrder, Instance, SQL, SQL_PREFIX, SystemTopic,
+};
 use wire::Str;
 use wire::extension::report;
 
@@ -56,6 +58,18 @@ impl Services {
     pub(crate) fn selects(&self, filter: &Matcher, topic: &str) -> Result<bool, Error> {
         let is_plain = system_topics::is_mirrored(topic) && !self.skipped.contains(topic);
         Ok(self.topics.contains_key(topic) || (is_plain && filter.accepts(topic)?))
+    }
+
+    /// Whether a copied service may read with this group. Then no filter leaves the group out.
+    pub(crate) fn needs_group(&self, id: &str) -> bool {
+        let has = |title, tenant| self.instances.contains(&Instance { title, tenant }.to_string());
+        let in_tenant = id.split_once('.').map(|(tenant, rest)| (Some(tenant), rest));
+        [(None, id)].into_iter().chain(in_tenant).any(|(tenant, id)| {
+            let is_queue = id.starts_with("amqp.") || id.starts_with("amqp-") || id == AMQP_TRANSIT;
+            (is_queue && has(AMQP.title, None))
+                || (id.starts_with("connect-") && has(CONNECT.title, tenant))
+                || (id.starts_with(SQL_PREFIX) && has(SQL.title, tenant))
+        })
     }
 
     /// Whether records are deleted as soon as they are processed, so that a mirror need not see them.

@@ -31,7 +31,7 @@ impl Scope {
         // A service moves with the whole link, because its jobs can use any topic.
         let topics = state.topics.keys().filter(|it| !state.services.topics.contains_key(*it));
         let topics = matching(&self.topics, topics, "mirror topic of an application")?;
-        let groups = state.groups.keys().filter(|id| !id.contains(system_topics::SQL_PREFIX));
+        let groups = state.groups.keys().filter(|id| !state.services.needs_group(id));
         Ok(Some(Part {
             topics: topics
                 .into_iter()
@@ -137,7 +137,11 @@ impl SwitchPlan {
         }
         let is_awaited = |id: &&String| {
             let mut read = state.groups.get(*id).into_iter().flat_map(|it| it.offsets.keys());
-            scope.is_whole() || groups.contains(id) || read.any(|topic| topics.contains(topic))
+            if scope.is_whole() {
+                !state.services.needs_group(id)
+            } else {
+                groups.contains(id) || read.any(|topic| topics.contains(topic))
+            }
         };
         let active = listed(report.active_groups.iter().filter(is_awaited));
         warnings.extend(active.map(|it| format!("these groups have members on the source: {it}")));
@@ -160,6 +164,14 @@ impl SwitchPlan {
         let stop =
             "Stop copying, and abort open transactions. What the mirror lacks stays missing.";
         self.steps.push(stop.to_owned());
+        let broken =
+            report.topics.iter().filter(|it| it.is_recreated || !it.stopped_partitions.is_empty());
+        if let Some(broken) = listed(broken.map(|it| &it.name)) {
+            self.warnings.push(format!(
+                "group offsets do not wait for topics that have stopped, so the missing records of \
+                 {broken} are not written again"
+            ));
+        }
         if report.groups > 0 {
             let text = "groups read their last records again, so queries and stream processors can \
                         count those twice, also with exactly-once";

@@ -127,3 +127,25 @@ fn a_source_that_was_rebuilt_empty_removes_no_acl() {
         assert_eq!(b.acls().await, ["shop t"]);
     });
 }
+
+#[test]
+fn a_sinks_group_follows_despite_a_filter_and_after_its_deletion() {
+    run(7, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        for topic in ["t", "connect-configs"] {
+            a.create(topic, 1, &[]).await;
+            a.write(topic, &["a", "b"]).await;
+        }
+        let (sink, mut options) = ("connect-sink", LinkOptions::default());
+        a.commit(sink, "t", 2).await;
+        options.groups.include.push("app-.*".to_owned());
+        let link = b.mirror_with(&a, options).await;
+        until(&world.env, "the offset is copied", async || b.committed(sink).await == Some(2))
+            .await;
+        a.admin().delete_group(&sink.into()).await.unwrap();
+        link.until(|it| it.not_copied.iter().any(|it| it.contains(sink))).await;
+        a.commit(sink, "t", 1).await;
+        link.command(Command::Promote).await;
+        assert_eq!(b.committed(sink).await, Some(1));
+    });
+}

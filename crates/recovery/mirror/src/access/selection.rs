@@ -105,7 +105,7 @@ impl<'a> Selection<'a> {
         let is_of_user = item.principal().is_some_and(|it| principals.contains(&it));
         Ok(match *kind {
             TOPIC if is_single => self.topic_filter.accepts(name)?,
-            GROUP if is_single => self.group_filter.accepts(name)?,
+            GROUP if is_single => self.selects_group(name)?,
             _ if self.options.is_whole() => true,
             // Applications create groups and transactional IDs as they go.
             GROUP => is_of_user && self.options.groups.include.is_empty(),
@@ -114,6 +114,10 @@ impl<'a> Selection<'a> {
             USER => name.starts_with("Role:"),
             _ => false,
         })
+    }
+
+    fn selects_group(&self, id: &str) -> Result<bool, Error> {
+        Ok(self.state.services.needs_group(id) || self.group_filter.accepts(id)?)
     }
 
     fn names(&self, resource_type: i8) -> impl Iterator<Item = &String> {
@@ -152,7 +156,7 @@ impl<'a> Selection<'a> {
         Ok(self.options.services
             && is_related
             && settings.topics().all(is_mirrored)
-            && self.group_filter.accepts(id)?)
+            && self.selects_group(id)?)
     }
 
     /// Whether the item is only about topics or groups that have left the link.

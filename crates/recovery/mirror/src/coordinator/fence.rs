@@ -59,7 +59,13 @@ async fn set_one(source: &Cluster, topic: &Str, link: &str, is_ottla: bool) -> R
         }
         let created =
             access::write(source, &Item::fence(topic), None, Some(&Value::default())).await;
-        return created.during(format!("deny writes to topic {topic} with an ACL"));
+        return match created.during(format!("deny writes to topic {topic} with an ACL")) {
+            // Apache Kafka's message is a dump of the request.
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                Err(Error::Rejected("the link's user needs Alter on that cluster".to_owned()))
+            }
+            created => created,
+        };
     }
     // A topic that is itself a mirror is read-only already.
     if Settings::of_one(source, topic).await?.get(GATE).is_empty() {

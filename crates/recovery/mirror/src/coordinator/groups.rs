@@ -2,11 +2,11 @@
 //!
 //! A group moves backwards here only if it did on the source: its members may have moved here already.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
-use system_topics::{Names, SQL_PREFIX};
+use system_topics::SQL_PREFIX;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
 
@@ -104,22 +104,12 @@ impl Groups {
                 latest.extend((!reading.positions.is_empty()).then_some((id, reading)));
             }
         }
-        let changes = context.store.with(&context.name, |state| {
-            let is_gone = |id: &&String| {
-                notes.problems.is_empty()
-                    && !latest.contains_key(id.as_str())
-                    && !state.group_has_left(id)
-            };
-            let gone =
-                state.groups.keys().filter(is_gone).map(|id| Key::Group(id).remove(&context.name));
-            let new = latest.keys().filter(|id| !state.groups.contains_key(id.as_str()));
-            gone.chain(new.map(|id| Key::Group(id).put(&context.name, &state::Group::default())))
-                .collect()
-        });
+        if notes.problems.is_empty() {
+            notes.not_copied = record(context, &latest).await?;
+        }
         self.moved.retain(|(id, _), _| latest.contains_key(id));
         self.settled.retain(|id, _| latest.contains_key(id));
         (self.latest, self.has_read) = (latest, true);
-        context.store.write(changes).await?;
         Ok(notes)
     }
 
@@ -175,14 +165,35 @@ impl Groups {
     }
 }
 
+/// Records new groups, and lists those that only this cluster still has. Their records stay, so that
+/// a group that was deleted to start again counts as reset.
+async fn record(context: &Context, latest: &Readings) -> Result<Vec<String>, Error> {
+    let Context { name, store, local, .. } = context;
+    let (mut changes, mut gone): (Vec<_>, Vec<String>) = store.with(name, |state| {
+        let new = latest.keys().filter(|id| !state.groups.contains_key(id.as_str()));
+        let new = new.map(|id| Key::Group(id).put(name, &state::Group::default()));
+        let is_gone = |id: &&String| !latest.contains_key(id.as_str()) && !state.group_has_left(id);
+        (new.collect(), state.groups.keys().filter(is_gone).cloned().collect())
+    });
+    if !gone.is_empty() {
+        let ours = offsets::groups(local).await.during("list this cluster's groups")?;
+        let ours: BTreeSet<&str> = ours.iter().map(|it| it.group_id.as_str()).collect();
+        let forgotten = gone.extract_if(.., |id| !ours.contains(id.as_str()));
+        changes.extend(forgotten.map(|id| Key::Group(&id).remove(name)));
+    }
+    store.write(changes).await?;
+    let note = |id| format!("group {id} is gone from the source, or excluded; its offsets stay");
+    Ok(gone.into_iter().map(note).collect())
+}
+
 /// Whether a group is copied, if the link's filter has no say. The offsets of a query are one unit with
 /// its statement and its changelogs.
 fn decided_by_state(state: &LinkState, id: &str) -> Option<bool> {
     if state.group_has_left(id) {
         return Some(false);
     }
-    let (instance, _) = Names::default().instance(id).filter(|_| id.contains(SQL_PREFIX))?;
-    Some(state.services.instances.contains(&instance.to_string()))
+    let is_needed = state.services.needs_group(id);
+    (is_needed || id.contains(SQL_PREFIX)).then_some(is_needed)
 }
 
 impl Reading {

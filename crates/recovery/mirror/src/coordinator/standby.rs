@@ -26,17 +26,11 @@ pub(super) async fn survey(
     remote: &ClusterSnapshot,
     export: &Export,
 ) -> Result<Notes, Error> {
-    let (mut names, mut notes) = (Names::default(), Notes::default());
+    let mut notes = Notes::default();
     let known = context.store.with(&context.name, |state| state.services.clone());
-    let mut history = known.history.clone();
-    if export.is_ok() || !known.topics.is_empty() {
-        for (key, value) in services::reports(source).await? {
-            names.add(&key, &value);
-            if key == *"history" && !value.is_empty() {
-                history = value.to_string();
-            }
-        }
-    }
+    let is_ottla = export.is_ok() || !known.topics.is_empty();
+    let (names, history) = if is_ottla { identify(source).await? } else { Default::default() };
+    let history = history.unwrap_or_else(|| known.history.clone());
     if !known.history.is_empty() && history != known.history {
         check_nothing_is_lost(context, remote)?;
     }
@@ -94,6 +88,18 @@ pub(super) async fn survey(
     Ok(notes)
 }
 
+/// Returns the source's names for system topics, and its history.
+async fn identify(source: &Cluster) -> Result<(Names, Option<String>), Error> {
+    let (mut names, mut history) = (Names::default(), None);
+    for (key, value) in services::reports(source).await? {
+        names.add(&key, &value);
+        if key == *"history" && !value.is_empty() {
+            history = Some(value.to_string());
+        }
+    }
+    Ok((names, history))
+}
+
 /// Groups the topics that are copied with a service, and lists the state that is never copied.
 fn instances<'a>(
     names: &Names,
@@ -145,7 +151,11 @@ async fn admit(
         _ if !options.is_whole() => "the link selects only some topics",
         _ if options.topics.compile()?.excludes(defining)? => "the link excludes that topic",
         _ if take_over(context, defining, topics).await? => return Ok(None),
-        _ => "this cluster has its own",
+        _ => {
+            let own = topics.iter().filter(|(_, row)| !row.name.ends_with('*'));
+            let own = own.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
+            &format!("this cluster has or had its own; to replace them, delete here: {own}")
+        }
     };
     Ok(Some(reason.to_owned()))
 }

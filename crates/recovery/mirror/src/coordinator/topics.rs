@@ -94,7 +94,8 @@ async fn follow(
         || theirs.count() < mirror.partitions
     {
         return Err(Error::Rejected(format!(
-            "topic {name} was re-created on the source; delete the mirror topic to copy it anew"
+            "topic {name} was re-created on the source; the mirror may have the only copy of its \
+             records, so save those, then delete it to copy the new topic"
         )));
     }
     match_partitions(context, name, (ours.count(), theirs.count())).await?;

@@ -202,6 +202,9 @@ impl Reversal {
 fn check_is_not_active(old: &Links, name: &str, link: &Link) -> Result<(), Error> {
     let is_reversed = link.goal == Goal::Reversed;
     Err(Error::Rejected(match old.report(name).map(|it| it.phase) {
+        Ok(phase) if !phase.has_ended() && is_reversed => {
+            format!("the reversal is complete: the old source has a link {name}")
+        }
         Ok(phase) if !phase.has_ended() => format!("the old source has a link {name} already"),
         Ok(_) if is_reversed => {
             "the old source has taken over again; run reverse against that cluster".to_owned()

@@ -8,13 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
+/// Keys and values may be null but not absent, so that a typo makes no tombstone.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SavedRecord {
     topic: String,
     partition: i32,
     offset: i64,
     timestamp: i64,
+    #[serde(deserialize_with = "Option::deserialize")]
     key: Option<String>,
+    #[serde(deserialize_with = "Option::deserialize")]
     value: Option<String>,
     headers: Vec<SavedHeader>,
     /// Older versions did not store it.
@@ -25,6 +28,7 @@ pub struct SavedRecord {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct SavedHeader {
     key: String,
+    #[serde(deserialize_with = "Option::deserialize")]
     value: Option<String>,
 }
 
@@ -105,5 +109,17 @@ impl SavedRecord {
             value: decode(self.value)?,
             headers: self.headers.into_iter().map(header).collect::<Result<_, Error>>()?,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_line_is_not_replayed_and_a_missing_value_is_rejected() {
+        let line = r#"{"topic":"t","partition":0,"offset":1,"timestamp":2,"key":null,"value":"YQ==","headers":[]}"#;
+        assert!(serde_json::from_str::<SavedRecord>(line).unwrap().skip_reason().is_some());
+        assert!(serde_json::from_str::<SavedRecord>(&line.replace("value", "other")).is_err());
     }
 }

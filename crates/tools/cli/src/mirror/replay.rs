@@ -64,7 +64,7 @@ impl Replay {
         table(context, &["topic", "records", "action"], rows.collect())?;
         note(
             context,
-            "The records follow the newer ones. In a compacted topic they replace the newer values of their keys. \
+            "Each run appends the records again. In a compacted topic they replace the newer values of their keys. \
              Queries and connectors write their output again by themselves, so select only inputs with --topic.",
         )?;
         if !self.execute {
