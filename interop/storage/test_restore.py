@@ -140,3 +140,28 @@ def test_lag_is_counted_without_the_gap(site: Site, url: str) -> None:
     site.ottla("topic", "delete", "orders")
     site.ottla("backup", "restore", url, "--execute")
     assert [row["lag"] for row in json.loads(site.ottla("group", "show", "audit", "--format", "json"))] == [2]
+
+
+def test_a_schedule_selects_topics_and_encrypts_the_secret_ones(directory: pathlib.Path, url: str) -> None:
+    settings = {
+        "backup.url": url, "backup.interval.ms": 1000, "backup.passphrase": "sesame", "backup.topics": "shop.*",
+        "backup.exclude.topics": "shop.clicks", "backup.secret.topics": "shop.logins",
+    }
+    topics = ["other", "shop.clicks", "shop.logins", "shop.orders"]
+    passphrase = directory / "passphrase"
+    passphrase.write_text("sesame")
+
+    def in_clear() -> list[str]:
+        stored = b"".join(pack.read_bytes() for pack in directory.glob("backups/data/*"))
+        return [topic for topic in topics if f"of-{topic}".encode() in stored]
+
+    with LocalCluster(nodes.Ottla, directory / "site", 1, settings) as site:
+        for topic in topics:
+            site.ottla("topic", "create", topic)
+            site.ottla("record", "write", topic, f"of-{topic}")
+        written = moment()
+        eventually("a later backup exists", lambda: any(
+            row["time"] > written for row in json.loads(site.ottla("backup", "list", url, "--format", "json"))), True)
+        assert in_clear() == ["shop.orders"]
+        site.ottla("backup", "restore", url, "--topic=shop.logins=copy", "--passphrase-file", passphrase, "--execute")
+        assert values(site, "copy") == ["of-shop.logins"]
