@@ -165,3 +165,9 @@ def test_a_schedule_selects_topics_and_encrypts_the_secret_ones(directory: pathl
         assert in_clear() == ["shop.orders"]
         site.ottla("backup", "restore", url, "--topic=shop.logins=copy", "--passphrase-file", passphrase, "--execute")
         assert values(site, "copy") == ["of-shop.logins"]
+
+
+def test_tier_verify_does_not_pass_without_a_topic_to_check(site: Site) -> None:
+    assert "no tiered topic" in error_of(lambda: site.ottla("tier", "verify"))
+    create(site, "history", "remote.storage.enable=true")
+    site.ottla("tier", "verify")

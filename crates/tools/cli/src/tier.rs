@@ -76,11 +76,27 @@ pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Resu
     }
 }
 
+async fn has_store(admin: &Admin) -> Result<bool, Error> {
+    const BROKER_RESOURCE: i8 = 4;
+    let broker = admin.cluster().snapshot(Some(&[])).await?.broker_ids().pop().unwrap_or_default();
+    let settings =
+        admin.describe_config_synonyms(BROKER_RESOURCE, &broker.to_string().into()).await?;
+    Ok(settings.iter().any(|it| match (it.name.as_str(), it.value.as_deref()) {
+        ("remote.log.storage.system.enable", value) => value == Some("true"),
+        ("remote.log.storage.url", value) => value.is_some_and(|url| !url.is_empty()),
+        _ => false,
+    }))
+}
+
 async fn select(admin: &Admin, names: &[String]) -> Result<Vec<Str>, Error> {
     if names.is_empty() {
         let topics = tier_admin::tiered_topics(admin.cluster()).await?;
-        let none = "there is no tiered topic that this user may describe";
-        return if topics.is_empty() { Err(Error::Refused(none.to_owned())) } else { Ok(topics) };
+        // A user who sees no topic must not be told that all is well.
+        if topics.is_empty() && has_store(admin).await? {
+            let text = "there is no tiered topic that this user may describe";
+            return Err(Error::Refused(text.to_owned()));
+        }
+        return Ok(topics);
     }
     let all = admin.list_topics().await?;
     let find = |name: &String| {

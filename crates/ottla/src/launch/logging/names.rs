@@ -59,6 +59,7 @@ pub(super) const CRATES: &[&str] = &[
     "sql_client",
     "sql_server",
     "sql_shell",
+    "tier_admin",
     "tls",
     "web",
 ];
