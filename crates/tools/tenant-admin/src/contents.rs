@@ -2,13 +2,19 @@
 
 use std::time::Duration;
 
-use client_core::{ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ScramChange};
-use kafka_tools::error::Error;
+use client_core::{
+    AclRule, Admin, ConfigChange, Error as ClientError, QuotaEntry, QuotaOp, ResourcePattern,
+    ScramChange, TenantDescription,
+};
 use system_topics::tenant_of;
 use wire::{ErrorCode, Str};
 
-use crate::Context;
-use crate::user::authorization::{self, Rules};
+use crate::{DELETED, Error, alter, state};
+
+const PREFIXED: i8 = 4;
+const ALLOW: i8 = 3;
+/// The resource types of topics, groups and transactional IDs.
+const TYPES: [i8; 3] = [2, 3, 5];
 
 const GROUP_RESOURCE: i8 = 32;
 /// The source of a value that was set for the group itself.
@@ -17,8 +23,30 @@ const SET_FOR_GROUP: i8 = 8;
 const SESSION_WAIT: Duration = Duration::from_secs(60);
 const GROUP_POLL: Duration = Duration::from_secs(1);
 
+type Rules = Vec<(ResourcePattern, AclRule)>;
+
+/// Deletes a tenant with everything in it, including its topics. Its users are shut out first, so
+/// that nothing new appears. `progress` is told of a long wait.
+///
+/// # Errors
+/// A step has failed. The deletion can be repeated.
+pub async fn delete(
+    admin: &Admin,
+    tenant: TenantDescription,
+    progress: impl FnMut(String),
+) -> Result<(), Error> {
+    let name = &tenant.name;
+    alter(admin, name, state(DELETED)).await?;
+    // An active tenant with topics cannot lose its encryption key, so this is a second request.
+    if !tenant.settings.is_empty() {
+        alter(admin, name, tenant.settings.into_keys().map(|key| (key, None)).collect()).await?;
+    }
+    let groups = Contents::read(admin, name).await?.delete(admin).await?;
+    delete_groups(admin, name, groups, progress).await
+}
+
 /// By stored names.
-pub(super) struct Contents {
+pub(crate) struct Contents {
     topics: Vec<Str>,
     groups: Vec<Str>,
     configured_groups: Vec<Str>,
@@ -26,13 +54,12 @@ pub(super) struct Contents {
     users: Vec<(Str, Vec<i8>)>,
     acls: Rules,
     /// The ACLs that let principals outside the tenant use its names.
-    pub(super) outside_acls: Rules,
+    pub(crate) outside_acls: Rules,
     quotas: Vec<QuotaEntry>,
 }
 
 impl Contents {
-    pub(super) async fn read(context: &Context<'_>, tenant: &str) -> Result<Self, Error> {
-        let admin = &context.admin;
+    pub(crate) async fn read(admin: &Admin, tenant: &str) -> Result<Self, Error> {
         let (prefix, user_prefix) = (format!("{tenant}."), format!("{tenant}/"));
         let is_own = |name: &Str| name.starts_with(&prefix);
         let is_own_user = |name: &str| name.starts_with(&user_prefix);
@@ -41,9 +68,11 @@ impl Contents {
         let configured = admin.list_config_resources(&[GROUP_RESOURCE]).await?;
         let users = admin.describe_scram(None).await?.into_iter();
         let users = users.map(|(user, all)| (user, all.iter().map(|it| it.0).collect()));
-        let mut acls = authorization::all(context).await?;
-        let outside_acls =
-            acls.iter().filter(|it| authorization::opens_tenant(it, tenant)).cloned().collect();
+        let mut acls = match admin.describe_acls(None).await {
+            Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. }) => Vec::new(),
+            described => described?,
+        };
+        let outside_acls = acls.iter().filter(|it| opens_tenant(it, tenant)).cloned().collect();
         acls.retain(|(_, it)| it.principal.split_once(':').is_some_and(|it| is_own_user(it.1)));
         let mut quotas = admin.describe_quotas(&[], false).await?;
         quotas.retain(|quota| {
@@ -61,12 +90,12 @@ impl Contents {
         })
     }
 
-    pub(super) fn has_users(&self) -> bool {
+    pub(crate) fn has_users(&self) -> bool {
         !self.users.is_empty()
     }
 
     /// Names one of them, if there are any.
-    pub(super) fn example(&self) -> Option<String> {
+    pub(crate) fn example(&self) -> Option<String> {
         let all = [
             ("the topic", self.topics.first()),
             ("the group", self.groups.first().or_else(|| self.configured_groups.first())),
@@ -76,8 +105,8 @@ impl Contents {
         all.into_iter().find_map(|(kind, name)| Some(format!("{kind} {}", name?)))
     }
 
-    pub(super) async fn delete(self, context: &mut Context<'_>, tenant: &str) -> Result<(), Error> {
-        let admin = &context.admin;
+    /// Returns the groups, which are left.
+    async fn delete(self, admin: &Admin) -> Result<Vec<Str>, Error> {
         for (user, mechanisms) in self.users {
             for mechanism in mechanisms {
                 match admin.alter_scram(&user, vec![ScramChange::Delete { mechanism }]).await {
@@ -87,7 +116,9 @@ impl Contents {
                 }
             }
         }
-        authorization::remove(context, &self.acls).await?;
+        for (pattern, rule) in &self.acls {
+            admin.delete_acls(pattern, std::slice::from_ref(rule)).await?;
+        }
         for QuotaEntry { entity, values } in self.quotas {
             let ops = values.into_iter().map(|(key, _)| QuotaOp { key, value: None });
             admin.alter_quotas(entity, ops.collect()).await?;
@@ -104,21 +135,23 @@ impl Contents {
         for (_, deleted) in admin.delete_topics(&self.topics).await? {
             deleted?;
         }
-        delete_groups(context, tenant, self.groups).await
+        Ok(self.groups)
     }
 }
 
 /// The members of a deleted tenant's groups cannot leave any more, so their sessions have to expire.
 async fn delete_groups(
-    context: &mut Context<'_>,
+    admin: &Admin,
     tenant: &str,
     mut groups: Vec<Str>,
+    mut progress: impl FnMut(String),
 ) -> Result<(), Error> {
-    let deadline = context.env.now() + SESSION_WAIT;
+    let env = admin.cluster().env();
+    let deadline = env.now() + SESSION_WAIT;
     let mut is_announced = false;
     loop {
         for group in std::mem::take(&mut groups) {
-            match context.admin.delete_group(&group).await {
+            match admin.delete_group(&group).await {
                 Ok(()) | Err(ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. }) => {}
                 Err(ClientError::Refused { code: ErrorCode::NonEmptyGroup, .. }) => {
                     groups.push(group)
@@ -127,18 +160,32 @@ async fn delete_groups(
             }
         }
         let Some(group) = groups.first() else { return Ok(()) };
-        if context.env.now() >= deadline {
-            return Err(Error::Refused(format!(
+        if env.now() >= deadline {
+            return Err(Error::Rejected(format!(
                 "tenant {tenant} is deleted, but its group {group} still has members; repeat the \
                  command when their sessions have expired"
             )));
         }
         if !std::mem::replace(&mut is_announced, true) {
-            context.terminal.complain(format!(
+            progress(format!(
                 "waiting up to {} seconds for the sessions in group {group} to expire",
                 SESSION_WAIT.as_secs()
             ));
         }
-        context.env.sleep(GROUP_POLL).await;
+        env.sleep(GROUP_POLL).await;
     }
+}
+
+/// Whether an ACL gives a principal outside a tenant access to names inside it.
+pub fn opens_tenant((pattern, rule): &(ResourcePattern, AclRule), tenant: &str) -> bool {
+    let prefix = format!("{tenant}.");
+    let holder = rule.principal.split_once(':').and_then(|(_, name)| name.split_once('/'));
+    let covers_prefix = match pattern.pattern_type {
+        PREFIXED => prefix.starts_with(&*pattern.name),
+        _ => pattern.name == "*",
+    };
+    rule.permission == ALLOW
+        && TYPES.contains(&pattern.resource_type)
+        && holder.is_none_or(|(of, _)| of != tenant)
+        && (covers_prefix || pattern.name.starts_with(&prefix))
 }
