@@ -1,18 +1,20 @@
-//! Imported policies, which give arguments to the queues and exchanges that they match.
+//! Policies, which give arguments to the queues and exchanges that they match.
 
 use amqp_codec::Table;
 use java_compat::Regex;
 use wire::Str;
 
+use crate::topology::Queue;
+
 /// The values of `apply-to` that match something.
 pub(crate) const TARGETS: [&str; 5] =
     ["all", "exchanges", "queues", "classic_queues", "quorum_queues"];
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Policy {
     pub vhost: Str,
     pub name: Str,
-    pub pattern: String,
+    pub pattern: Regex,
     pub apply_to: String,
     pub priority: i64,
     /// Its definition, spelled as arguments.
@@ -26,6 +28,12 @@ pub enum Subject {
     Queue { is_quorum: bool },
 }
 
+impl Subject {
+    pub fn of(queue: &Queue) -> Self {
+        Self::Queue { is_quorum: queue.settings.is_quorum }
+    }
+}
+
 impl Policy {
     pub(crate) fn applies_to(&self, subject: Subject, name: &str) -> bool {
         let is_kind = matches!(
@@ -36,6 +44,6 @@ impl Policy {
                 | ("classic_queues", Subject::Queue { is_quorum: false })
                 | ("quorum_queues", Subject::Queue { is_quorum: true })
         );
-        is_kind && Regex::new(&self.pattern).and_then(|regex| regex.find(name)).unwrap_or(false)
+        is_kind && !name.is_empty() && self.pattern.find(name).unwrap_or(false)
     }
 }

@@ -84,7 +84,7 @@ pub(super) async fn delete(
     report(context, execute, &text, json!({"topics": plan.topics, "kept_topics": plan.kept_topics}))
 }
 
-fn report(
+pub(super) fn report(
     context: &mut Context<'_>,
     execute: bool,
     text: &str,

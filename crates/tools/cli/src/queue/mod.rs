@@ -1,5 +1,6 @@
 //! `ottla queue`: its commands, and those that define a queue.
 
+mod amqp;
 mod change;
 mod offline;
 mod options;
@@ -93,6 +94,8 @@ pub enum QueueCommand {
     /// Has the brokers POST a queue's records to a URL.
     #[command(subcommand)]
     Push(push::PushCommand),
+    /// Manages the AMQP server: queues, exchanges, bindings, policies, virtual hosts and connections.
+    Amqp(Box<amqp::Amqp>),
 }
 
 #[derive(Debug, Args)]
@@ -158,6 +161,7 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
             change::purge(context, &name, dead_letters, execute).await
         }
         QueueCommand::Delete { name, execute } => change::delete(context, &name, execute).await,
+        QueueCommand::Amqp(command) => Box::pin(amqp::run(*command, context)).await,
         QueueCommand::Push(command) => push::run(command, context).await,
     }
 }
