@@ -9,6 +9,11 @@ metrics! {
     IN_FLIGHT: Gauge "ottla_queue_in_flight" in "records" ["group", "topic"];
     /// Records in the window that wait for a delay or a back-off.
     DELAYED: Gauge "ottla_queue_delayed" in "records" ["group", "topic"];
+    /// Delayed records in the timer index.
+    TIMERS: Gauge "ottla_queue_timers" in "records" ["group", "topic"];
+    /// Partitions in which records wait because of a limit: `locks`, `window`, `memory`, `timers`,
+    /// `rebuild`.
+    LIMITED: Gauge "ottla_queue_limited_partitions" in "partitions" ["group", "topic", "limit"];
     /// Records that wait to be written to the dead letter topic.
     DEAD_LETTERS_PENDING: Gauge "ottla_queue_dead_letters_pending" in "records" ["group", "topic"];
     /// Age of the oldest unfinished record; 0 without one.
