@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     Broker,
     /// Partitions have no leader.
     Leader,
-    /// Partitions lack copies.
+    /// Partitions lack replicas, or the balancer cannot place them well.
     Replica,
     Disk,
     Connector,
@@ -156,6 +156,7 @@ pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<P
     let mut problems = Vec::new();
     replicas(picture, &mut problems);
     disks(picture, FREE_RATIO_MIN, &mut problems);
+    balancer(picture, &mut problems);
     storage(picture, &mut problems);
     mirrors(picture, &mut problems);
     pushes(picture, &mut problems);
@@ -239,6 +240,22 @@ pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec
                 problems.push(Problem::new(subject, Level::Warning, title, advice, link));
             }
         }
+    }
+}
+
+/// What self-balancing cannot solve: the first problem of each kind.
+pub(crate) fn balancer(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let mut kinds = BTreeSet::new();
+    let all = picture.balancer.iter().flat_map(|status| &status.problems);
+    for it in all.filter(|it| kinds.insert(&it.kind)) {
+        let subject = (Kind::Replica, format!("balancer/{}", it.kind));
+        problems.push(Problem::new(
+            subject,
+            Level::Warning,
+            it.title.clone(),
+            &it.advice,
+            "/brokers",
+        ));
     }
 }
 

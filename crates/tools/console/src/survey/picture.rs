@@ -22,6 +22,8 @@ pub(crate) struct ClusterSnapshot {
     /// Sorted by id.
     pub(crate) groups: Option<Vec<Group>>,
     pub(crate) storage: Arc<Storage>,
+    /// `None` while self-balancing is off.
+    pub(crate) balancer: Option<Arc<reassignment::status::Status>>,
     pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
     /// The push subscriptions, by group.
     pub(crate) pushes: Arc<std::collections::BTreeMap<String, queue_admin::PushStatus>>,
@@ -230,6 +232,7 @@ impl ClusterSnapshot {
             topics,
             groups: Some(Vec::new()),
             storage: Arc::default(),
+            balancer: None,
             mirrors: Arc::default(),
             pushes: Arc::default(),
             slow_part: None,

@@ -11,16 +11,16 @@ const LEAST: u64 = 32;
 
 /// What is seen of the cluster while replicas are copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Health {
+pub struct Health {
     /// How long the slowest broker takes to answer.
-    pub(super) answer: Duration,
+    pub answer: Duration,
     /// Partitions that are not moved and lack replicas in sync.
-    pub(super) behind: usize,
+    pub behind: usize,
 }
 
 /// The throttle: halved while clients suffer, then raised step by step up to what was asked for.
 #[derive(Debug, Clone)]
-pub(super) struct Throttle {
+pub struct Throttle {
     asked: u64,
     rate: u64,
     /// Before the moves.
@@ -29,12 +29,12 @@ pub(super) struct Throttle {
 
 impl Throttle {
     /// `asked` is in bytes per second, `baseline` what is seen before the first move.
-    pub(super) fn new(asked: u64, baseline: Health) -> Self {
+    pub fn new(asked: u64, baseline: Health) -> Self {
         Self { asked, rate: asked, baseline }
     }
 
     /// Tells why clients suffer; `None` if they do not.
-    pub(super) fn overload_reason(&self, health: Health) -> Option<String> {
+    pub fn overload_reason(&self, health: Health) -> Option<String> {
         if health.behind > self.baseline.behind {
             let count = health.behind - self.baseline.behind;
             return Some(format!("the ISR of {count} other partitions shrank"));
@@ -47,7 +47,7 @@ impl Throttle {
     }
 
     /// Adapts the throttle. Returns the new one if it changes.
-    pub(super) fn adapt(&mut self, health: Health) -> Option<u64> {
+    pub fn adapt(&mut self, health: Health) -> Option<u64> {
         let rate = match self.overload_reason(health) {
             Some(_) => (self.rate / 2).max(self.asked / LEAST).max(1),
             None => self.rate.saturating_add(self.rate / 4 + 1).min(self.asked),
@@ -57,11 +57,11 @@ impl Throttle {
 
     /// Returns the limit for brokers that need `inflow` bytes per second for new records. Old
     /// records always get half of the throttle, so every move ends.
-    pub(super) fn limit(&self, inflow: u64) -> u64 {
+    pub fn limit(&self, inflow: u64) -> u64 {
         self.rate.max(inflow.saturating_add(self.rate.div_ceil(2)))
     }
 
-    pub(super) fn asked(&self) -> u64 {
+    pub fn asked(&self) -> u64 {
         self.asked
     }
 }
