@@ -6,11 +6,13 @@ The test of mixed versions builds release 4bb95915, unless the variable OTTLA_PR
 import os
 import pathlib
 import signal
+import ssl
 from typing import Any
 
 import amqp_servers
+import pika
 import pytest
-from amqp_setup import connect
+from amqp_setup import certificate, connect, secure_node
 from confluent_kafka import admin
 from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
 
@@ -24,8 +26,8 @@ LIMIT = "group.share.max.share.sessions"
 class Consumers:
     """One consumer on each of several queues."""
 
-    def __init__(self, server: amqp_servers.Server, count: int) -> None:
-        self.connection = connect(server.amqp_port, heartbeat=0)
+    def __init__(self, server: amqp_servers.Server, count: int, **login: Any) -> None:
+        self.connection = connect(server.amqp_port, heartbeat=0, **login)
         self.channel = self.connection.channel()
         self.channel.confirm_delivery()
         self.queues = [f"q{number}" for number in range(count)]
@@ -79,6 +81,30 @@ def test_an_idle_consumer_loses_its_queue_with_its_permission(tmp_path: pathlib.
         consumers.connection.call_later(TIMEOUT_SECONDS, consumers.channel.stop_consuming)
         with pytest.raises(ChannelClosedByBroker, match="403"):
             consumers.channel.start_consuming()
+
+
+def test_a_waiting_fetch_keeps_its_connection_and_its_locks(tmp_path: pathlib.Path) -> None:
+    with amqp_servers.ottla(tmp_path, settings={"connections.max.idle.ms": 1000}) as (node,):
+        channel = connect(node.amqp_port).channel()
+        channel.queue_declare("held", durable=True, arguments={"x-queue-type": "quorum"})
+        channel.basic_publish("", "held", b"one")
+        deliveries = channel.consume("held", inactivity_timeout=4)
+        first = next(it for it, _, _ in deliveries if it)
+        assert next(deliveries) == (None, None, None)
+        channel.basic_reject(first.delivery_tag)
+        assert next(it for _, it, _ in deliveries if it).headers["x-delivery-count"] == 1
+
+
+def test_idle_consumers_outlive_the_login_of_their_connection(tmp_path: pathlib.Path) -> None:
+    authority, own = certificate(tmp_path)
+    node = secure_node(tmp_path, own)
+    node.settings["connections.max.reauth.ms"] = 4000
+    tls = pika.SSLOptions(ssl.create_default_context(cafile=authority), "127.0.0.1")
+    with amqp_servers.running(node):
+        consumers = Consumers(node, 3, user="node", password="node-secret", ssl_options=tls)
+        consumers.all_get(b"before")
+        consumers.connection.sleep(6)
+        consumers.all_get(b"after")
 
 
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM], ids=lambda it: it.name)

@@ -255,7 +255,8 @@ impl Served {
 
     /// Ends a turn, and records the memory that the connection holds while it waits.
     fn sleep(&mut self, owed: Option<Owed>) -> Poll<End> {
-        let waits = !self.requests.is_empty() || self.muted.is_some() || self.held.is_waiting();
+        let has_requests = !self.requests.is_empty() || !self.unordered.is_empty();
+        let waits = has_requests || self.muted.is_some() || self.held.is_waiting();
         let member = &self.registration.member;
         member.waiting.store(waits, Ordering::Relaxed);
         let memory = self.output.memory() + self.parked;

@@ -39,6 +39,10 @@ impl Unordered {
         self.0.get_or_insert_default().push(Request { waiting, charge, line });
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.as_ref().is_none_or(FuturesUnordered::is_empty)
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         self.0.as_ref().is_some_and(|requests| requests.len() >= REQUESTS_MAX)
     }

@@ -20,6 +20,9 @@ use crate::share::{self as shares, AckResult, PartitionAcks, PendingAcks};
 /// The maximum length of a member ID, in characters: that of a UUID.
 const MEMBER_ID_MAX: usize = 36;
 
+/// About the memory of a small request that waits for a state write.
+const WAITING_BYTES: usize = 4 << 10;
+
 /// A client that has lost its permission can still end its own session.
 pub(crate) fn authorize(
     message: &ShareAcknowledgeRequest,
@@ -74,11 +77,18 @@ pub(crate) async fn handle(
         }));
     }
     let acks = PendingAcks::begin(&request, &key.group_id, &key.member_id, acknowledged, renews);
-    let results = acks.finish().await;
+    let results = finish(&request, acks).await;
     if epoch == FINAL_EPOCH {
         request.broker.close_share_session(&key);
     }
     respond(&request, &key.group_id, results)
+}
+
+/// Waits for the state writes. An unordered request has returned its memory permit, and a stalled
+/// share coordinator would let any number of them wait, so it is charged again.
+pub(super) async fn finish(request: &Request, acks: PendingAcks) -> Vec<AckResult> {
+    let _memory = request.is_multiplexed().then(|| request.connection.charge_more(WAITING_BYTES));
+    acks.finish().await
 }
 
 fn respond(request: &Request, group_id: &Str, results: Vec<AckResult>) -> ShareAcknowledgeResponse {

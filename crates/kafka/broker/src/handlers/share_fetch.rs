@@ -19,7 +19,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records, Uuid};
 
-use super::share_acknowledge::{session_error, session_key};
+use super::share_acknowledge::{finish, session_error, session_key};
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
 use crate::share::{AckResult, FetchAsk, Found, PartitionAcks, PendingAcks};
@@ -86,7 +86,7 @@ async fn answer(mut request: Request, message: ShareFetchRequest) -> ShareFetchR
         PendingAcks::begin(&request, &key.group_id, &key.member_id, acknowledged, renews)
     };
     let found = if ask.partitions.is_empty() { Vec::new() } else { ask.fetch(&mut request).await };
-    let results = acks.finish().await;
+    let results = finish(&request, acks).await;
     let mut response = respond(&request, &key, epoch, found, results);
     response.acquisition_lock_timeout_ms = ask.settings.lock_timeout_ms();
     if is_probed && ask.settings.is_queue {
