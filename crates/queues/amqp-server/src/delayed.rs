@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::Message;
+use amqp_core::topology::Route;
 use client_core::{ConsumedRecord, ErrorCode, Str};
 use env::Task;
 use parking_lot::Mutex;
@@ -29,6 +30,8 @@ const DELAY_MS: &str = "amqp.delay.ms";
 /// A message that waits longer is written again after this time. A topic is deleted from its start,
 /// so one long delay would otherwise keep all later messages on disk.
 const STAY_MS_MAX: i64 = 86_400_000;
+/// The pause before a due message is sent again to the queues that could not store it.
+const RETRY_MS: i64 = 10_000;
 /// How often a node looks for topics that other nodes have created.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -161,10 +164,19 @@ fn release(node: &Arc<Node>, record: ConsumedRecord, ticket: Ticket) {
     message.end_delay();
     let mut route = relay::route(node, vhost, exchange, &message);
     // Publishing to a queue by name needs a permission, for which the publisher was not checked.
-    route.queues.retain(|queue| !route.named.contains(&queue.id));
-    if route.is_empty() {
+    let refused = route.queues.extract_if(.., |queue| route.named.contains(&queue.id)).count();
+    if refused > 0 || route.is_empty() {
         lost(node, Loss::Unroutable, vhost, exchange);
     }
-    let ticket = relay::counting(node, Str::copy_from(vhost), Str::copy_from(exchange), ticket);
-    relay::send(node, &node.service_account(vhost), &route, &message, ticket);
+    let send = |part: &Route, ticket| {
+        let ticket = relay::counting(node, Str::copy_from(vhost), Str::copy_from(exchange), ticket);
+        relay::send(node, &node.service_account(vhost), part, &message, ticket);
+    };
+    let (own, vhost) = (Arc::clone(node), Str::copy_from(vhost));
+    let mut again = entry(exchange, message.clone(), ticket);
+    relay::send_to_each(route, relay::ids(&record, relay::SERVED), send, move |partly| {
+        let Some(served) = partly else { return again.ticket.finish(Outcome::Stored) };
+        again.headers.push(relay::ids_header(relay::SERVED, &served));
+        write(&own, &vhost, RETRY_MS, again);
+    });
 }

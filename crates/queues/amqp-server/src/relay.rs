@@ -8,7 +8,11 @@ use std::time::Duration;
 use amqp_core::arguments::Settings;
 use amqp_core::topology::Route;
 use amqp_core::{Message, Schedule, names};
-use client_core::{AcknowledgeType, ConsumedRecord, NewTopic, ShareEvent, ShareStream, Str};
+use client_core::{
+    AcknowledgeType, ConsumedRecord, Header, NewTopic, ShareEvent, ShareStream, Str,
+};
+use parking_lot::Mutex;
+use wire::Uuid;
 
 use crate::account::Account;
 use crate::error::{OrException, Result};
@@ -19,6 +23,8 @@ use crate::ticket::{Outcome, Ticket};
 use crate::topics;
 
 pub(crate) const IN_FLIGHT_MAX: usize = 500;
+/// The header for the result of [`send_to_each`].
+pub(crate) const SERVED: &str = "amqp.served";
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Passes a record on. The record is delivered again if its ticket fails.
@@ -72,7 +78,15 @@ async fn read_stream(node: &Arc<Node>, topic: &Str, forward: Forward) -> Result<
     }
 }
 
-pub(crate) fn bytes<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a [u8]> {
+pub(crate) fn ids_header(name: &'static str, ids: &[Uuid]) -> Header {
+    Header { key: name.into(), value: Some(ids.iter().flat_map(|id| id.0).collect()) }
+}
+
+pub(crate) fn ids(record: &ConsumedRecord, name: &str) -> Vec<Uuid> {
+    bytes(record, name).unwrap_or_default().as_chunks().0.iter().copied().map(Uuid).collect()
+}
+
+fn bytes<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a [u8]> {
     record.headers.iter().rfind(|header| header.key == name)?.value.as_deref()
 }
 
@@ -108,12 +122,43 @@ pub(crate) fn send(
     node.send(account, route, (message, schedule), ticket);
 }
 
-/// Returns a ticket that also counts the message as dropped if a full queue rejects it.
+/// Calls `send` for each queue of the route that is not among `served`, and once for all other
+/// destinations, which have the zero ID. If not all store the message, `finish` gets those that
+/// have it by now, so that a later attempt does not repeat it there.
+pub(crate) fn send_to_each(
+    mut route: Route,
+    served: Vec<Uuid>,
+    send: impl Fn(&Route, Ticket),
+    finish: impl FnOnce(Option<Vec<Uuid>>) + Send + Sync + 'static,
+) {
+    let queues = std::mem::take(&mut route.queues).into_iter();
+    let mut parts: Vec<_> =
+        queues.map(|it| (it.id, Route { queues: vec![it], ..Route::default() })).collect();
+    parts.extend((!route.is_empty()).then_some((Uuid::ZERO, route)));
+    parts.retain(|(id, _)| !served.contains(id));
+    let served = Arc::new(Mutex::new(served));
+    let all = Arc::clone(&served);
+    let whole = Ticket::new(move |outcome| {
+        finish((outcome != Outcome::Stored).then(|| all.lock().clone()))
+    });
+    for (id, part) in parts {
+        let (served, whole) = (Arc::clone(&served), whole.clone());
+        let ticket = Ticket::new(move |outcome| {
+            served.lock().extend((outcome == Outcome::Stored).then_some(id));
+            whole.finish(outcome);
+        });
+        send(&part, ticket);
+    }
+    whole.finish(Outcome::Stored);
+}
+
+/// Returns a ticket that counts the message as dropped, and so as finished, if a full queue rejects it.
 pub(crate) fn counting(node: &Arc<Node>, vhost: Str, exchange: Str, ticket: Ticket) -> Ticket {
     let node = Arc::clone(node);
     Ticket::new(move |outcome| {
         if outcome == Outcome::Refused {
             lost(&node, Loss::TargetFull, &vhost, &exchange);
+            return ticket.finish(Outcome::Stored);
         }
         ticket.finish(outcome);
     })

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use amqp_core::Message;
 use amqp_core::dead_letter::Reason;
 use amqp_core::topology::Route;
-use client_core::{ConsumedRecord, Header};
-use parking_lot::Mutex;
+use client_core::ConsumedRecord;
 use wire::Uuid;
 
 use super::DeadLetter;
@@ -17,8 +16,8 @@ use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 use crate::{delayed, relay};
 
-/// The ID of the source queue, followed by [`Progress::served`].
-const QUEUES: &str = "amqp.dead.queues";
+/// The ID of the source queue.
+const QUEUE: &str = "amqp.dead.queue";
 const REASON: &str = "amqp.dead.reason";
 /// The pause doubles between these. The longest is RabbitMQ's.
 const PAUSE_MS_MIN: i64 = 1_000;
@@ -26,7 +25,7 @@ const PAUSE_MS_MAX: i64 = 180_000;
 
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The queues that have the dead letter. The zero ID stands for all other destinations.
+    /// The destinations that have the dead letter.
     served: Vec<Uuid>,
     /// The pause before this attempt.
     pause_ms: i64,
@@ -39,38 +38,17 @@ impl Progress {
 }
 
 /// Sends `message` to the destinations that do not have it yet.
-pub(super) fn attempt(
-    node: &Arc<Node>,
-    mut letter: DeadLetter,
-    mut route: Route,
-    message: &Message,
-) {
-    let queues = std::mem::take(&mut route.queues).into_iter();
-    let mut parts: Vec<_> =
-        queues.map(|it| (it.id, Route { queues: vec![it], ..Route::default() })).collect();
-    parts.extend((!route.is_empty()).then_some((Uuid::ZERO, route)));
-    if parts.is_empty() && letter.progress.served.is_empty() {
+pub(super) fn attempt(node: &Arc<Node>, mut letter: DeadLetter, route: Route, message: &Message) {
+    let (own, served) = (Arc::clone(node), letter.progress.served.clone());
+    if route.is_empty() && served.is_empty() {
         return postpone(node, letter);
     }
-    parts.retain(|(id, _)| !letter.progress.served.contains(id));
-    let served = Arc::new(Mutex::new(Vec::new()));
-    let (own, all_served) = (Arc::clone(node), Arc::clone(&served));
-    let whole = Ticket::new(move |outcome| {
-        if outcome == Outcome::Stored {
-            return letter.ticket.finish(outcome);
-        }
-        letter.progress.served.append(&mut all_served.lock());
+    let send = |part: &Route, ticket| relay::send(node, &node.system, part, message, ticket);
+    relay::send_to_each(route, served, send, move |partly| {
+        let Some(served) = partly else { return letter.ticket.finish(Outcome::Stored) };
+        letter.progress.served = served;
         postpone(&own, letter);
     });
-    for (id, part) in parts {
-        let (served, whole) = (Arc::clone(&served), whole.clone());
-        let ticket = Ticket::new(move |outcome| {
-            served.lock().extend((outcome == Outcome::Stored).then_some(id));
-            whole.finish(outcome);
-        });
-        relay::send(node, &node.system, &part, message, ticket);
-    }
-    whole.finish(Outcome::Stored);
 }
 
 fn postpone(node: &Arc<Node>, DeadLetter { queue, message, reason, progress, ticket }: DeadLetter) {
@@ -79,9 +57,9 @@ fn postpone(node: &Arc<Node>, DeadLetter { queue, message, reason, progress, tic
         let label = queue.label("queue");
         tracing::warn!("dead letters of {label} wait: their target is missing, full or in a cycle");
     }
-    let ids: Vec<u8> = [queue.id].iter().chain(&progress.served).flat_map(|id| id.0).collect();
     let headers = vec![
-        Header { key: QUEUES.into(), value: Some(ids.into()) },
+        relay::ids_header(QUEUE, &[queue.id]),
+        relay::ids_header(relay::SERVED, &progress.served),
         Entry::header(REASON, reason.name()),
     ];
     let pause_ms = progress.pause_ms.saturating_mul(2).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -97,15 +75,16 @@ pub(crate) fn resume(
     (message, pause_ms): (Message, i64),
     ticket: Ticket,
 ) {
-    let (ids, _) = relay::bytes(record, QUEUES).unwrap_or_default().as_chunks();
-    let mut ids = ids.iter().copied().map(Uuid);
-    let queue = ids.next().and_then(|id| node.catalog.read().queue_by_id(id).cloned());
+    let queue =
+        relay::ids(record, QUEUE).pop().and_then(|id| node.catalog.read().queue_by_id(id).cloned());
     let Some(queue) = queue.filter(|queue| queue.vhost == *vhost) else {
         node.statistics.dropped(Loss::QueueDeleted, 1);
         return ticket.finish(Outcome::Stored);
     };
     let reason = Reason::ALL.into_iter().find(|it| Some(it.name()) == relay::text(record, REASON));
-    let (reason, progress) =
-        (reason.unwrap_or(Reason::Rejected), Progress { served: ids.collect(), pause_ms });
+    let (reason, progress) = (
+        reason.unwrap_or(Reason::Rejected),
+        Progress { served: relay::ids(record, relay::SERVED), pause_ms },
+    );
     DeadLetter { queue, message, reason, progress, ticket }.send(node);
 }

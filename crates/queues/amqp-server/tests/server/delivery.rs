@@ -74,6 +74,28 @@ fn no_rule_of_a_queue_applies_before_a_message_is_due() {
 }
 
 #[test]
+fn a_queue_that_cannot_store_a_due_message_gets_it_later_and_the_others_once() {
+    on_one_node(async |world| {
+        let (mut peer, admin, body) =
+            (world.connect(1).await, Admin::new(&world.kafka), "x".repeat(2_000));
+        peer.queue("q").await;
+        peer.queue("other").await;
+        bind_delayed(&mut peer).await;
+        peer.bind("other", "later", "").await.unwrap();
+        publish_delayed(&mut peer, 1_000, &body).await;
+        for (limit, expected) in [("1000", 0), ("9000", 1)] {
+            let change = vec![("max.message.bytes".into(), ConfigChange::Set(limit.into()))];
+            admin.alter_configs(TOPIC_RESOURCE, &"amqp.q".into(), change).await.unwrap();
+            world.env.sleep(seconds(12)).await;
+            assert_eq!(
+                [peer.counts("q").await, peer.counts("other").await],
+                [Ok((expected, 0)), Ok((1, 0))]
+            );
+        }
+    });
+}
+
+#[test]
 fn a_dead_letter_at_least_once_waits_for_missing_and_full_targets() {
     on_one_node(async |world| {
         let mut peer = world.connect(1).await;
@@ -109,6 +131,7 @@ fn every_drop_is_counted_with_its_reason() {
         reject_one(world, &mut peer, "q", "unroutable").await;
         peer.declare("small", false, holds_one().into()).await.unwrap();
         peer.publish("small", &["deleted"]).await;
+        assert_eq!(peer.counts("small").await, Ok((1, 0)));
         for queue in ["small", "q"] {
             peer.bind(queue, "amq.fanout", "").await.unwrap();
         }
