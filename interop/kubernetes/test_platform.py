@@ -1,16 +1,19 @@
 """KafkaQueue, KafkaTenant and KafkaMirrorLink, from the examples of their guide."""
 
 import base64
+import contextlib
 import json
 import os
 import re
 import tempfile
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import yaml
-from applications import OTTLA, SECURE, client_of, expect_write, read, secret, user, warnings
+from applications import OTTLA, SECURE, client_of, expect_write, read, secret, user, warnings, write
 from confluent_kafka.admin import AdminClient
-from kube_api import Object
+from kube_api import GATEWAY, Object, spawn
 from namespace import CLUSTER, Bed, Namespace, delete_crds, kafka, pool, resource
 
 from harness.nodes import ROOT
@@ -96,16 +99,43 @@ def queues(space: Namespace, cluster: Cluster) -> None:
     expect("orders" in cluster.topics(), "a queue has deleted the topic of a KafkaTopic")
 
 
-def push(space: Namespace, cluster: Cluster) -> None:
-    """The cluster allows no URL, so nothing is sent."""
-    space.apply(example("hooks"))
+@contextlib.contextmanager
+def receiver() -> Iterator[tuple[str, list[str]]]:
+    """Yields a URL, and the `Authorization` headers of the signed requests to it."""
+    seen: list[str] = []
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            seen.append(self.headers["Authorization"] if "webhook-signature" in self.headers else "unsigned")
+            self.send_response(204)
+            self.end_headers()
+
+    with ThreadingHTTPServer((GATEWAY, 0), Handler) as server:
+        spawn(server.serve_forever)
+        try:
+            yield f"http://{GATEWAY}:{server.server_port}/events", seen
+        finally:
+            server.shutdown()
+
+
+def push(space: Namespace, cluster: Cluster, url: str, seen: list[str]) -> None:
+    hooks, key = example("hooks"), base64.b64encode(os.urandom(32)).decode()
+    hooks["spec"]["config"]["push.url"] = url
+    hooks["spec"]["configFrom"]["push.authorization"] = {"name": "token", "key": "it"}
+    space.apply(hooks, secret("token", {"it": "Bearer one"}))
     space.wait(QUEUES, "hooks", "NotReady", "Secret hooks does not exist")
     space.apply(secret("hooks", {"signing-secret": "hunter2"}))
     space.wait(QUEUES, "hooks", "NotReady", "push.secret is invalid")
-    key = base64.b64encode(os.urandom(32)).decode()
     space.apply(secret("hooks", {"signing-secret": f"whsec_{key}\n"}))
-    space.wait(QUEUES, "hooks")
-    expect({"push.secret", "push.topic", "push.principal"} <= set(cluster.settings("hooks")), "it does not push")
+    space.wait(QUEUES, "hooks", "NotReady", "not an allowed push target")
+    expect("hooks" in cluster.topics(), "a rejected target has deleted the queue's topic")
+    expect_write(cluster.client, "hooks", "ok")
+    cluster.change("kafkas", CLUSTER, {"kafka": {"config": {"push.allowed.urls": url}}})
+    until("the record is pushed", lambda: "Bearer one" in seen, 90)
+    space.apply(secret("token", {"it": "Bearer two"}))
+    until("the new token is sent", lambda: write(cluster.client, "hooks") == "ok" and "Bearer two" in seen)
+    cluster.change("kafkas", CLUSTER, {"kafka": {"config": {"push.allowed.urls": f"{url}/other"}}})
     until("the status says why nothing is pushed", lambda: "blocked" in warnings(space.get(QUEUES, "hooks")), 90)
     told = space.kubectl("get", "kafkaqueues,events", "-o", "json") + space.operator_log()
     expect(key not in told and "hunter2" not in told, "a secret was disclosed")
@@ -145,8 +175,10 @@ def tenants(space: Namespace, cluster: Cluster) -> None:
 def test_queues_and_tenants(bed: Bed, binary: Path) -> None:
     with bed.namespace("platform") as space:
         cluster = Cluster(space, binary)
-        for steps in (queues, tenants, push):
-            steps(space, cluster)
+        queues(space, cluster)
+        tenants(space, cluster)
+        with receiver() as (url, seen):
+            push(space, cluster, url, seen)
 
 
 def start_standby(space: Namespace, source: Cluster, standby: Cluster) -> None:

@@ -8,8 +8,8 @@ mod spec;
 
 use serde_json::json;
 
-use self::calls::{Create, Delete, Describe, QueueRef, Update};
-use self::spec::{PUSH_URL, Spec};
+use self::calls::{Create, Delete, Describe, QueueRef, Settings, Update};
+use self::spec::{PUSH_URL, Spec, is_of_push};
 use crate::cluster::Cluster;
 use crate::json::{items, text};
 use crate::kinds::KindInfo;
@@ -96,18 +96,14 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
     match pass.call(&Describe { queue: queue.clone() })? {
         None if !standby.is_free() => return Ok(()),
         None => {
-            let Spec { topic, from_beginning, partitions, dead_letters, .. } = spec;
-            let has_dead_letters = dead_letters.is_some();
-            pass.call(&Create {
-                queue,
-                topic,
-                from_beginning,
-                partitions,
-                has_dead_letters,
-                settings,
-            })?;
-            // Only a description has the warnings.
-            outage::poll(pass);
+            // A rejected target would make each attempt create and delete the topics.
+            let (changes, settings): (Settings, _) =
+                settings.into_iter().partition(|(key, _)| is_of_push(key));
+            create(pass, queue.clone(), spec, settings)?;
+            declared::bind(pass, cluster, &[(OWNED_TOPICS, json!(own))]);
+            if !changes.is_empty() {
+                pass.call(&Update { queue, changes })?;
+            }
         }
         Some(found) => {
             if found.topics.iter().any(|it| it != topic) {
@@ -134,6 +130,14 @@ fn apply(pass: &Pass<'_>, cluster: Cluster<'_>) -> Step {
     }
     declared::bind(pass, cluster, &[(OWNED_TOPICS, own.into()), (SECRETS_HASH, hash)]);
     Ok(())
+}
+
+fn create(pass: &Pass<'_>, queue: QueueRef, spec: Spec, settings: Settings) -> Step {
+    // Only a description has the warnings.
+    outage::poll(pass);
+    let Spec { topic, from_beginning, partitions, dead_letters, .. } = spec;
+    let has_dead_letters = dead_letters.is_some();
+    pass.call(&Create { queue, topic, from_beginning, partitions, has_dead_letters, settings })
 }
 
 /// Checks that one of the queue's own topics exists, and gives it its partitions.

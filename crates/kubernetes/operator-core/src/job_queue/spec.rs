@@ -31,7 +31,7 @@ fn follows_url(name: &str) -> bool {
     name == "push.topic" || name.starts_with("push.principal")
 }
 
-fn is_of_push(name: &str) -> bool {
+pub(super) fn is_of_push(name: &str) -> bool {
     name.starts_with("push.") || name == "ottla.owner"
 }
 
