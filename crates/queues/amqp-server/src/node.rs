@@ -77,7 +77,7 @@ impl Node {
             catalog: Catalog::new(system),
             statistics: Statistics::default(),
             budget: Budget::new(config.temporary_bytes_max),
-            unacked_budget: Budget::new(UNACKED_BYTES_MAX),
+            unacked_budget: Budget::new(env.memory_budget(UNACKED_BYTES_MAX)),
             bridges: Bridges::default(),
             certificates: Certificates::default(),
             delayed: Delayed::default(),

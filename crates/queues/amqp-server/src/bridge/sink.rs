@@ -22,14 +22,21 @@ pub(super) struct Entry {
 
 pub(super) async fn run(worker: &Worker, mut entries: mpsc::UnboundedReceiver<Entry>) {
     let (mut batch, mut kept) = (Vec::new(), None);
+    let mut recreated = worker.topic_id.subscribe();
     while entries.recv_many(&mut batch, ENTRIES_MAX).await > 0 {
         let split = |Entry { message, via, ticket }| (record(worker, message, via), ticket);
         let (records, mut tickets): (Vec<_>, VecDeque<_>) = batch.drain(..).map(split).unzip();
-        let producer = kept.take().unwrap_or_else(|| producer(worker));
-        let rest = tokio::select! {
-            biased;
-            () = worker.until_blocked(true) => Outcome::Refused,
-            last_failure = write(worker, &producer, records, &mut tickets) => last_failure,
+        let (rest, producer) = loop {
+            let producer = kept.take().unwrap_or_else(|| producer(worker));
+            let unfinished = &records[records.len() - tickets.len()..];
+            let rest = tokio::select! {
+                biased;
+                () = worker.until_blocked(true) => Outcome::Refused,
+                // The producer may have chosen partitions that the new topic lacks.
+                _ = recreated.changed() => continue,
+                last_failure = write(worker, &producer, unfinished, &mut tickets) => last_failure,
+            };
+            break (rest, producer);
         };
         tickets.into_iter().for_each(|ticket| ticket.finish(rest.clone()));
         // Some errors, such as a denial, are final for a producer.
@@ -66,12 +73,12 @@ fn record(worker: &Worker, message: Message, via: Option<Header>) -> ProducerRec
 async fn write(
     worker: &Worker,
     producer: &Producer,
-    records: Vec<ProducerRecord>,
+    records: &[ProducerRecord],
     tickets: &mut VecDeque<Ticket>,
 ) -> Outcome {
     let (mut sent, mut last_failure) = (Vec::with_capacity(records.len()), Outcome::Stored);
     for record in records {
-        sent.push(producer.send(record).await);
+        sent.push(producer.send(record.clone()).await);
         // Each of the others would wait just as long for the same error.
         if matches!(sent.last(), Some(Err(it)) if !matches!(it, Error::RecordTooLarge { .. })) {
             break;

@@ -8,6 +8,7 @@ use amqp_core::{Code, names};
 use authentication::Owner;
 use client_core::{ErrorCode, Str};
 use tokio::sync::{mpsc, watch};
+use wire::Uuid;
 
 use super::{sink, source};
 use crate::account::{Account, Operation};
@@ -39,6 +40,8 @@ pub(super) struct Worker {
     pub(super) bridge: Arc<Bridge>,
     pub(super) account: Arc<Account>,
     pub(super) health: watch::Sender<Health>,
+    /// Its receivers are notified when the topic has been deleted and created again.
+    pub(super) topic_id: watch::Sender<Option<Uuid>>,
 }
 
 pub(super) async fn has_owner(node: &Node, bridge: &Bridge) -> Result<bool> {
@@ -58,6 +61,7 @@ impl Worker {
             node: Arc::clone(node),
             bridge: Arc::clone(bridge),
             health: watch::Sender::new(Health::Running),
+            topic_id: watch::Sender::new(None),
         }
     }
 
@@ -90,6 +94,8 @@ impl Worker {
         let found = found.filter(|it| it.error_code != ErrorCode::UnknownTopicOrPartition.code());
         let found = found.ok_or_else(|| Code::NotFound.because(format!("no topic '{topic}'")))?;
         client_core::check(found.error_code, None).or_exception()?;
+        let id = found.topic_id;
+        self.topic_id.send_if_modified(|known| known.replace(id).is_some_and(|old| old != id));
         Ok(found.partitions.iter().map(|it| it.partition_index).collect())
     }
 
