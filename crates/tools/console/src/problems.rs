@@ -350,7 +350,8 @@ pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 
 /// Whether a group's lag is a problem.
 pub(crate) fn is_lagging(group: &Group) -> bool {
-    group.lag() >= LAG_MIN && (!group.has_members() || group.is_falling_behind())
+    let is_not_due = group.id.ends_with(system_topics::AMQP_DELAYED);
+    group.lag() >= LAG_MIN && !is_not_due && (group.is_unattended() || group.is_falling_behind())
 }
 
 fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<Problem>) {
@@ -364,7 +365,12 @@ fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<
         let about = if group.uncommitted() > 0 { "~" } else { "" };
         let (id, lag) = (&group.id, format!("{about}{}", grouped(group.lag())));
         let link = groups::link(id);
-        let (title, advice) = if group.has_members() {
+        let (title, advice) = if group.is_of_amqp() {
+            (
+                format!("AMQP queue {id} is growing ({lag} messages)"),
+                "Start more consumers, or speed up processing.",
+            )
+        } else if group.has_members() {
             let advice = "Records are produced faster than the group consumes them. Add members, up to one \
                  per partition, or speed up processing.";
             (format!("Consumer group {id} is falling behind (lag {lag})"), advice)

@@ -191,6 +191,15 @@ impl Group {
     pub(crate) fn has_members(&self) -> bool {
         !matches!(self.state.as_str(), "Empty" | "Dead")
     }
+
+    /// Whether it is known that nothing consumes. The AMQP server does so without joining the group.
+    pub(crate) fn is_unattended(&self) -> bool {
+        !self.has_members() && !self.is_of_amqp()
+    }
+
+    pub(crate) fn is_of_amqp(&self) -> bool {
+        self.kind == "share" && system_topics::jobs::is_of_amqp(&self.id)
+    }
 }
 
 #[cfg(test)]
