@@ -15,8 +15,7 @@ from harness.crash import PARTITIONS, QUIET, TOPIC, Sender
 from harness.local_cluster import ottla, retry, start
 from harness.nodes import NO_HTTP, Ottla
 
-#: The nodes share the test machine's disk, however full it is.
-SETTINGS = ["balancer.interval.ms=300", "balancer.heal.broker.failure.threshold.ms=5000", "balancer.disk.max.load=1"]
+SETTINGS = ["balancer.interval.ms=300", "balancer.heal.broker.failure.threshold.ms=5000"]
 
 
 class Secure(Ottla):

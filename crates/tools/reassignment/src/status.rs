@@ -6,6 +6,8 @@ use client_core::Admin;
 use serde::{Deserialize, Serialize};
 use wire::extension::report::BALANCER;
 
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Status {
@@ -87,13 +89,17 @@ impl Status {
         entries
     }
 
-    /// Asks these brokers, which are up. `None` if none of them has the balancer enabled and lets the
-    /// client describe its configs.
+    /// `brokers` are those that are up. `None` if the balancer is off, or the client may not describe
+    /// the cluster's configs.
     pub async fn of(admin: &Admin, mut brokers: Vec<i32>) -> Option<Self> {
-        // The lowest ID runs the balancer. The others only say that it should.
+        // The lowest ID runs the balancer. If it is silent, the next one says that it should.
         brokers.sort_unstable();
-        for broker in brokers {
-            let entries = admin.report(broker, BALANCER).await.unwrap_or_default();
+        for broker in brokers.into_iter().take(2) {
+            let entries = tokio::select! {
+                biased;
+                entries = admin.report(broker, BALANCER) => entries.unwrap_or_default(),
+                () = admin.cluster().env().sleep(TIMEOUT) => continue,
+            };
             let Some(((_, first), rows)) = entries.split_first() else { continue };
             let mut status: Self = serde_json::from_str(first).ok()?;
             for (name, value) in rows {

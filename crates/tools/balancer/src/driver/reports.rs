@@ -41,7 +41,7 @@ impl Reports {
 async fn ask(admin: &Admin, id: i32) -> Option<(Report, Histogram)> {
     let log = |error: &client_core::Error| tracing::debug!("no report from broker {id}: {error}");
     let entries = admin.report(id, LOAD).await.inspect_err(log).ok()?;
-    let dirs = admin.describe_log_dirs(id, Some(Vec::new())).await.inspect_err(log).ok()?;
+    let dirs = admin.describe_log_dirs(id, None).await.inspect_err(log).ok()?;
     let (mut report, mut histogram) = (space(&dirs), Histogram::new());
     for bucket in entries.iter().find(|(name, _)| **name == *"produce")?.1.split_whitespace() {
         let (micros, count) = bucket.split_once(':')?;
@@ -60,25 +60,32 @@ fn replica(row: &str) -> Option<(Key, Counters)> {
     Some((key, Counters { size: number()?, bytes_in: number()?, bytes_out: number()? }))
 }
 
+/// Counts only replicas and free space. A file system's size also has reserved blocks and other
+/// files, which no move can free.
 fn space(dirs: &LogDirs) -> Report {
-    let (mut report, mut counted) = (Report::default(), Vec::new());
-    for dir in
-        dirs.iter().filter(|it| it.total_bytes > 0 && it.usable_bytes >= 0 && !it.is_cordoned)
-    {
-        let total = dir.total_bytes as u64;
-        let disk = Disk { total, used: total.saturating_sub(dir.usable_bytes as u64) };
+    const SAME_BYTES: u64 = 1 << 20;
+    // The size, the free bytes and the replicas' bytes of each file system.
+    let mut systems: Vec<(i64, u64, u64)> = Vec::new();
+    for dir in dirs.iter().filter(|it| !it.is_cordoned) {
+        let Ok(free) = u64::try_from(dir.usable_bytes) else { continue };
+        let replicas = dir.topics.iter().flat_map(|topic| &topic.partitions);
+        let used: u64 = replicas.map(|it| it.partition_size.max(0) as u64).sum();
         // Directories with the same figures are taken to share a file system.
-        if !counted.contains(&disk) {
-            counted.push(disk);
-            let sum = report.disk.get_or_insert(Disk { total: 0, used: 0 });
-            *sum = Disk {
-                total: sum.total.saturating_add(total),
-                used: sum.used.saturating_add(disk.used),
-            };
-            report.fullest = report.fullest.max(disk.used as f64 / total as f64);
+        match systems
+            .iter_mut()
+            .find(|it| it.0 == dir.total_bytes && it.1.abs_diff(free) < SAME_BYTES)
+        {
+            Some(shared) => shared.2 += used,
+            None => systems.push((dir.total_bytes, free, used)),
         }
     }
-    report
+    let disks = systems.iter().map(|&(_, free, used)| Disk { total: (used + free).max(1), used });
+    Report {
+        fullest: disks.clone().map(|it| it.used as f64 / it.total as f64).fold(0.0, f64::max),
+        disk: disks
+            .reduce(|a, b| Disk { total: a.total.saturating_add(b.total), used: a.used + b.used }),
+        ..Report::default()
+    }
 }
 
 fn p99(before: &Histogram, after: &Histogram) -> Duration {
@@ -95,7 +102,27 @@ fn p99(before: &Histogram, after: &Histogram) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use wire::messages::describe_log_dirs_response as response;
+
     use super::*;
+
+    #[test]
+    fn reserved_blocks_do_not_count_and_a_shared_file_system_counts_once() {
+        let dir = |total_bytes, usable_bytes, partition_size| {
+            let partitions =
+                vec![response::DescribeLogDirsPartition { partition_size, ..Default::default() }];
+            let topics = vec![response::DescribeLogDirsTopic { partitions, ..Default::default() }];
+            response::DescribeLogDirsResult {
+                total_bytes,
+                usable_bytes,
+                topics,
+                ..Default::default()
+            }
+        };
+        let report =
+            space(&vec![dir(900, 30, 10), dir(900, 30, 20), dir(50, 39, 1), dir(-1, -1, 0)]);
+        assert_eq!((report.disk, report.fullest), (Some(Disk { total: 100, used: 31 }), 0.5));
+    }
 
     #[test]
     fn latency_is_that_of_the_requests_since_the_last_report() {

@@ -29,6 +29,11 @@ const SETTLE_ROUNDS: i64 = 20;
 /// A pause of this many rounds is a problem.
 const PAUSE_ROUNDS_MAX: i64 = 480;
 
+/// An empty broker is neither a burst nor a restart, so it waits only for a few samples.
+fn settle_rounds(is_for_empty_broker: bool) -> i64 {
+    if is_for_empty_broker { 4 } else { SETTLE_ROUNDS }
+}
+
 /// To be carried out in the order of the fields, up to the first failure.
 #[derive(Debug, Default)]
 pub struct Decision {
@@ -61,6 +66,7 @@ struct Round<'a> {
     pause: Option<Pause>,
     /// A new machine does not know what happened just before it, such as a restart.
     is_warm: bool,
+    has_empty_broker: bool,
 }
 
 impl Round<'_> {
@@ -102,6 +108,7 @@ pub struct Machine {
     planning: planning::Planning,
     pacing: pacing::Pacing,
     started_ms: Option<i64>,
+    is_warm: bool,
     paused_ms: Option<i64>,
 }
 
@@ -120,13 +127,18 @@ impl Machine {
             return decision;
         }
         let nodes = self.stability.update(seen, &mut decision.journal);
+        let has_empty_broker =
+            seen.brokers.keys().any(|id| seen.takes_load(*id) && !seen.has_replicas(*id));
+        let started_ms = *self.started_ms.get_or_insert(seen.now_ms);
+        self.is_warm |= seen.is_past(started_ms, settle_rounds(has_empty_broker));
         let round = Round {
             seen,
             nodes: &nodes,
             usages: &usages,
             model: Model::new(&nodes, &usages, seen.settings.disk_limit),
             pause: self.stability.pause(seen, &decision.journal, &nodes),
-            is_warm: seen.is_past(*self.started_ms.get_or_insert(seen.now_ms), SETTLE_ROUNDS),
+            is_warm: self.is_warm,
+            has_empty_broker,
         };
         self.planning.update(
             &round,

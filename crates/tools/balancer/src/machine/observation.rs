@@ -96,6 +96,10 @@ impl Observation {
         self.brokers.get(&id).is_some_and(|it| it.broker.is_up && !it.broker.is_cordoned)
     }
 
+    pub(super) fn has_replicas(&self, id: i32) -> bool {
+        self.partitions.iter().any(|it| it.target.contains(&id) || it.removing.contains(&id))
+    }
+
     pub(super) fn report(&self, id: i32) -> Option<&Report> {
         self.brokers.get(&id)?.report.as_ref()
     }

@@ -4,7 +4,7 @@ use reassignment::Broker;
 use reassignment::goals::{Model, Node, Resource, Scope, TOLERANCE};
 
 use super::loads::Loads;
-use super::{Entry, Journal, Round, SETTLE_ROUNDS};
+use super::{Entry, Journal, Round, settle_rounds};
 use crate::Settings;
 
 /// After this many rounds, the rest of a plan is dropped, and one that found nothing is tried again.
@@ -86,16 +86,15 @@ impl Planning {
         let mut furthest = Resource::ALL.into_iter().filter_map(|it| round.model.furthest(it));
         let mut is_uneven = furthest.any(|(_, deviation)| deviation.abs() > TOLERANCE);
         if seen.settings.only_fills_empty_brokers {
-            let is_empty = |id: &i32| !seen.partitions.iter().any(|it| it.target.contains(id));
-            let has_empty = seen.brokers.keys().any(|id| seen.takes_load(*id) && is_empty(id));
             let goes_on =
                 seen.journal.is_filling && !self.is_stuck && (is_uneven || !round.is_calm());
-            journal.is_filling = goes_on || (has_empty && is_uneven);
+            journal.is_filling = goes_on || (round.has_empty_broker && is_uneven);
             is_uneven &= journal.is_filling;
         }
         match self.phase {
             _ if !round.knows_load() => self.phase = Phase::Even,
-            Phase::Confirming(since) if !seen.is_past(since, SETTLE_ROUNDS) => {}
+            Phase::Confirming(since)
+                if !seen.is_past(since, settle_rounds(round.has_empty_broker)) => {}
             Phase::Moving if !self.queue.is_empty() => {}
             _ if !is_uneven => (self.phase, self.is_stuck) = (Phase::Even, false),
             Phase::Confirming(_) => return true,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use reassignment::goals::Node;
 
 use super::journal::DOWN_MAX;
-use super::{BrokerState, Journal, Observation, SETTLE_ROUNDS};
+use super::{BrokerState, Journal, Observation, SETTLE_ROUNDS, settle_rounds};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Pause {
@@ -53,13 +53,13 @@ impl Stability {
                 self.unsettled.insert(*id, seen.now_ms);
             }
         }
-        self.unsettled.retain(|id, since| seen.is_up(*id) && !seen.is_past(*since, SETTLE_ROUNDS));
+        self.unsettled.retain(|id, since| {
+            seen.is_up(*id) && !seen.is_past(*since, settle_rounds(!seen.has_replicas(*id)))
+        });
         self.known = seen.brokers.iter().map(|(id, it)| (*id, state(it))).collect();
 
-        let has_replicas = |id| {
-            seen.partitions.iter().any(|it| it.target.contains(id) || it.removing.contains(id))
-        };
-        let down = seen.brokers.iter().filter(|(id, it)| !it.broker.is_up && has_replicas(*id));
+        let down =
+            seen.brokers.iter().filter(|(id, it)| !it.broker.is_up && seen.has_replicas(**id));
         let since = |(id, it): (&i32, &BrokerState)| {
             let known = seen.journal.down.get(id).filter(|(epoch, _)| *epoch == it.epoch);
             (*id, known.copied().unwrap_or((it.epoch, seen.now_ms)))

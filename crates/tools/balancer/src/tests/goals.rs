@@ -31,7 +31,13 @@ fn reads_are_evened_out_by_leaders_alone_and_a_burst_moves_nothing() -> Outcome 
     sim.stays_still(40)?;
     change(&mut sim, 4);
     sim.converge()?;
-    assert_eq!(sim.cluster.copied, 0);
+    assert_eq!(
+        sim.cluster.copied,
+        0,
+        "{:?} {:?}",
+        sim.status.imbalance,
+        sim.status.moves.iter().find(|it| it.bytes > 0)
+    );
     Ok(())
 }
 
@@ -136,6 +142,18 @@ fn the_trigger_can_wait_for_an_empty_broker() -> Outcome {
     sim.stays_still(30)?;
     sim.cluster.add_node();
     sim.converge_cheaply("added")
+}
+
+#[test]
+fn a_small_idle_cluster_fills_a_new_node_after_a_minute() -> Outcome {
+    let mut sim = Simulation::new(1, 3, 0, 12);
+    sim.cluster.partitions.iter_mut().for_each(|it| (it.size, it.produced) = (100, 0));
+    sim.run(1)?;
+    sim.cluster.add_node();
+    sim.run(7)?;
+    let replicas = sim.cluster.partitions.iter().filter(|it| it.state.isr.contains(&3)).count();
+    assert!((8..=9).contains(&replicas), "{replicas}");
+    sim.stays_still(50)
 }
 
 /// Also a benchmark: `BALANCER_PARTITIONS` sets its size.

@@ -14,12 +14,7 @@ async fn status(context: &Context<'_>) -> Result<Option<Status>, Error> {
 
 /// Prints the state and the problems of the balancer, if it is on.
 pub(super) async fn summarize(context: &mut Context<'_>) -> Result<(), Error> {
-    // A broker that hangs must not hold up the list of nodes, which is used to find it.
-    let status = tokio::select! {
-        biased;
-        status = status(context) => status.unwrap_or_default(),
-        () = context.env.sleep(std::time::Duration::from_secs(2)) => None,
-    };
+    let status = status(context).await.unwrap_or_default();
     status.map_or(Ok(()), |status| summary(context, &status))
 }
 

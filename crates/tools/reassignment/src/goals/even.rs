@@ -4,7 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{Model, Reason, Resource};
+use super::{Model, Reason, Resource, TOLERANCE, exchange};
+
+/// The resources that only copies can even out, and those that follow the leader.
+const OF_REPLICAS: [Resource; 2] = [Resource::Size, Resource::BytesIn];
+const OF_LEADERS: [Resource; 2] = [Resource::BytesOut, Resource::Leaders];
 
 /// Brokers are brought this close to the mean. The gap to the tolerance absorbs noise.
 const TARGET: f64 = 0.07;
@@ -13,12 +17,12 @@ const ENOUGH: f64 = 0.09;
 /// Deviations up to this have no penalty, which leaves room to trade one resource for another.
 const FREE: f64 = 0.03;
 /// A change may add this share of the penalty that it removes. Otherwise it only shifts the problem.
-const HARM_MAX: f64 = 0.8;
+pub(super) const HARM_MAX: f64 = 0.8;
 /// The best of this many useful changes is taken.
-const CHOICES: usize = 48;
+pub(super) const CHOICES: usize = 48;
 /// Bounds the time of a plan: the partitions examined for one pair of brokers, and in all. The next
 /// plan continues the work.
-const SCAN_MAX: usize = 2_048;
+pub(super) const SCAN_MAX: usize = 2_048;
 const WORK_MAX: usize = 12_000_000;
 
 #[derive(Clone, Copy)]
@@ -43,15 +47,16 @@ struct Search<'a> {
 }
 
 pub(super) fn out(model: &mut Model<'_>) {
-    let is_enough = |model: &Model<'_>, resources: &[Resource]| {
-        resources.iter().filter_map(|it| model.furthest(*it)).all(|it| it.1.abs() <= ENOUGH)
+    let is_within = |model: &Model<'_>, resources: [Resource; 2], limit: f64| {
+        resources.iter().filter_map(|it| model.furthest(*it)).all(|it| it.1.abs() <= limit)
     };
-    if is_enough(model, &[Resource::Size, Resource::BytesIn]) {
+    if is_within(model, OF_REPLICAS, TOLERANCE) {
         descend(model, false);
+        if is_within(model, OF_LEADERS, ENOUGH) {
+            return;
+        }
     }
-    if !is_enough(model, &Resource::ALL) {
-        descend(model, true);
-    }
+    descend(model, true);
 }
 
 fn descend(model: &mut Model<'_>, may_copy: bool) {
@@ -73,8 +78,16 @@ fn descend(model: &mut Model<'_>, may_copy: bool) {
         let first = searches.wrapping_mul(2_654_435_761) % model.placed.len().max(1);
         let mut search =
             Search { model, node, resource, reason, first, work, useful: 0, best: None };
-        if resource >= Resource::BytesOut as usize {
+        if OF_LEADERS.contains(&Resource::ALL[resource]) {
             search.leaders();
+        }
+        if search.best.is_none()
+            && resource == Resource::BytesOut as usize
+            && let Some(changes) = exchange::find(model, node)
+        {
+            (work, has_changed) = (search.work + SCAN_MAX, true);
+            changes.into_iter().for_each(|(at, leader)| model.prefer(at, leader, reason));
+            continue;
         }
         if may_copy && search.best.is_none() {
             search.transfers();
@@ -95,8 +108,7 @@ fn descend(model: &mut Model<'_>, may_copy: bool) {
 /// The resources that need copies anyway are planned first: the new replicas give leaders more places
 /// to go to, at no cost.
 fn furthest(model: &Model<'_>, stuck: &BTreeSet<(usize, usize)>) -> Option<(usize, usize)> {
-    use Resource::{BytesIn, BytesOut, Leaders, Size};
-    [[Size, BytesIn], [BytesOut, Leaders]].into_iter().find_map(|resources| {
+    [OF_REPLICAS, OF_LEADERS].into_iter().find_map(|resources| {
         let mut found = (TARGET, None);
         for pair in model.members.iter().flat_map(|node| resources.map(|it| (*node, it as usize))) {
             let distance = model.deviation(pair.0, pair.1).abs();
@@ -108,7 +120,7 @@ fn furthest(model: &Model<'_>, stuck: &BTreeSet<(usize, usize)>) -> Option<(usiz
     })
 }
 
-fn penalty(deviation: f64) -> f64 {
+pub(super) fn penalty(deviation: f64) -> f64 {
     let excess = (deviation.abs() - FREE).max(0.0);
     excess * excess
 }

@@ -2,6 +2,7 @@
 //! disks under their limit, even out load. No move changes a partition's number of replicas.
 
 mod even;
+mod exchange;
 mod model;
 mod rules;
 
@@ -41,7 +42,7 @@ impl Resource {
 /// A value for each of [`Resource::ALL`].
 pub type Load = [f64; 4];
 
-/// The space of a broker's log directories together, in bytes.
+/// The bytes that a broker's replicas can use and do use, in all its log directories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Disk {
     pub total: u64,
