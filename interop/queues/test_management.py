@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
 import sys
 import urllib.request
@@ -16,6 +17,7 @@ import amqp_servers
 import pika
 import pytest
 from amqp_servers import Ottla, is_listening
+from amqp_setup import certificate, secure_node
 from amqp_tenants import AUTHORIZER, PLAIN
 from management_steps import DURABLE, STEPS, Api, message, policy, take
 
@@ -87,11 +89,11 @@ def differences(ours: Any, theirs: Any, place: str = "") -> Iterator[str]:
             if name in theirs or ours[name] not in (None, 0, {"rate": 0}):
                 yield from differences(ours[name], theirs.get(name), f"{place}.{name}")
     elif isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
-        if place == ".queues":
-            theirs = sorted(theirs, key=lambda it: it["name"])
+        if place in (".queues", ".exchanges", ".bindings", ".policies"):
+            theirs = sorted(theirs, key=lambda it: [it.get(key, "") for key in ("name", "source", "routing_key")])
         for pair in zip(ours, theirs, strict=True):
             yield from differences(*pair, place)
-    elif ours != theirs and (ours, theirs) != ({}, []) and "-> ottla@" not in str(ours)[:32]:
+    elif ours != theirs and "-> ottla@" not in str(ours)[:32]:
         yield f"{place}: {ours!r}, but RabbitMQ has {theirs!r}"
 
 
@@ -232,17 +234,46 @@ def test_a_changed_file_changes_existing_queues(tmp_path: pathlib.Path) -> None:
         with amqp_servers.running(node), connect(node.amqp_port):
             shown = json.loads(ottla("queue", "show", "amqp.q", "--format", "json", "--server", node.bootstrap))
             assert shown["settings"]["queue.ttl.ms"] == str(ttl)
+    file.write_text('{"policies": []}')
+    with amqp_servers.running(node), connect(node.amqp_port):
+        assert "policy 'p' in vhost '/' is not in amqp.definitions.file" in node.log.read_text()
+
+
+def test_a_full_disk_is_an_alarm(tmp_path: pathlib.Path) -> None:
+    settings = {LISTENERS: f"http://127.0.0.1:{free_port()}", "log.dirs.min.free.bytes": 1 << 60}
+    with amqp_servers.ottla(tmp_path, 1, settings) as [node]:
+        for path in ("health/checks/alarms", "health/checks/local-alarms", "aliveness-test/%2F"):
+            status, body = api(node).call("GET", path)
+            assert (status, body["status"]) == (503, "failed") and "is full" in body["reason"]
+
+
+@pytest.mark.parametrize("client_auth", ["none", "required"])
+def test_https_asks_for_what_amqps_asks_for(tmp_path: pathlib.Path, client_auth: str) -> None:
+    authority, own = certificate(tmp_path)
+    node, url, file = secure_node(tmp_path, own), f"https://127.0.0.1:{free_port()}", tmp_path / "client.properties"
+    node.settings |= {LISTENERS: url, "amqp.ssl.client.auth": client_auth, "amqp.ssl.truststore.location": authority}
+    login = f'sasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN} username=node password="node-secret";'
+    file.write_text(f"security.protocol=SASL_PLAINTEXT\n{login}\nssl.truststore.location={authority}")
+    with amqp_servers.running(node):
+        with pytest.raises(OSError) as refusal:
+            urllib.request.urlopen(f"{url}/api/whoami", context=ssl.create_default_context(cafile=authority))
+        assert getattr(refusal.value, "code", None) == (401 if client_auth == "none" else None)
+        if client_auth == "required":
+            file.write_text(f"{file.read_text()}\nssl.keystore.type=PEM\nssl.keystore.location={own}")
+        options = ["--url", url, "--server", node.bootstrap, "--config", file]
+        assert "amq.topic" in ottla("queue", "amqp", "list", "exchanges", *options)
 
 
 def test_pages_of_other_sites_are_refused(node: Ottla) -> None:
     assert api(node).call("PUT", "vhosts/forged", Origin="https://other.example")[0] == 403
+    assert api(node).call("GET", "definitions", Host="other.example")[0] == 403
 
 
 @pytest.mark.parametrize("is_taken", [False, True])
 def test_the_usual_port_is_served_if_it_is_free(tmp_path: pathlib.Path, is_taken: bool) -> None:
     # A loopback address of its own keeps the fixed ports apart from those of other tests.
     host = "127.56.{}.{}".format(*divmod(free_port(), 256))
-    [node] = LocalCluster(Ottla, tmp_path, 1, {}).nodes
+    [node] = LocalCluster(Ottla, tmp_path, 1, {LISTENERS: "auto"}).nodes
     node.settings["amqp.listeners"] += f",amqp://{host}:5672"
     with socket.create_server((host, 15672 if is_taken else 0)), amqp_servers.running(node), connect(node.amqp_port):
         if is_taken:

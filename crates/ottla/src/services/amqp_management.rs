@@ -63,7 +63,6 @@ mod tests {
 
     #[test]
     fn only_the_standard_amqp_ports_get_a_listener_by_default() {
-        assert_eq!(LISTENERS, "amqp.management.listeners");
         assert_eq!(automatic("amqp://127.0.0.1:5672").unwrap(), "http://127.0.0.1:15672");
         assert_eq!(automatic("amqps://[::]:5671").unwrap(), "https://[::]:15671");
         assert_eq!(automatic("amqp://127.0.0.1:5673"), None);

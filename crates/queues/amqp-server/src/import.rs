@@ -1,10 +1,12 @@
 //! Declares what a definitions file lists. Policies and the settings of virtual hosts are replaced;
 //! exchanges and queues that exist are left as they are.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use amqp_core::Code;
 use amqp_core::definitions::Definitions;
+use amqp_core::policy::Policy;
 use amqp_core::topology::Change;
 use client_core::Str;
 
@@ -19,10 +21,26 @@ pub(crate) async fn import_file(node: &Arc<Node>, all: &Definitions) -> Result<(
     let failures = import(node, &node.system, all).await?;
     failures.iter().for_each(|text| tracing::error!("{text}"));
     all.skipped.iter().for_each(|text| tracing::warn!("AMQP definitions: {text}"));
+    warn_of_other_policies(node, all);
     let total = all.policies.len() + all.exchanges.len() + all.queues.len() + all.bindings.len();
     let imported = total - failures.len();
     tracing::info!("imported {imported} of {total} exchanges, queues, bindings and policies");
     Ok(())
+}
+
+/// Removing a policy from the file does not delete it.
+fn warn_of_other_policies(node: &Node, all: &Definitions) {
+    let topology = node.catalog.read();
+    let mut hosts: BTreeSet<&str> = topology.imported_hosts().map(Str::as_str).collect();
+    hosts.extend(node.config.virtual_hosts.iter().map(String::as_str));
+    for Policy { vhost, name, .. } in hosts.into_iter().flat_map(|it| topology.policies(it)) {
+        if !all.policies.iter().any(|it| it.vhost == *vhost && it.name == *name) {
+            tracing::warn!(
+                "policy '{name}' in vhost '{vhost}' is not in amqp.definitions.file, but still \
+                 applies; `ottla queue amqp delete policy` deletes it"
+            );
+        }
+    }
 }
 
 /// Returns a sentence for each definition that a client would be refused too.

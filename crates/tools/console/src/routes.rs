@@ -585,9 +585,7 @@ fn resource_schemas() -> Value {
             "type": "array", "items": {"type": "array", "items": integer},
         }})),
         "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
-        "NewQueue": object(&["name"], json!({
-            "name": text, "partitions": integer, "max_attempts": integer,
-        })),
+        "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
         "QueueChange": object(&[], json!({
             "preview": {"type": "boolean"}, "dead_letters": {"type": "boolean"},
         })),

@@ -59,6 +59,10 @@ fn read_properties(json: &Json, user: &str) -> Result<Bytes> {
 }
 
 fn write_properties(mut properties: Properties<'_>) -> Json {
+    // RabbitMQ writes an empty list, and `rabbitmqadmin` drops the column for an empty object.
+    if properties == Properties::default() {
+        return json!([]);
+    }
     let headers = properties.headers.and_then(|_| properties.header_table().ok());
     let others = [
         ("headers", json!(headers.as_ref().map(export::table))),

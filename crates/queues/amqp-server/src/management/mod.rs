@@ -13,6 +13,7 @@ mod definitions;
 mod directory;
 mod exchanges;
 mod failure;
+mod health;
 mod hosts;
 mod lists;
 mod messages;
@@ -45,6 +46,9 @@ const REALM: &str = "ottla";
 /// The release of RabbitMQ whose API this is. Tools choose their requests by it.
 const API_VERSION: &str = "4.2.5";
 const REQUESTS_MAX: usize = 64;
+/// The requests at a time whose body may be larger than [`SMALL_BODY_BYTES`].
+const UPLOADS_MAX: usize = 8;
+const SMALL_BODY_BYTES: usize = 64 << 10;
 
 type Call = web::api::Call<Caller, Bytes>;
 
@@ -55,12 +59,15 @@ pub(crate) struct State {
     rates: rates::Rates,
     /// A permit for each request that is being worked on. Further ones wait.
     room: Arc<Semaphore>,
+    /// The same for large bodies, from before they are read.
+    uploads: Arc<Semaphore>,
 }
 
 impl Default for State {
     fn default() -> Self {
         let (directory, questions, rates) = Default::default();
-        Self { directory, questions, rates, room: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        let [room, uploads] = [REQUESTS_MAX, UPLOADS_MAX].map(|it| Arc::new(Semaphore::new(it)));
+        Self { directory, questions, rates, room, uploads }
     }
 }
 
@@ -140,14 +147,24 @@ async fn serve(frontend: &Frontend, context: Caller, request: Request) -> Result
         Found::Nothing => return Err(Failure::unknown_path(path.get(1))),
     };
     request.header("x-reason").inspect(|reason| query.set("reason", (*reason).to_owned()));
-    let body = request.body.read(Caller::BODY_BYTES_MAX).await.map_err(CallError::Body)?;
+    let length = request.header("content-length").and_then(|it| it.parse::<usize>().ok());
+    let (upload, bytes_max) =
+        if route.about.takes.is_some() && length.is_none_or(|it| it > SMALL_BODY_BYTES) {
+            (
+                Arc::clone(&frontend.node.management.uploads).acquire_owned().await.ok(),
+                Caller::BODY_BYTES_MAX,
+            )
+        } else {
+            (None, SMALL_BODY_BYTES)
+        };
+    let body = request.body.read(bytes_max).await.map_err(CallError::Body)?;
     let (node, call) = (&frontend.node, Call { context, arguments, query, body });
     frontend.await_start().await?;
     node.check_active()?;
     let permit = Arc::clone(&node.management.room).acquire_owned().await;
     // A task of its own finishes a change, or requeues what it holds, even if the client hangs up.
     let work = web::audit::inherit(async move {
-        let _permit = permit;
+        let _permits = (permit, upload);
         routes::audit(route, &call.arguments);
         let answered = async {
             call.node.catalog.sync().await?;

@@ -1,4 +1,4 @@
-//! The cluster as a whole: totals, nodes, the user, and health checks.
+//! The cluster as a whole: totals, nodes and the user.
 
 use serde_json::{Value as Json, json};
 use web::Response;
@@ -6,9 +6,7 @@ use web::Response;
 use super::caller::Privilege;
 use super::directory::{Question, Report};
 use super::rates::with_rates;
-use super::{
-    API_VERSION, Call, Failure, Result, clients, exchanges, lists, node_name, ok, peers, queues,
-};
+use super::{API_VERSION, Call, Result, clients, exchanges, lists, node_name, ok, peers, queues};
 
 const EXCHANGE_TYPES: [&str; 5] = ["direct", "fanout", "headers", "topic", "x-delayed-message"];
 
@@ -71,20 +69,4 @@ pub(super) async fn whoami(call: Call) -> Result<Response> {
         _ => "management",
     };
     ok(&json!({"name": call.user, "tags": [tag]}))
-}
-
-/// A request gets here only if the server has started, is active, and has just read the topology.
-pub(super) async fn health(call: Call) -> Result<Response> {
-    call.hosts(call.arguments.first())?;
-    ok(&json!({"status": "ok"}))
-}
-
-pub(super) async fn protocol_health(call: Call) -> Result<Response> {
-    let served = ["amqp", "amqp091", "amqp0-9-1", "http"];
-    match call.argument(0).split(',').find(|it| !served.contains(it)) {
-        None => ok(&json!({"status": "ok"})),
-        Some(other) => {
-            Err(Failure::unavailable(format!("only amqp and http are known, not {other}")))
-        }
-    }
 }

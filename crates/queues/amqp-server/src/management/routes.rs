@@ -5,8 +5,8 @@ use serde_json::json;
 use web::api::{About, Route};
 
 use super::{
-    Caller, JSON, bindings, clients, definitions, exchanges, hosts, messages, overview, policies,
-    queues,
+    Caller, JSON, bindings, clients, definitions, exchanges, health, hosts, messages, overview,
+    policies, queues,
 };
 
 type Action = web::api::Action<Caller, Bytes>;
@@ -39,15 +39,15 @@ pub(super) static ROUTES: &[Route<Action>] = routes! {
     GET "/nodes" => overview::nodes, "List nodes";
     GET "/nodes/{node}" => overview::nodes, "Get a node";
     GET "/whoami" => overview::whoami, "Get the user";
-    GET "/aliveness-test/{vhost}" => overview::health, "Check health";
-    GET "/healthchecks/node" => overview::health, "Check health";
-    GET "/health/checks/alarms" => overview::health, "Check health";
-    GET "/health/checks/local-alarms" => overview::health, "Check health";
-    GET "/health/checks/virtual-hosts" => overview::health, "Check health";
-    GET "/health/checks/is-in-service" => overview::health, "Check health";
-    GET "/health/checks/ready-to-serve-clients" => overview::health, "Check health";
+    GET "/aliveness-test/{vhost}" => health::alarms, "Check all disks";
+    GET "/healthchecks/node" => health::local_alarms, "Check this node's disks";
+    GET "/health/checks/alarms" => health::alarms, "Check all disks";
+    GET "/health/checks/local-alarms" => health::local_alarms, "Check this node's disks";
+    GET "/health/checks/virtual-hosts" => health::service, "Check health";
+    GET "/health/checks/is-in-service" => health::service, "Check health";
+    GET "/health/checks/ready-to-serve-clients" => health::service, "Check health";
     GET "/health/checks/protocol-listener/{protocols}" =>
-        overview::protocol_health, "Check protocols";
+        health::protocols, "Check protocols";
     GET "/vhosts" => hosts::list, "List vhosts";
     GET "/vhosts/{vhost}" => hosts::show, "Get a vhost";
     PUT "/vhosts/{vhost}" => hosts::set, "Create or change a vhost";
