@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a record is accepted only after the target has responded to it with 2xx.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use client_core::{
@@ -25,6 +25,7 @@ use crate::window::Window;
 const HELD_BYTES_MAX: usize = 16 << 20;
 /// How many further records are tried on an unavailable target, in case the first ones are the cause.
 const PROBES_MAX: usize = 32;
+const BLAMED_MAX: usize = 100_000;
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 /// How long open requests may take when the subscription stops.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -55,6 +56,8 @@ struct Session<'a> {
     /// The target was unavailable for these. They stay locked, so an outage uses up no attempts.
     deferred: VecDeque<Message>,
     accepted: u64,
+    /// The partitions and offsets of records for which alone the target has been unavailable.
+    blamed: BTreeSet<(i32, i64)>,
     requests: FuturesUnordered<BoxFuture<'a, Sent>>,
     /// Of `waiting`, `deferred` and `requests`.
     held_bytes: usize,
@@ -97,6 +100,7 @@ impl Runner {
             waiting: VecDeque::new(),
             deferred: VecDeque::new(),
             accepted: 0,
+            blamed: BTreeSet::new(),
             requests: FuturesUnordered::new(),
             held_bytes: 0,
             idle: Vec::new(),
@@ -205,12 +209,24 @@ impl Session<'_> {
         }
     }
 
+    /// The record is the cause if the target has accepted others between two of its failures. That is
+    /// remembered for its later attempts, which would otherwise look like an outage.
+    fn blames(&mut self, message: &mut Message) -> bool {
+        let key = (message.partition, message.offset);
+        if message.deferred_at.replace(self.accepted).is_some_and(|at| at < self.accepted) {
+            if self.blamed.len() >= BLAMED_MAX {
+                self.blamed.clear();
+            }
+            self.blamed.insert(key);
+        }
+        self.blamed.contains(&key)
+    }
+
     fn finish(&mut self, Sent { mut message, client, mut outcome, began }: Sent) {
         let (env, group) = (self.runner.env(), &self.runner.subscription.group);
-        // The record is the cause if the target has accepted others between two of its failures.
         if let Outcome::Unavailable { status, .. } = outcome
             && !outcome.is_throttling()
-            && message.deferred_at.replace(self.accepted).is_some_and(|at| at < self.accepted)
+            && self.blames(&mut message)
         {
             outcome = Outcome::Rejected(status);
         }

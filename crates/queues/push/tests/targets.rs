@@ -50,6 +50,18 @@ fn records_for_which_alone_the_target_is_unavailable_become_dead_letters() {
 }
 
 #[test]
+fn their_further_attempts_do_not_hold_up_good_records() {
+    run(34, 1, async |world| {
+        let target = world.target(|number, _| (SHORT, if number % 2 == 0 { 502 } else { 204 }));
+        world.pushed_queue(1, &[("queue.delivery.limit", "5")]).await;
+        world.produce("jobs", 0..200, 200).await;
+        world.until("the good records", async || target.accepted().len() == 100).await;
+        let good = Vec::from_iter(target.calls().into_iter().filter(|it| it.status == 204));
+        assert!(good[99].began - good[0].began < 10 * SECOND);
+    });
+}
+
+#[test]
 fn the_authorization_header_goes_only_to_its_url() {
     run(33, 1, async |world| {
         let target = world.target(|_, _| (SHORT, 204));
