@@ -87,7 +87,7 @@ def test_the_owner_decides(node: WithUsers) -> None:
         until("it is blocked", partial(node.has_logged, f"cannot {verb} topic orders: its owner ann"))
     bob.exchange_bind("out", "amq.fanout")
     bob.queue_bind("q", "amq.fanout")
-    bob.basic_publish("amq.fanout", "", "others go on")
+    assert result(lambda: bob.basic_publish("amq.fanout", "", "others go on")) == "nack"
     assert drained(bob, "q", 1) == ["others go on"]
     source(node.channel("ann"))
     assert next(bob.consume("q", inactivity_timeout=TIMEOUT_SECONDS))[2] == b"waits"

@@ -17,6 +17,9 @@ pub struct Policy {
     pub pattern: Regex,
     pub apply_to: String,
     pub priority: i64,
+    /// Whether it changes existing queues. One that an older release has stored does not, until it is
+    /// set again: that release could not delete it.
+    pub is_live: bool,
     /// Its definition, spelled as arguments.
     pub arguments: Table,
 }

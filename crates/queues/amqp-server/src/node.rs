@@ -228,11 +228,10 @@ impl Node {
         for address in &route.replies {
             self.send_to_memory(*address, message, schedule, ticket.clone());
         }
-        // A blocked topic fails only the messages that nothing else has taken.
-        let mut is_taken =
-            route.topics.is_empty() || !route.queues.is_empty() || !route.delayed.is_empty();
+        // A blocked topic rejects the message, like a full queue.
+        let mut is_taken = true;
         for sink in &route.topics {
-            is_taken |= self.bridges.write(self, sink, (message, None), &ticket);
+            is_taken &= self.bridges.write(self, sink, (message, None), &ticket);
         }
         ticket.finish(if is_taken { Outcome::Stored } else { Outcome::Refused });
     }

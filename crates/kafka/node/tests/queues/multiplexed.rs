@@ -79,6 +79,20 @@ fn an_idle_stream_finds_new_partitions() {
 }
 
 #[test]
+fn a_stream_finds_a_partition_that_was_added_between_its_fetches() {
+    with_queue(1, QUEUE, async |world| {
+        let mut worker = worker(&world, 1);
+        world.send_values(&["old"]).await;
+        let held = worker.take().await;
+        world.admin.create_partitions(&TOPIC, 2, None).await.expect("a partition");
+        world.env.sleep(seconds(1)).await;
+        world.send([ProducerRecord { partition: Some(1), ..record("new", &[]) }]).await;
+        worker.answer(&held, Accept).await;
+        assert_eq!(values(&worker.take_within(seconds(310)).await), ["new"]);
+    });
+}
+
+#[test]
 fn accepting_a_record_does_not_end_the_fetch() {
     with_queue(1, QUEUE, async |world| {
         let mut worker = idle_worker(&world).await;

@@ -187,6 +187,7 @@ impl<'a> Object<'a> {
             pattern,
             apply_to: apply_to.to_string(),
             priority: self.integer("priority")?.unwrap_or(0),
+            is_live: true,
             arguments,
         })
     }

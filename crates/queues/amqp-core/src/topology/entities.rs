@@ -184,6 +184,8 @@ pub struct Queue {
     pub home: Home,
     /// The arguments of the policy that matches it.
     pub policy: Table,
+    /// Those of the policy that matched when it was declared.
+    pub declared_policy: Table,
     pub settings: Settings,
 }
 
@@ -211,7 +213,7 @@ impl Queue {
             let reason = "a quorum queue must be durable, and neither exclusive nor auto-delete";
             return Err(declaration.invalid("queue", "x-queue-type", reason));
         }
-        Ok(Self { declaration, id, home, policy, settings })
+        Ok(Self { declaration, id, home, declared_policy: policy.clone(), policy, settings })
     }
 
     pub fn topic(&self) -> Option<&Str> {

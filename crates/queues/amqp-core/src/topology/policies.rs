@@ -46,7 +46,10 @@ impl Topology {
 
     /// Returns the queue under its current policy, if it has another.
     pub(super) fn updated_queue(&mut self, queue: &Queue) -> Option<Queue> {
-        let policy = self.policy(queue, Subject::of(queue));
+        let policy = match self.matching_policy(&queue.vhost, &queue.name, Subject::of(queue)) {
+            Some(policy) if !policy.is_live => queue.declared_policy.clone(),
+            _ => self.policy(queue, Subject::of(queue)),
+        };
         let policy = Some(policy).filter(|it| *it != queue.policy)?;
         let Queue { policy, settings, .. } =
             Queue::new(queue.declaration.clone(), queue.id, queue.home.clone(), policy).ok()?;

@@ -90,6 +90,7 @@ impl Change {
             ("pattern", Value::text(policy.pattern.as_str())),
             ("apply_to", Value::text(&policy.apply_to)),
             ("priority", Value::I64(policy.priority)),
+            ("live", Value::Bool(policy.is_live)),
             ("arguments", opaque(&policy.arguments)),
         ];
         Self::new(&named("policy", &policy.vhost, &policy.name), &value.into())
@@ -190,6 +191,7 @@ fn policy(key: &Fields, value: &Fields) -> Result<Policy, Unreadable> {
         pattern: Regex::new(&value.text("pattern")?).map_err(unreadable)?,
         apply_to: value.text("apply_to")?.to_string(),
         priority: value.integer("priority")?,
+        is_live: value.flag("live") == Ok(true),
         arguments: value.table("arguments")?,
     })
 }

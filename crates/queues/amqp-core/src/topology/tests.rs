@@ -204,6 +204,20 @@ fn a_queue_has_the_policy_in_force_whatever_the_order_of_the_records() {
 }
 
 #[test]
+fn a_policy_of_an_older_release_leaves_older_queues_alone_until_it_is_set_again() {
+    let new = policy("p", 0, &serde_json::json!({"max-length": 1}));
+    let mut fields = Table::from_fields(new.value.as_ref().unwrap()).unwrap();
+    fields.remove("live");
+    let old = Change { value: Some(fields.to_fields().into()), ..new.clone() };
+    let mut topology = Topology::default();
+    apply(&mut topology, [Change::queue(&queue("a", Table::default()))]);
+    for (change, limit) in [(old, None), (new, Some(1))] {
+        apply(&mut topology, [change]);
+        assert_eq!(topology.queue("/", "a").unwrap().settings.max_length, limit);
+    }
+}
+
+#[test]
 fn a_policy_reaches_declared_and_predeclared_exchanges() {
     let mut topology = Topology::default();
     bind(&mut topology, "amq.fanout", "q", "", Table::default());

@@ -59,6 +59,8 @@ pub(crate) fn stream_config(group: &Str) -> ConsumerConfig {
         fetch_bytes_max: FETCH_BYTES_MAX,
         fetch_wait_max: Duration::from_secs(5),
         retry_backoff: Duration::from_millis(25),
+        // An idle stream refreshes its metadata only once.
+        metadata_age_max: Duration::from_secs(20),
         may_create_topics: false,
         ..ConsumerConfig::default()
     }

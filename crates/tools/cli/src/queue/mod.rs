@@ -148,6 +148,12 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
             }
             queue_admin::update(&context.admin, &queue, changes).await.map_err(failed)?;
             note(context, &format!("updated queue {name}"))?;
+            if queue.is_amqp {
+                warn(
+                    context,
+                    "the AMQP server reverts this at its next start; use `ottla queue amqp set-policy`",
+                );
+            }
             warn_of(context, &name).await;
             Ok(())
         }

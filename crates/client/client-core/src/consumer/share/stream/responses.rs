@@ -74,9 +74,11 @@ impl StreamTask {
         let (acquired, now) = (self.surplus.len().saturating_sub(before), self.now());
         self.links.entry(leader).and_modify(|link| link.trickle.fetched(acquired, now));
         // A leader reports a change of metadata by ending the wait without records.
-        if has_waited && (acquired == 0 || self.topics.due() <= Some(now)) {
+        if has_waited && acquired == 0 {
             self.refresh_soon();
         }
+        // It cannot report one between two fetches.
+        self.is_current = false;
         let has_failed = self.links.get(&leader).is_none_or(|it| it.paused_until.is_some());
         if let Some(single) =
             self.single_fetches.front_mut().filter(|_| wait == Wait::Zero && !has_failed)

@@ -40,8 +40,8 @@ pub(super) struct StreamTask {
     pub(super) ids: BTreeMap<Str, Uuid>,
     /// The partitions by leader.
     leaders: Arc<BTreeMap<i32, Partitions>>,
-    /// The metadata is complete, and no leader has reported a change since.
-    is_current: bool,
+    /// The metadata is complete, and no fetch has ended since.
+    pub(super) is_current: bool,
     pub(super) is_multiplexed: bool,
     member: Option<Member>,
     identity: SessionMember,
