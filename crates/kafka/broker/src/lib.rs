@@ -23,7 +23,6 @@ mod lag;
 mod leader_hint;
 mod lifecycle;
 mod liveness;
-mod load;
 mod loggers;
 mod once;
 mod other_brokers;

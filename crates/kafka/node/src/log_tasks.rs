@@ -11,7 +11,6 @@ use crate::settings;
 /// Compaction, and the search for bit rot.
 #[derive(Debug, Clone)]
 pub(crate) struct LogTasks {
-    env: Env,
     pub(crate) cleaner: Arc<Cleaner>,
     pub(crate) scrubber: Arc<Scrubber>,
 }
@@ -24,15 +23,15 @@ impl LogTasks {
         others: Arc<dyn ToLeaders>,
         config: &ServerConfig,
     ) -> Self {
-        let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(env, config));
+        let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(config));
         let pace = settings::scrubber(config);
         let scrubber = Scrubber::start(env, Arc::clone(replicas), others, pace);
-        Self { env: env.clone(), cleaner, scrubber }
+        Self { cleaner, scrubber }
     }
 
     /// Puts settings in force that were changed.
     pub(crate) fn reconfigure(&self, config: &ServerConfig) {
-        self.cleaner.reconfigure(settings::cleaner(&self.env, config));
+        self.cleaner.reconfigure(settings::cleaner(config));
         self.scrubber.reconfigure(settings::scrubber(config));
     }
 

@@ -1,6 +1,5 @@
 //! This node's copy of the topology, and the topic that it is replayed from.
 
-use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -10,8 +9,7 @@ use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic, Str,
 };
-use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use tokio::sync::Notify;
+use parking_lot::{RwLock, RwLockReadGuard};
 use wire::Uuid;
 
 use crate::error::{OrException, Result, from_kafka};
@@ -26,9 +24,6 @@ const TENANT_BYTES_MAX: usize = 2 << 20;
 
 pub(crate) struct Catalog {
     topology: RwLock<Topology>,
-    /// The queues whose share groups may lack a change of their policy.
-    pub(crate) outdated: Mutex<BTreeSet<Uuid>>,
-    pub(crate) has_outdated: Notify,
     topic: StateTopic,
     producer: Producer,
     follower: OnceLock<Follower>,
@@ -46,8 +41,6 @@ impl Catalog {
         let cluster = cluster.separate();
         Self {
             topology: RwLock::default(),
-            outdated: Mutex::default(),
-            has_outdated: Notify::new(),
             producer: Producer::new(&cluster, config),
             topic: StateTopic::new(&cluster, TOPIC),
             follower: OnceLock::new(),
@@ -79,14 +72,9 @@ impl Catalog {
         let apply = |ConsumedRecord { key, value, offset, .. }| {
             let applied = topology.apply(&Change { key: key.unwrap_or_default(), value });
             let log = |error: &_| tracing::error!("skipping offset {offset} of {TOPIC}: {error}");
-            applied.inspect_err(log).unwrap_or_default()
+            applied.inspect_err(log).ok()?
         };
-        let changed = records.into_iter().flat_map(apply).collect();
-        for id in topology.take_outdated() {
-            self.outdated.lock().insert(id);
-            self.has_outdated.notify_one();
-        }
-        changed
+        records.into_iter().filter_map(apply).collect()
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Topology> {

@@ -3,4 +3,3 @@
 mod admin;
 mod delivery;
 mod support;
-mod targets;

@@ -28,10 +28,8 @@ impl Deletion {
             let name = &queue.name;
             queue.check_complete()?;
             if queue.is_amqp {
-                let text = format!(
-                    "{name} belongs to the AMQP server; delete it with an AMQP client or \
-                     `ottla queue amqp delete`"
-                );
+                let text =
+                    format!("{name} belongs to the AMQP server; delete it with an AMQP client");
                 return Err(Error::Rejected(text));
             }
             if queue.consumers != Some(0) {

@@ -9,7 +9,6 @@ mod client;
 mod directory;
 mod dn;
 mod graph;
-mod lookups;
 mod memberships;
 mod ranges;
 mod servers;

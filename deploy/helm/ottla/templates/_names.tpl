@@ -26,5 +26,5 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 
 {{/* The resources on which the operator sets finalizers. */}}
 {{- define "ottla.finalized" -}}
-[kafkamirrorlinks, kafkaqueues, kafkarebalances, kafkatenants, kafkatopics, kafkausers]
+[kafkarebalances, kafkatopics, kafkausers]
 {{- end }}

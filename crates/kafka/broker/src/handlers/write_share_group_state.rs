@@ -1,6 +1,5 @@
 //! WriteShareGroupState: stores changes of share partitions (kafka-semantics 168).
 
-use share::Checkpoint;
 use share::coordinator::Write;
 use wire::messages::{
     WriteShareGroupStateRequest, WriteShareGroupStateResponse,
@@ -18,7 +17,6 @@ super::share_group_state::share_group_state_handler! {
         start_offset: asked.start_offset,
         delivery_complete_count: asked.delivery_complete_count,
         batches: asked.state_batches.into_iter().map(batch).collect(),
-        checkpoint: Checkpoint::from_tags(&asked.unknown_tagged_fields),
         exists,
     },
     result: |result, ()| result,

@@ -342,7 +342,6 @@ impl SharedPartition {
             start_offset,
             delivery_complete_count: complete,
             batches: combine(batches, start_offset),
-            checkpoint: None,
             exists: broker.exists(&self.key),
         };
         let written = self.ask(broker, || call.clone()).await;
@@ -454,7 +453,6 @@ impl SharedPartition {
             start_offset,
             delivery_complete_count: 0,
             batches: Vec::new(),
-            checkpoint: None,
             exists,
         };
         match self.ask(broker, write).await {

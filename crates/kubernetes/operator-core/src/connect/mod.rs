@@ -1,9 +1,9 @@
 //! KafkaConnect: a cluster of workers. KafkaConnector and KafkaMirrorMaker2 build on it.
 
 mod commands;
-pub(crate) mod connection;
+mod connection;
 pub mod connector;
-pub(crate) mod files;
+mod files;
 mod lifecycle;
 pub mod mirror;
 mod plugins;

@@ -150,7 +150,7 @@ impl Secrets<'_> {
         let subject = Subject {
             common_name: format!("{name} v{key_generation}"),
             organization: Some(ORGANIZATION.to_owned()),
-            ..Subject::default()
+            hosts: Vec::new(),
         };
         NewAuthority { subject, key: None, signer: None, days: self.spec.validity_days }
     }

@@ -5,7 +5,6 @@
 pub(super) const CRATES: &[&str] = &[
     "amqp_server",
     "backup",
-    "balancer",
     "broker",
     "cli",
     "client",
@@ -60,7 +59,6 @@ pub(super) const CRATES: &[&str] = &[
     "sql_client",
     "sql_server",
     "sql_shell",
-    "tenant_admin",
     "tier_admin",
     "tls",
     "web",

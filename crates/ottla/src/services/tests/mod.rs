@@ -1,6 +1,5 @@
 //! What a node serves over HTTP, to users of its broker.
 
-mod balancing;
 mod bearer;
 mod declarations;
 mod hosting;

@@ -92,10 +92,8 @@ pub(crate) struct Outlet {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) channel: u16,
     pub(super) consumer: ConsumerId,
-    /// `None` for a consumer that the limit does not stop.
+    /// `None` for a consumer that does not acknowledge.
     pub(super) prefetch: Option<Arc<SharedPrefetch>>,
-    /// Its deliveries do not count towards the limit.
-    pub(super) no_ack: bool,
 }
 
 impl Outlet {
@@ -115,7 +113,7 @@ impl Sink for Outlet {
     }
 
     fn deliver(&self, item: Item) {
-        if let Some(prefetch) = self.prefetch.as_ref().filter(|_| !self.no_ack) {
+        if let Some(prefetch) = &self.prefetch {
             prefetch.unacked.fetch_add(1, Relaxed);
         }
         self.mailbox.deliveries.fetch_add(1, Relaxed);

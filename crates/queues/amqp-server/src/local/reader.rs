@@ -1,4 +1,4 @@
-//! A user's share stream of a queue, which serves all their consumers on this node.
+//! A user's member of a queue's share group, which serves all their consumers on this node.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use amqp_core::dead_letter::Reason;
 use amqp_core::queue::{
     Acknowledgement, Consumer, ConsumerId, Consumers, Item, Position, Verdict, Window,
 };
+use amqp_core::topology::Queue;
 use amqp_core::{Exception, Message};
 use client_core::{
     AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
@@ -17,18 +18,17 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::writer::is_set;
-use super::{Current, Local, Stored};
+use super::{Local, Stored};
 use crate::account::Account;
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result, from_kafka};
 use crate::node::Node;
-use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 
 /// Acknowledgements wait this long for others, since each request costs a replicated write.
 const LINGER: Duration = Duration::from_millis(20);
-/// A reader that nobody uses ends after at most this time.
+/// A reader that nobody uses leaves the group after at most this time.
 const IDLE: Duration = Duration::from_secs(10);
 const FETCH_RECORDS_MAX: usize = 2_048;
 const FETCH_BYTES_MAX: i32 = 1 << 20;
@@ -36,11 +36,11 @@ const FETCH_BYTES_MAX: i32 = 1 << 20;
 pub(crate) struct Reader {
     pub(super) id: u64,
     node: Arc<Node>,
-    pub(super) queue: Current,
+    pub(super) queue: Arc<Queue>,
     topic: Str,
     handle: ShareHandle,
     state: Mutex<State>,
-    /// Tells the task that a requeue has to be waited for, or that the last consumer has left.
+    /// Tells the task that a requeue has to be waited for.
     wake: Arc<Notify>,
 }
 
@@ -59,8 +59,6 @@ pub(crate) fn stream_config(group: &Str) -> ConsumerConfig {
         fetch_bytes_max: FETCH_BYTES_MAX,
         fetch_wait_max: Duration::from_secs(5),
         retry_backoff: Duration::from_millis(25),
-        // An idle stream refreshes its metadata only once.
-        metadata_age_max: Duration::from_secs(20),
         may_create_topics: false,
         ..ConsumerConfig::default()
     }
@@ -74,14 +72,13 @@ impl Reader {
     pub(super) fn open(stored: &Stored, account: &Account) -> Result<Arc<Self>> {
         let topic = account.name(&stored.topic);
         let topics = std::slice::from_ref(&topic);
-        let stream = ShareStream::open_multiplexed(&account.cluster, stream_config(&topic), topics);
+        let stream = ShareStream::open(&account.cluster, stream_config(&topic), topics);
         let stream = stream.or_exception()?;
-        let state =
-            State { window: Window::new(&stored.queue.get().settings), limit: 0, end: None };
+        let state = State { window: Window::new(&stored.queue.settings), limit: 0, end: None };
         let reader = Arc::new(Self {
             id: stored.node.next_id(),
             node: Arc::clone(&stored.node),
-            queue: stored.queue.clone(),
+            queue: Arc::clone(&stored.queue),
             topic,
             handle: stream.handle(),
             state: Mutex::new(state),
@@ -98,9 +95,9 @@ impl Reader {
         let (mut deleted, mut idle) = (Box::pin(is_set(Some(deleted))), Box::pin(env.sleep(IDLE)));
         let mut storing: Option<(u64, BoxFuture<'static, ()>)> = None;
         loop {
-            let (requeues, deadline_ms, is_consumed) = {
+            let (requeues, deadline_ms) = {
                 let window = &self.state.lock().window;
-                (window.pending_requeues(), window.deadline_ms(), !window.consumers.is_empty())
+                (window.pending_requeues(), window.deadline_ms())
             };
             if storing.is_none() {
                 storing = requeues.map(|token| (token, self.store_requeues()));
@@ -120,10 +117,7 @@ impl Reader {
                 () = &mut deleted => return self.end(None),
                 event = stream.next() => match event {
                     Ok(event) => self.take_event(event),
-                    Err(error) => {
-                        tracing::warn!("cannot consume from topic {}: {error}", self.topic);
-                        return self.end(Some(from_kafka(&error)));
-                    }
+                    Err(error) => return self.end(Some(from_kafka(&error))),
                 },
                 Some(token) = stored => {
                     self.state.lock().window.requeues_stored(token);
@@ -131,7 +125,7 @@ impl Reader {
                 }
                 () = wake.notified() => {}
                 Some(()) = stale => {}
-                () = &mut idle, if !is_consumed => {
+                () = &mut idle => {
                     // Consumers and unacknowledged deliveries each hold a reference.
                     let Err(used) = Arc::try_unwrap(self) else { return };
                     self = used;
@@ -146,10 +140,9 @@ impl Reader {
     /// gets it, as in RabbitMQ.
     fn store_requeues(&self) -> BoxFuture<'static, ()> {
         let flushed = self.handle.flush();
-        let queue = self.queue.get();
-        match self.node.existing_local(queue.id) {
-            Some(Local::Stored(stored)) if queue.settings.drops_head() => {
-                let trimmed = stored.trim();
+        match self.node.existing_local(self.queue.id) {
+            Some(Local::Stored(stored)) if self.queue.settings.drops_head() => {
+                let trimmed = stored.trim_requeued();
                 Box::pin(async move { _ = tokio::join!(flushed, trimmed) })
             }
             _ => flushed,
@@ -158,14 +151,9 @@ impl Reader {
 
     fn item(&self, record: ConsumedRecord) -> Item {
         let ConsumedRecord { partition, offset, delivery_count, key, value, headers, .. } = record;
-        let queue = self.queue.get();
-        let message = Message::from_record(&queue.name, key, value, &headers);
+        let message = Message::from_record(&self.queue.name, key, value, &headers);
         let earlier = u32::try_from(delivery_count.unwrap_or(1) - 1).unwrap_or(0);
-        let mut item = Item::acquired(position(partition, offset), message, earlier);
-        if headers.iter().any(|it| it.key == wire::queue::header::PRIORITY) {
-            item.urgency = queue.settings.urgency(item.message.properties().priority.unwrap_or(0));
-        }
-        item
+        Item::acquired(position(partition, offset), message, earlier)
     }
 
     fn take_event(&self, event: ShareEvent) {
@@ -190,30 +178,10 @@ impl Reader {
         state.window.lost_all();
         state.window.consumers.take_all().iter().for_each(|outlet| outlet.cancel(error.clone()));
         state.end.get_or_insert(error);
-        self.wake.notify_one();
     }
 
-    pub(super) fn with_consumers<T>(&self, change: impl FnOnce(&mut Consumers<Outlet>) -> T) -> T {
-        let consumers = &mut self.state.lock().window.consumers;
-        let result = change(consumers);
-        if consumers.is_empty() {
-            self.wake.notify_one();
-        }
-        result
-    }
-
-    pub(super) fn reconfigure(&self) {
-        self.state.lock().window.reconfigure(&self.queue.get().settings);
-    }
-
-    pub(super) fn delivered(&self, item: &mut Item) {
-        let has_exchange = self.queue.get().settings.dead_letter_exchange.is_some();
-        item.keep_within(has_exchange.then_some(&self.node.unacked_budget));
-    }
-
-    /// Undoes [`take`](Self::take).
-    pub(super) fn give_back(&self, item: &Item) {
-        self.state.lock().window.give_back(item.position);
+    pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
+        change(&mut self.state.lock().window.consumers);
     }
 
     pub(super) fn add(&self, consumer: Consumer<Outlet>) {
@@ -248,25 +216,13 @@ impl Reader {
         item: Item,
         verdict: Verdict,
     ) {
-        let queue = self.queue.get();
-        self.state.lock().window.credit(consumer);
-        if verdict == Verdict::Reject && item.is_kept() {
-            self.dead_letter(item, Reason::Rejected);
-        } else {
-            if verdict == Verdict::Reject && queue.settings.dead_letter_exchange.is_none() {
-                self.node.statistics.dropped(Loss::Died(Reason::Rejected), 1);
-            }
-            self.state.lock().window.settle(item.position, verdict);
+        let mut state = self.state.lock();
+        state.window.credit(consumer);
+        if verdict == Verdict::Reject && self.queue.settings.dead_letter_exchange.is_some() {
+            drop(state);
+            return self.dead_letter(item, Reason::Rejected);
         }
-        // A consumer with a higher priority may be waiting for this delivery to be settled.
-        if queue.settings.single_active_consumer
-            && let Some(local) = self.node.existing_local(queue.id)
-        {
-            let is_vacant = local.roster().active.is_none();
-            if is_vacant {
-                local.elect(&self.node);
-            }
-        }
+        state.window.settle(item.position, verdict);
     }
 
     /// The record is accepted once its dead letter is stored, and otherwise delivered again.
@@ -278,7 +234,8 @@ impl Reader {
             reader.state.lock().window.settle(position, verdict);
             reader.advance();
         });
-        DeadLetter::new(self.queue.get(), message, reason, ticket).send(&self.node);
+        let queue = Arc::clone(&self.queue);
+        _ = self.node.dead_letters.send(DeadLetter { queue, message, reason, ticket });
     }
 
     pub(super) fn put_back(&self) {

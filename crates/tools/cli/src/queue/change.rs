@@ -42,12 +42,6 @@ pub(super) async fn purge(
         (Purge::plan(&context.admin, &queue).await, "unfinished record")
     };
     let plan = plan.map_err(failed)?;
-    if queue.is_amqp && !dead_letters {
-        super::warn(
-            context,
-            "this includes unacknowledged messages, which a purge over AMQP keeps",
-        );
-    }
     if execute {
         plan.execute(&context.admin).await.map_err(failed)?;
     }
@@ -90,7 +84,7 @@ pub(super) async fn delete(
     report(context, execute, &text, json!({"topics": plan.topics, "kept_topics": plan.kept_topics}))
 }
 
-pub(super) fn report(
+fn report(
     context: &mut Context<'_>,
     execute: bool,
     text: &str,
