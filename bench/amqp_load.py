@@ -3,9 +3,7 @@
 import contextlib
 import pathlib
 import re
-import socket
 import statistics
-import struct
 import subprocess
 import sys
 import tempfile
@@ -13,6 +11,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 import amqp_servers
+from amqp_client import Client, message
 from amqp_servers import Server
 from harness import nodes
 from runs import use_memory
@@ -70,43 +69,16 @@ def traffic(cluster: Sequence[Server], count: int, paced_seconds: int) -> Figure
     return figures | {f"paced {PACED_RATE:,}/s: messages per CPU s": per_cpu_second}
 
 
-def frame(kind: int, channel: int, payload: bytes) -> bytes:
-    return struct.pack(">BHI", kind, channel, len(payload)) + payload + b"\xce"
-
-
 def fill(server: Server, queue: bytes, count: int) -> None:
     """Publishes persistent messages with confirms, as raw frames: PerfTest would take many minutes for millions."""
-
-    def method(channel: int, class_id: int, method_id: int, arguments: bytes) -> bytes:
-        return frame(1, channel, struct.pack(">HH", class_id, method_id) + arguments)
-
-    def receive() -> bytes:
-        length = struct.unpack(">BHI", replies.read(7))[2]
-        return replies.read(length + 1)
-
-    handshake = [
-        b"AMQP\0\0\x09\x01",
-        method(0, 10, 11, b"\0\0\0\0\x05PLAIN\0\0\0\x0c\0guest\0guest\x05en_US"),
-        method(0, 10, 31, struct.pack(">HIH", 1, 131_072, 0)) + method(0, 10, 40, b"\x01/\0\0"),
-        method(1, 20, 10, b"\0"),
-        method(1, 85, 10, b"\0"),
-    ]
-    message = method(1, 60, 40, b"\0\0\0" + bytes([len(queue)]) + queue + b"\0")
-    message += frame(2, 1, struct.pack(">HHQHB", 60, 0, BACKLOG_MESSAGE_BYTES, 0x1000, 2))
-    message += frame(3, 1, bytes(BACKLOG_MESSAGE_BYTES))
-    with socket.create_connection(("127.0.0.1", server.amqp_port)) as connection, connection.makefile("rb") as replies:
-        for step in handshake:
-            connection.sendall(step)
-            receive()
+    frames = message(queue, bytes(BACKLOG_MESSAGE_BYTES))
+    with contextlib.closing(Client(server.amqp_port)) as client:
         sent = confirmed = 0
         while confirmed < count:
             if batch := min(count - sent, FILL_WINDOW - (sent - confirmed)):
-                connection.sendall(message * batch)
+                client.socket.sendall(frames * batch)
                 sent += batch
-            class_id, method_id, tag = struct.unpack_from(">HHQ", reply := receive())
-            if (class_id, method_id) != (60, 80):
-                raise RuntimeError(f"{server.name} did not confirm a message: {reply!r}")
-            confirmed = max(confirmed, tag)
+            confirmed = max(confirmed, client.confirmed())
 
 
 def backlog(server: Server, counts: Sequence[int]) -> Figures:

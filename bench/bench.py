@@ -1,6 +1,6 @@
 """Ottla and Apache Kafka side by side in one run, with the same clients and settings.
 
-bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N] [--workloads [PART]] [--second BINARY] [--direct]
+bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--queues] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N] [--workloads [PART]] [--second BINARY] [--direct]
 
 Prints one table, or writes the page of figures with --page. The other switches measure something else each: three
 nodes, compaction, groups, HTTP, changes of databases, connectors for files and programs, what the disk does, what
@@ -18,6 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(ROOT / name) for name in ("bench", "interop", "interop/queues", "interop/storage")]
 
 import amqp_load  # noqa: E402
+import amqp_queues  # noqa: E402
 import budget  # noqa: E402
 import changes  # noqa: E402
 import command_line  # noqa: E402
@@ -156,6 +157,8 @@ def measure_part(part, options):
         return changes.measure(options.quick, options.only)
     if part == "amqp":
         return amqp_load.measure(options.quick)
+    if part == "queues":
+        return amqp_queues.measure(options.quick, options.second)
     if part == "mirror":
         return mirroring.measure(options.quick)
     if part == "budget":
@@ -196,6 +199,7 @@ def main():
     arguments.add_argument("--only", choices=["ottla", "apache"])
     arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/benchmarks.md, or these of its tables: {', '.join(page.PARTS)}")
     arguments.add_argument("--amqp", action="store_true", help="the AMQP server beside RabbitMQ")
+    arguments.add_argument("--queues", action="store_true", help="many consumed AMQP queues beside RabbitMQ")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
     arguments.add_argument("--cluster", action="store_true", help="three idle nodes")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")
@@ -217,7 +221,7 @@ def main():
     arguments.add_argument("--tiered", action="store_true", help="tiered storage only")
     arguments.add_argument("--tools", action="store_true", help="command line tools only")
     arguments.add_argument("--workloads", nargs="?", const="batches", choices=workloads.PARTS, help="a part of the produce and fetch workloads")
-    arguments.add_argument("--second", metavar="BINARY", help="another build of Ottla as a further column of --workloads")
+    arguments.add_argument("--second", metavar="BINARY", help="another build of Ottla as a further column of --workloads or --queues")
     arguments.add_argument("--partitions", type=int, default=10_000)
     arguments.add_argument("--transactions", type=int, metavar="N", help="only that many transactions")
     options = arguments.parse_args()
@@ -226,7 +230,7 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("direct", "tools", "amqp", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    parts = ("direct", "tools", "amqp", "queues", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
     if options.page is None:
         part = options.workloads or next((part for part in parts if getattr(options, part)), "records")
         print(page.as_text(measure_part(part, options)))

@@ -17,6 +17,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
         delivery_count: 1,
     };
     let snapshot = entry(Stored::Snapshot(Box::new(Snapshot {
+        checkpoint: None,
         snapshot_epoch: 1,
         state_epoch: 1,
         leader_epoch: 2,

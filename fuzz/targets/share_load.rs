@@ -93,6 +93,7 @@ fn serve(shard: &mut Shard, offset: &mut i64, key: &ShareKey) {
                 start_offset,
                 delivery_complete_count: 1,
                 batches: vec![batch],
+                checkpoint: None,
                 exists,
             };
             ask(write.into());

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from kube_api import Api, Object
+from kube_api import Api, ApiError, Object
 
 from harness.nodes import ROOT
 from harness.servers import output
@@ -26,6 +26,8 @@ STRIMZI = "kafka.strimzi.io/v1"
 CLUSTER = "my-cluster"
 PLAIN = {"name": "plain", "port": 9092, "type": "internal", "tls": False}
 TLS = {"name": "tls", "port": 9093, "type": "internal", "tls": True}
+PLATFORM = ("kafkamirrorlinks", "kafkaqueues", "kafkatenants")
+FINALIZED = ("kafkatopics", "kafkausers", "kafkaconnectors", "kafkabindings", "kafkarebalances", "kafkas", *PLATFORM)
 CLUSTER_WIDE = {
     "rbac.authorization": ("clusterroles", "clusterrolebindings"),
     "admissionregistration": ("validatingadmissionpolicies", "validatingadmissionpolicybindings"),
@@ -124,7 +126,7 @@ class Namespace:
         self.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
     def path(self, plural: str, name: str = "") -> str:
-        if plural in ("kafkabackups", "kafkabindingpolicies", "kafkabindings", "kafkarestores"):
+        if plural in ("kafkabackups", "kafkabindingpolicies", "kafkabindings", "kafkarestores", *PLATFORM):
             group = "apis/ottla.io/v1"
         elif plural.startswith("kafka"):
             group = f"apis/{STRIMZI}"
@@ -174,7 +176,21 @@ class Namespace:
         container = f"{self.name}/{pod['metadata']['name']}/{pod['spec']['containers'][0]['name']}"
         return self.api.raw("GET", f"/api/v1/nodes/{pod['spec']['nodeName']}/proxy/{action}/{container}")
 
-    def run_pod(self, name: str, *words: str) -> str:
+    def evict(self, name: str, is_dry_run: bool = False) -> bool:
+        """Returns whether the disruption budget has allowed it."""
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+        try:
+            self.api.raw("POST", f"{self.path('pods', name)}/eviction{'?dryRun=All' * is_dry_run}", eviction)
+        except ApiError as error:
+            expect(error.status == 429, str(error))
+            return False
+        return True
+
+    def ottla(self, pod: str, *words: object) -> str:
+        """Runs a command of `ottla` in a node's pod, as a super user."""
+        return self.kubectl("exec", pod, "--", "ottla", *words, "--config=/mnt/shared/config/admin.properties")
+
+    def run_pod(self, name: str, *words: str, **labels: str) -> str:
         """Runs a command in a pod of the broker's image, and returns its output."""
         security = {
             "runAsNonRoot": True,
@@ -184,7 +200,7 @@ class Namespace:
         }
         container = {"name": name, "image": f"ottla:{self.bed.tag}", "command": words, "securityContext": security}
         spec = {"restartPolicy": "Never", "containers": [container]}
-        self.api.raw("POST", self.path("pods"), {"metadata": {"name": name}, "spec": spec})
+        self.api.raw("POST", self.path("pods"), {"metadata": {"name": name, "labels": labels}, "spec": spec})
         until(f"the pod {name} ends", lambda: self.get("pods", name)["status"]["phase"] in ("Succeeded", "Failed"))
         return self.kubectl("logs", name)
 
@@ -220,7 +236,7 @@ class Namespace:
                 self.api.call("DELETE", f"/apis/{group}.k8s.io/v1/{kind}/ottla-operator.{self.name}{suffix}")
         self.api.call("DELETE", f"/apis/apps/v1/namespaces/{self.name}/deployments")
         self.api.call("DELETE", self.path("pods"), {"gracePeriodSeconds": 0})
-        for plural in ("kafkatopics", "kafkausers", "kafkaconnectors", "kafkabindings", "kafkarebalances", "kafkas"):
+        for plural in FINALIZED:
             for item in self.all(plural):
                 if item["metadata"].get("finalizers"):
                     self.api.patch(self.path(plural, item["metadata"]["name"]), {"metadata": {"finalizers": None}})

@@ -4,9 +4,9 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import workload
-from applications import OTTLA, SECURE, client_of, read, secret, user, write
+from applications import OTTLA, SECURE, annotate, client_of, read, secret, user, write
 from kube_api import GATEWAY, Object
-from namespace import Bed, Namespace, kafka, pool, resource
+from namespace import CLUSTER, Bed, Namespace, kafka, pool, resource
 
 from harness.servers import Minio, started
 from harness.waiting import expect, succeed, until
@@ -34,9 +34,13 @@ def to_another_cluster(space: Namespace, location: Object) -> None:
     expect("all-restore" not in space.kubectl("get", "jobs"), "the restore was repeated")
 
 
-def to_a_volume(space: Namespace) -> None:
+def create_claim(space: Namespace) -> None:
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     space.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "disk"}, "spec": claim})
+
+
+def to_a_volume(space: Namespace) -> None:
+    create_claim(space)
     location = {"url": "file:///backups/a'b;$(HOME)", "volumeClaim": "disk"}
     space.apply(resource("KafkaBackup", "once", location, api=OTTLA))
     space.wait(BACKUPS, "once")
@@ -65,3 +69,31 @@ def test_backup(bed: Bed, directory: Path, stack: ExitStack) -> None:
         to_a_volume(space)
         secrets = {"credentialsSecret": "store", "passphraseSecret": {"name": "passphrase", "key": "it"}}
         to_another_cluster(space, {"url": "s3://backups/kafka", **secrets})
+
+
+def test_retention(bed: Bed) -> None:
+    """A job prunes only if it has stored a backup, even one in which a topic has failed."""
+    location = {"url": "file:///backups", "volumeClaim": "disk"}
+    with bed.namespace("retention") as space:
+        create_claim(space)
+        space.start_cluster(1)
+        for name in ("first", "second"):
+            space.apply(resource("KafkaBackup", name, location, api=OTTLA))
+            space.wait(BACKUPS, name)
+        oldest = space.get(BACKUPS, "first")["status"]["output"].splitlines()[-1].split()[0]
+        pruning = location | {"retention": {"keepLast": 1}}
+        annotate(space, "kafkas", CLUSTER, "strimzi.io/pause-reconciliation", "true")
+        space.wait("kafkas", CLUSTER, "ReconciliationPaused")
+        space.kubectl("delete", "pod", *space.nodes())
+        space.apply(resource("KafkaBackup", "third", pruning, api=OTTLA))
+        until("an attempt fails", lambda: any(it["status"]["phase"] == "Failed" for it in space.all("pods")), 180)
+        space.kubectl("delete", BACKUPS, "third", "--cascade=foreground")
+        annotate(space, "kafkas", CLUSTER, "strimzi.io/pause-reconciliation", None)
+        workload.wait_for_nodes(space, 1)
+        space.apply(resource("KafkaBackup", "fourth", pruning, api=OTTLA))
+        pruned = space.wait(BACKUPS, "fourth")["status"]["output"]
+        expect(oldest in pruned, f"the failed job has deleted backup {oldest}: {pruned}")
+        script = space.all("pods", "strimzi.io/kind=KafkaBackup")[0]["spec"]["containers"][0]["command"][2]
+        partial = 'KEEP_LAST=1; ottla() { echo "$2"; [ "$2" = prune ]; }; set -- create'
+        steps = space.run_pod("partial", "sh", "-c", f"{partial}; ({script}); echo $?").split()
+        expect(steps == ["create", "prune", "1"], f"after a backup with a failed topic: {steps}")

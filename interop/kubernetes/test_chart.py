@@ -82,6 +82,11 @@ def test_values(bed: Bed) -> None:
     expect(json.dumps(rendered).count(json.dumps(text)) == 10, "a value did not arrive unchanged")
     by_kind = {it["kind"]: it for it in rendered}
     expect(repr(by_kind["Kafka"]["spec"]["kafka"]["config"]["bytes"]) == "107374182400", "a number was changed")
+    expect(by_kind["Kafka"]["spec"]["kafka"]["config"]["balancer.enable"] is True, "the ha plan does not balance")
+    for cluster in ({"plan": "standard"}, {"plan": "ha", "config": {"balancer.enable": False}}):
+        expect('"balancer.enable": true' not in json.dumps(render({"cluster": cluster})), f"{cluster} balances")
+    (operator,) = by_kind["Deployment"]["spec"]["template"]["spec"]["containers"]
+    expect(operator["readinessProbe"]["timeoutSeconds"] > 1, "a busy operator would not be ready")
     expect(by_kind["Deployment"]["metadata"]["namespace"] == "123", "the namespace is not a string")
 
 

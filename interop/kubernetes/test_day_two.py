@@ -35,6 +35,7 @@ def test_growth(bed: Bed) -> None:
             space.ask_node("kill", space.nodes()[first])
             expect(committed(space) == 1, "the group's offset is lost")
             wait_in_sync(space, 3)
+            space.kubectl("annotate", "kafka", CLUSTER, "ottla.io/reduce-replicas-to=1")
             space.kubectl("scale", "kafkanodepool/nodes", "--replicas=1")
             wait_for_nodes(space, 1)
             expect(len(workload.voters(space)) == 1 and committed(space) == 1, "the single node is not complete")

@@ -24,7 +24,7 @@ from harness.waiting import Failure, expect, until
 
 #: By kind, what a resource may name instead of becoming Ready.
 MAY_LACK = {
-    "Kafka": r"keycloak|oauth|custom",
+    "Kafka": r"^spec.kafka.authorization is not supported",
     "KafkaBridge": r"REST Proxy",
     "KafkaConnect": r"groupId",
     "KafkaConnector": r"use-connector-resources",

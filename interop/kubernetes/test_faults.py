@@ -54,6 +54,7 @@ def test_operator_killed(bed: Bed) -> None:
             expect_highly_available(space)
             space.apply(kafka(image=f"ottla:{bed.tag}-next"))
             kills += kill_until_ready(space, 3, "-next", chance)
+            space.kubectl("annotate", "kafka", CLUSTER, "ottla.io/reduce-replicas-to=1")
             space.kubectl("scale", "kafkanodepool/nodes", "--replicas=1")
             kills += kill_until_ready(space, 1, "-next", chance)
             wait_in_sync(space, 1)
@@ -108,24 +109,14 @@ def is_api_ready(bed: Bed) -> bool:
     return False
 
 
-def evict(space: Namespace, name: str) -> bool:
-    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
-    try:
-        space.api.raw("POST", space.path("pods", name) + "/eviction", eviction)
-    except ApiError as error:
-        expect(error.status == 429, str(error))
-        return False
-    return True
-
-
 def test_pods_deleted(bed: Bed) -> None:
     """The budget allows one eviction at a time. All pods, and the Services and Secrets, come back when deleted."""
     with bed.namespace("deleted") as space:
         space.start_cluster(3)
         first, second, _ = sorted(space.nodes())
         with under_load(client(space)):
-            until("an eviction is allowed", lambda: evict(space, first), 30)
-            expect(not evict(space, second), "two nodes could be evicted at once")
+            until("an eviction is allowed", lambda: space.evict(first), 30)
+            expect(not space.evict(second), "two nodes could be evicted at once")
             wait_for_nodes(space, 3)
             for pod in space.nodes().values():
                 space.ask_node("kill", pod)

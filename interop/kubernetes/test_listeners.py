@@ -1,6 +1,8 @@
 """Listeners of every type, racks, certificates of the user's own, and resources that are invalid."""
 
 import json
+import socket
+import ssl
 
 import workload
 from applications import certificate_secret, self_signed
@@ -64,6 +66,20 @@ def test_own_certificates(bed: Bed) -> None:
         expect(all(workload.read_all(tls_client(space, ssl_ca_pem=authority.decode()), "first").values()), "no records")
 
 
+def test_cipher_suites(bed: Bed) -> None:
+    """A running cluster is restricted to a suite that needs RSA keys."""
+    config = {"ssl.enabled.protocols": "TLSv1.2", "ssl.cipher.suites": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"}
+    with bed.namespace("suites") as space:
+        space.start_cluster(3)
+        with under_load(tls_client(space)):
+            space.apply(kafka(config=config))
+            workload.wait_for_nodes(space, 3)
+        context = ssl.create_default_context(cadata=tls_client(space)["ssl.ca.pem"])
+        host = space.bootstrap().split(":")[0]
+        with context.wrap_socket(socket.create_connection((host, 9093)), server_hostname=host) as connection:
+            expect(connection.cipher() == ("ECDHE-RSA-AES256-GCM-SHA384", "TLSv1.2", 256), str(connection.cipher()))
+
+
 #: Fields of `spec.kafka`, and what the Kafka's conditions have to name.
 INVALID: list[tuple[Object, str]] = [
     ({"listeners": [PLAIN, PLAIN | {"name": "twice"}]}, "port"),
@@ -71,6 +87,7 @@ INVALID: list[tuple[Object, str]] = [
     ({"listeners": [PLAIN | {"name": "a,B://:1"}]}, "name"),
     ({"listeners": [PLAIN | {"type": "pigeon"}]}, "pigeon"),
     ({"listeners": [PLAIN | {"authentication": {"type": "tls"}}]}, "authentication"),
+    ({"listeners": [TLS | {"type": "route"}]}, "OpenShift"),
     ({"authorization": {"type": "opa"}}, "authorization"),
     ({"config": {"num.partitions": "many"}}, "num.partitions"),
     ({"config": {"log.dirs": "/tmp"}}, "log.dirs"),

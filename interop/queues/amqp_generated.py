@@ -17,9 +17,10 @@ import random
 import re
 import time
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from amqp_servers import Server
 from amqp_wire import CLOSES, Event, Wire, content_frames, method_frame
 from pika import spec
 
@@ -84,17 +85,17 @@ def shown(event: Event) -> str:
 class Names:
     def __init__(self, seed: int) -> None:
         self.queues = [f"s{seed}.q", f"s{seed}_q", f"s{seed}:Größe"]
-        #: Its messages expire at once, and nobody reads it.
-        self.expiring = f"s{seed}.ttl"
-        self.all_queues = [*self.queues, self.expiring]
+        #: Their messages expire at once, and nobody reads them.
+        self.expiring = [f"s{seed}.ttl"]
+        self.all_queues = [*self.queues, *self.expiring]
         self.exchanges = [f"s{seed}.x", f"s{seed}.y", f"s{seed}.q"]
 
 
 class Session:
     """The connections to one server, and what they hold."""
 
-    def __init__(self, ports: list[int], names: Names) -> None:
-        self.ports, self.names = ports, names
+    def __init__(self, cluster: Sequence[Server], seed: int) -> None:
+        self.ports, self.names = [cluster[0].amqp_port, cluster[-1].amqp_port], Names(seed)
         self.wires: dict[int, Wire] = {}
         self.seen: Observation = {}
         self.unacked: dict[Slot, list[int]] = collections.defaultdict(list)
@@ -106,7 +107,7 @@ class Session:
     def connect(self, connection: int) -> None:
         if connection in self.wires:
             self.wires[connection].socket.close()
-        self.wires[connection] = Wire(self.ports[connection % len(self.ports)]).open(OBSERVER)
+        self.wires[connection] = Wire(self.ports[connection]).open(OBSERVER)
         for channel in (1, 2):
             self.open((connection, channel))
 
@@ -183,7 +184,9 @@ class Session:
     def settle(self) -> Observation:
         """Returns what is there once nothing changes any more."""
         before = None
-        while (now := self.observe()) != before or re.match(r"[1-9]\d* ready", now[f"queue {self.names.expiring}"][0]):
+        while (now := self.observe()) != before or any(
+            re.match(r"[1-9]\d* ready", now[f"queue {name}"][0]) for name in self.names.expiring
+        ):
             before = now
             time.sleep(QUIET_SECONDS)
         return now
@@ -245,7 +248,7 @@ class Generator:
             arguments["x-dead-letter-exchange"] = exchange = self.pick([*self.names.exchanges, "", ""], "missing")
             keys = KEYS if exchange else self.names.all_queues
             arguments |= self.some(0.5 if exchange else 0.9, {"x-dead-letter-routing-key": keys})
-        if name == self.names.expiring:
+        if name in self.names.expiring:
             arguments = {key: value for key, value in arguments.items() if "dead" in key} | {"x-message-ttl": 1}
         durable, exclusive, auto_delete = self.chance(0.7), self.chance(0.15), self.chance(0.15)
         return spec.Queue.Declare(0, name, False, durable, exclusive, auto_delete, False, arguments)
@@ -279,7 +282,8 @@ class Generator:
         if self.chance(0.2):
             self.bindings.append(spec.Exchange.Bind(0, self.exchange(), source, key, False, arguments))
         else:
-            queue = self.names.expiring if self.chance(0.15) else self.queue()
+            expiring = self.names.expiring
+            queue = expiring[self.count % len(expiring)] if self.chance(0.15) else self.queue()
             self.bindings.append(spec.Queue.Bind(0, queue, source, key, self.chance(0.1), arguments))
         return self.bindings[-1]
 
@@ -368,20 +372,24 @@ class Generator:
                     break
 
 
-def record(port: int, seed: int) -> Trace:
-    session = Session([port], Names(seed))
+Kind = tuple[type[Session], type[Generator]]
+PLAIN: Kind = Session, Generator
+
+
+def record(kind: Kind, cluster: Sequence[Server], seed: int) -> Trace:
+    session = kind[0](cluster, seed)
     trace = []
-    for operation in Generator(seed, session).operations():
+    for operation in kind[1](seed, session).operations():
         session.perform(operation)
         trace.append((operation, session.settle()))
     session.close()
-    difference = replay([port], seed, trace)
+    difference = replay(kind, cluster, seed, trace)
     return trace[: difference[0]] if difference else trace
 
 
-def replay(ports: list[int], seed: int, trace: Trace) -> tuple[int, Observation] | None:
+def replay(kind: Kind, cluster: Sequence[Server], seed: int, trace: Trace) -> tuple[int, Observation] | None:
     """Returns the first step with another result, and that result."""
-    session = Session(ports, Names(seed))
+    session = kind[0](cluster, seed)
     try:
         for step, (operation, expected) in enumerate(trace):
             session.perform(operation)

@@ -1,11 +1,14 @@
 """Starts AMQP 0-9-1 servers on loopback, Ottla or RabbitMQ, as one node or as a cluster."""
 
+import base64
 import contextlib
+import json
 import os
 import pathlib
 import signal
 import socket
 import subprocess
+import urllib.request
 from collections.abc import Iterator, Mapping
 
 from harness import install, local_cluster, nodes
@@ -43,6 +46,7 @@ class Server:
     name: str
     folder: pathlib.Path
     amqp_port: int
+    management_port: int
 
     @property
     def url(self) -> str:
@@ -51,6 +55,16 @@ class Server:
     @property
     def pid(self) -> int:
         raise NotImplementedError
+
+    def set_policy(self, name: str, policy: Mapping[str, object] | None) -> None:
+        """Deletes the policy with `None`."""
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.management_port}/api/policies/%2F/{name}",
+            json.dumps(policy).encode() if policy else None,
+            {"Authorization": f"Basic {base64.b64encode(b'guest:guest').decode()}", "Content-Type": "application/json"},
+            method="PUT" if policy else "DELETE",
+        )
+        nodes.HTTP.open(request, timeout=TIMEOUT_SECONDS).close()
 
     def cpu_seconds(self) -> float:
         return nodes.cpu_seconds_of(self.pid)
@@ -63,8 +77,9 @@ class Server:
 
 class Ottla(nodes.Ottla, Server):
     def __init__(self, folder: pathlib.Path, settings: Mapping[str, object]) -> None:
-        self.amqp_port = nodes.free_port()
+        self.amqp_port, self.management_port = nodes.free_port(), nodes.free_port()
         listeners = {**nodes.NO_HTTP, "amqp.listeners": f"amqp://127.0.0.1:{self.amqp_port}"}
+        listeners["amqp.management.listeners"] = f"http://127.0.0.1:{self.management_port}"
         single = {f"share.coordinator.state.topic.{name}": 1 for name in ("replication.factor", "min.isr")}
         super().__init__(folder, {**listeners, **single, **settings})
 
@@ -178,4 +193,14 @@ def rabbitmq(
             stack.callback(node.stop)
         for node in cluster:
             until("RabbitMQ listens", node.is_ready, 2 * TIMEOUT_SECONDS)
+        yield cluster
+
+
+@contextlib.contextmanager
+def rabbitmq_with_management(directory: pathlib.Path) -> Iterator[list[RabbitMq]]:
+    port = nodes.free_port()
+    settings = {"management.tcp.ip": "127.0.0.1", "management.tcp.port": port}
+    with rabbitmq(directory, settings=settings, plugins="rabbitmq_management") as cluster:
+        cluster[0].management_port = port
+        until("the management API listens", lambda: is_listening(port))
         yield cluster

@@ -20,9 +20,11 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
+import amqp_combined
 import amqp_faults
 import amqp_generated
 import amqp_malformed
+import amqp_rules
 import amqp_servers
 import amqp_setup
 import amqp_tenants
@@ -37,6 +39,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 AMQPLIB, SPRING, AMQP091_GO = "2.4.4", "4.2.0", "v1.17.0"
 GO_TESTS_TO_PASS = 58
 PROGRAM_SECONDS = 900
+GENERATED = {"plain": (amqp_generated.PLAIN, "0..100"), "combined": (amqp_combined.COMBINED, "100..112")}
 Cluster = Sequence[Server]
 #: The files that it consists of, and what gives its facts.
 Scenario = tuple[list[pathlib.Path], Callable[[Cluster], list[str]]]
@@ -72,12 +75,16 @@ def program(name: str, cluster: Cluster, command: Sequence[object], *arguments: 
     return [*done.stdout.splitlines(), f"exit code: {done.returncode}"]
 
 
-def amqplib(cluster: Cluster) -> list[str]:
+def amqplib_folder() -> pathlib.Path:
     def install(folder: pathlib.Path) -> None:
         options = ["--silent", "--no-audit", "--no-fund", "--prefix", str(folder)]
         subprocess.run(["npm", "install", *options, f"amqplib@{AMQPLIB}"], check=True)
 
-    script = shutil.copy(CLIENTS / "amqplib.mjs", installed(f"amqplib-{AMQPLIB}", install))
+    return installed(f"amqplib-{AMQPLIB}", install)
+
+
+def amqplib(cluster: Cluster) -> list[str]:
+    script = shutil.copy(CLIENTS / "amqplib.mjs", amqplib_folder())
     return program("amqplib", cluster, ["node", script])
 
 
@@ -130,6 +137,7 @@ COMPARED: dict[str, Scenario] = {
     "spring": ([CLIENTS / "SpringScenario.java"], spring),
     "celery": python("celery", "with_celery.py", "classic"),
     "celery-quorum": python("celery-quorum", "with_celery.py", "quorum"),
+    "rules": ([HERE / "amqp_rules.py"], lambda cluster: list(amqp_rules.facts(cluster))),
     "malformed": ([HERE / "amqp_malformed.py"], malformed),
 }
 
@@ -151,7 +159,7 @@ def compare(scenario: str, expected: list[str], found: list[str]) -> None:
 def rabbitmq(request: pytest.FixtureRequest) -> Iterator[Callable[[], Cluster]]:
     """Starts RabbitMQ at the first call, which only a result that is not in the cache needs."""
     with kept_after_failure(request.session) as directory, contextlib.ExitStack() as stack:
-        yield functools.cache(lambda: stack.enter_context(amqp_servers.rabbitmq(directory)))
+        yield functools.cache(lambda: stack.enter_context(amqp_servers.rabbitmq_with_management(directory)))
 
 
 def facts_of_rabbitmq(name: str, rabbitmq: Callable[[], Cluster]) -> Any:
@@ -187,6 +195,24 @@ def test_celery_with_quorum_queues(directory: pathlib.Path, rabbitmq: Callable[[
     compare_brokers("celery-quorum", 1, directory, rabbitmq)
 
 
+def test_celery_with_many_eta_tasks(directory: pathlib.Path) -> None:
+    with amqp_servers.ottla(directory) as cluster:
+        command = [sys.executable, CLIENTS / "with_celery.py"]
+        assert program("celery-eta", cluster, command, "classic", "50000") == ["task behind them: 5", "exit code: 0"]
+
+
+@on_one_and_three_nodes
+def test_many_delayed_messages(directory: pathlib.Path, count: int) -> None:
+    with amqp_servers.ottla(directory, count) as cluster:
+        amqp_rules.delays(cluster)
+
+
+@with_rabbitmq
+@on_one_and_three_nodes
+def test_rules(directory: pathlib.Path, rabbitmq: Callable[[], Cluster], count: int) -> None:
+    compare_brokers("rules", count, directory, rabbitmq)
+
+
 @with_rabbitmq
 def test_malformed_frames(directory: pathlib.Path, rabbitmq: Callable[[], Cluster]) -> None:
     compare_brokers("malformed", 1, directory, rabbitmq)
@@ -194,19 +220,21 @@ def test_malformed_frames(directory: pathlib.Path, rabbitmq: Callable[[], Cluste
 
 @with_rabbitmq
 @on_one_and_three_nodes
-def test_generated(directory: pathlib.Path, rabbitmq: Callable[[], Cluster], count: int) -> None:
+@pytest.mark.parametrize("name", GENERATED)
+def test_generated(directory: pathlib.Path, rabbitmq: Callable[[], Cluster], name: str, count: int) -> None:
     """Seeded sequences of operations."""
+    kind, usual_seeds = GENERATED[name]
 
     def record(seed: int) -> Any:
-        return amqp_generated.record(rabbitmq()[0].amqp_port, seed)
+        return amqp_generated.record(kind, rabbitmq(), seed)
 
-    sources = [HERE / "amqp_generated.py", HERE / "amqp_wire.py"]
-    seeds = range(*map(int, os.environ.get("AMQP_SEEDS", "0..100").split("..")))
-    traces = {seed: recorded(f"seed-{seed}", sources, functools.partial(record, seed)) for seed in seeds}
+    sources = [HERE / "amqp_generated.py", HERE / "amqp_combined.py", HERE / "amqp_wire.py"]
+    seeds = range(*map(int, os.environ.get("AMQP_SEEDS", usual_seeds).split("..")))
+    traces = {seed: recorded(f"{name}-{seed}", sources, functools.partial(record, seed)) for seed in seeds}
     failed = []
     with amqp_servers.ottla(directory, count) as cluster:
         for seed, trace in traces.items():
-            if difference := amqp_generated.replay([cluster[0].amqp_port, cluster[-1].amqp_port], seed, trace):
+            if difference := amqp_generated.replay(kind, cluster, seed, trace):
                 file = directory / f"seed-{seed}.txt"
                 file.write_text(amqp_generated.report(trace, *difference))
                 print(f"seed {seed} differs after {trace[difference[0]][0]}; see {file}", flush=True)

@@ -60,7 +60,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if kind == "slow":
             time.sleep(0.05)
-        self.send_response(307 if kind == "redirect" else 200)
+        is_busy = kind == "busy" and len(self.server.requests) == 1
+        self.send_response(429 if is_busy else 307 if kind == "redirect" else 200)
+        if is_busy:
+            self.send_header("Retry-After", "3")
         self.send_header("Location", f"{self.server.url}/private")
         self.send_header("Content-Length", str(1 << 40 if kind == "flood" else 0))
         self.end_headers()
@@ -215,6 +218,35 @@ def test_targets(directory: pathlib.Path, stack: contextlib.ExitStack, node: nod
         assert text in status(node, name, "error")
     assert not misnamed.requests and not target.at("/private") and len(target.at("/hooks/flood")) == 200
     assert show(node, "hang")["in_flight"] <= 8 and node.resident_mib() - memory < 64
+
+
+def test_retry_after(stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    queue(start(stack, node), "create", "q", "--push", f"{target.url}/hooks/busy", "--max-attempts", 1)
+    produce(node.bootstrap, "q", numbered(range(1)))
+    eventually("the queue is empty", lambda: show(node, "q")["depth"], 0)
+    first, second = (int(request.headers["webhook-timestamp"]) for request in target.requests)
+    assert second - first >= 3
+
+
+def test_authorization(directory: pathlib.Path, stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:
+    node.settings["audit.log.topic"] = "audit"
+    start(stack, node)
+    (file := directory / "token").write_text("Bearer t0ken-t0ken\n")
+    queue(node, "create", "q", "--push", f"{target.url}/hooks/a", "--authorization-file", file)
+    queue(node, "push", "set", "q", f"{target.url}/hooks/a", "--timeout", "5s")
+    produce(node.bootstrap, "q", numbered(range(1)))
+    eventually("the record is finished", lambda: show(node, "q")["depth"], 0)
+    ottla("backup", "create", (directory / "backup").as_uri(), "--server", node.bootstrap)
+    files = [node.log, *(it for it in (directory / "backup").rglob("*") if it.is_file())]
+    shown = ottla("kafka-configs", "--bootstrap-server", node.bootstrap, "--describe", "--group", "q", "--all")
+    shown += ottla("record", "read", "audit", "--from", "beginning", "--server", node.bootstrap)
+    assert "t0ken" not in f"{shown}{show(node, 'q')}" and not any(b"t0ken" in it.read_bytes() for it in files)
+    move = partial(queue, node, "push", "set", "q", f"{target.url}/hooks/b")
+    assert "--no-authorization" in error_of(move)
+    move("--no-authorization")
+    produce(node.bootstrap, "q", numbered(range(1)))
+    expected = [("/hooks/a", "Bearer t0ken-t0ken"), ("/hooks/b", None)]
+    eventually("the headers", lambda: [(it.path, it.headers.get("authorization")) for it in target.requests], expected)
 
 
 def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack, node: nodes.Ottla, target: Target) -> None:

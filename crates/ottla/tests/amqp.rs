@@ -49,6 +49,13 @@ fn the_settings_of_the_amqp_server_apply() {
 
 #[test]
 fn a_node_does_not_run_without_its_amqp_server() {
+    check_start_fails("amqp.definitions.file=missing.json", "missing.json");
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = format!("amqp.management.listeners=http://{}", taken.local_addr().unwrap());
+    check_start_fails(&listener, "amqp.management.listeners: ");
+}
+
+fn check_start_fails(wrong: &str, expected: &str) {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("amqp-failure");
     _ = std::fs::remove_dir_all(&folder);
     let mut command = std::process::Command::new(BINARY);
@@ -63,11 +70,11 @@ fn a_node_does_not_run_without_its_amqp_server() {
         "connect.listeners=",
         "ksql.listeners=",
         "amqp.listeners=amqp://127.0.0.1:0",
-        "amqp.definitions.file=missing.json",
+        wrong,
     ] {
         command.args(["--override", setting]);
     }
-    let output = command.output().unwrap();
+    let output = command.output().expect("the binary runs");
     let log = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && log.contains("missing.json"), "{log}");
+    assert!(!output.status.success() && log.contains(expected), "{log}");
 }

@@ -40,7 +40,7 @@ rbac:
 
 # A Kafka cluster in the release's namespace. It stays when the release is uninstalled or the plan is set to none.
 cluster:
-  plan: none # none, standard (one node) or ha (three nodes). Changing standard to ha causes no downtime.
+  plan: none # none, standard (one node) or ha (three, self-balancing). Changing standard to ha causes no downtime.
   name: my-cluster
   poolName: node # Of its KafkaNodePool. Pods are named NAME-POOL-ID.
   replicas: 0 # If positive, the number of nodes instead of the plan's.
@@ -48,13 +48,14 @@ cluster:
     size: 10Gi
     class: "" # The default StorageClass, if empty.
     deleteClaim: false
-  resources: {}
+  resources: {} # A node requests 100m of CPU and 256Mi of memory, unless this says otherwise.
   # Strimzi's listeners. These two have no authentication: any pod can connect.
   listeners:
     - {name: plain, port: 9092, type: internal, tls: false}
     - {name: tls, port: 9093, type: internal, tls: true}
   config: {} # Broker settings. Replication factors and min.insync.replicas follow the number of nodes.
-  services: {console: false, schemaRegistry: false, restProxy: false, sql: false}
+  # For TLS, set spec.ottla.NAME.tls below.
+  services: {console: false, schemaRegistry: false, restProxy: false, sql: false, amqp: false}
   spec: {} # Merged into the spec of the Kafka, such as {kafka: {authorization: {type: simple}}}.
 
 # Resources of the Prometheus Operator, whose CRDs have to be installed.

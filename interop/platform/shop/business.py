@@ -13,7 +13,7 @@ from harness.waiting import expect, until
 from shop.access import Access, Tenant, TenantRegistry
 from shop.clicks import Copier, RestProxy, S3Sink, Streams
 from shop.ledger import WrongOutput
-from shop.messages import Amqp, PushQueue
+from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
 from shop.product import Product
 from shop.site import Site
@@ -23,7 +23,7 @@ P = TypeVar("P", bound=Product)
 
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
-    *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, Streams, Copier, S3Sink),
+    *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, AmqpThroughTopic, Streams, Copier, S3Sink),
     *(Cdc, JdbcSink, SqlJoin, SqlWindow, Tenant, TenantRegistry, Access, Replicas),
 ]
 #: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
@@ -40,9 +40,17 @@ class Shop:
         self.errors: dict[type[Product], str] = {}
         site.create_login("user create shop --prefix shop.")
         site.ottla("role grant SystemAdmin --to User:shop")
-        self.products = [product(site) for product in PRODUCTS]
+        self.products: list[Product] = []
+        self.deploy()
         errors = {product.name: error for product, error in self.settle().items()}
         expect(not errors, f"before any event: {errors}")
+
+    def deploy(self) -> None:
+        """Deploys the products that are missing, as far as the nodes' release has them."""
+        deployed, is_current = {type(it) for it in self.products}, self.site.cluster.program == "ottla"
+        for kind in PRODUCTS:
+            if kind not in deployed and (is_current or kind.is_in_previous_release):
+                self.products.append(kind(self.site))
 
     def __getitem__(self, kind: type[P]) -> P:
         return next(product for product in self.products if type(product) is kind and isinstance(product, kind))

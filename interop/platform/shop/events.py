@@ -101,6 +101,7 @@ def rolling_upgrade(shop: Shop, _dice: random.Random) -> None:
             host.usual_command = f"ottla {host.usual_command.partition(' ')[2]}"
             formation.start(host)
         wait_until_whole(shop)
+    shop.deploy()
 
 
 def topic_recreated(shop: Shop, _dice: random.Random) -> None:

@@ -1,4 +1,4 @@
-"""Queues: one with a delay and a push subscription, and one for AMQP."""
+"""Queues: one with a delay and a push subscription, and two for AMQP."""
 
 import contextlib
 from collections.abc import Iterator
@@ -52,14 +52,19 @@ class Amqp(Product):
     """Messages wait in their queue through an event: only the check consumes them."""
 
     name = "AMQP"
+    exchange, queue = "shipping", "parcels"
+    properties: Any = None
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.consumed: set[str] = set()
         with self.channel() as channel:
-            channel.exchange_declare("shipping", "fanout", durable=True)
-            channel.queue_declare("parcels", durable=True)
-            channel.queue_bind("parcels", "shipping")
+            channel.queue_declare(self.queue, durable=True)
+            self.declare_route(channel)
+
+    def declare_route(self, channel: Any) -> None:
+        channel.exchange_declare(self.exchange, "fanout", durable=True)
+        channel.queue_bind(self.queue, self.exchange)
 
     @contextlib.contextmanager
     def channel(self) -> Iterator[Any]:
@@ -72,16 +77,41 @@ class Amqp(Product):
             yield connection.channel()
 
     def feed(self) -> None:
-        with self.site.ledger.writing("parcels", PARTITIONS) as values, self.channel() as channel:
+        with self.site.ledger.writing(self.queue, PARTITIONS) as values, self.channel() as channel:
             channel.confirm_delivery()
             for value in values:
-                channel.basic_publish("shipping", "", value.encode(), mandatory=True)
+                channel.basic_publish(self.exchange, "", value.encode(), self.properties, mandatory=True)
 
     def check(self) -> None:
         with self.channel() as channel:
-            for method, _, body in channel.consume("parcels", inactivity_timeout=2):
+            for method, _, body in channel.consume(self.queue, inactivity_timeout=2):
                 if not method:
                     break
                 self.consumed.add(body.decode())
                 channel.basic_ack(method.delivery_tag)
-        self.site.ledger.check("parcels", self.consumed)
+        self.site.ledger.check(self.queue, self.consumed)
+
+
+class AmqpThroughTopic(Amqp):
+    """Messages pass a delayed exchange and a Kafka topic. One is due in a day, so it waits through every event."""
+
+    name = "AMQP with delays and a topic"
+    is_in_previous_release = False
+    exchange, queue = "later", "pickups"
+    properties = pika.BasicProperties(headers={"x-delay": DELAY_SECONDS * 1000})
+
+    def declare_route(self, channel: Any) -> None:
+        self.site.create_topic("routes")
+        delayed = {"x-delayed-type": "fanout"}
+        channel.exchange_declare(self.exchange, "x-delayed-message", durable=True, arguments=delayed)
+        for direction in ("to", "from"):
+            channel.exchange_declare(direction, "fanout", durable=True, arguments={f"x-{direction}-topic": "routes"})
+        channel.exchange_bind("to", self.exchange)
+        channel.queue_bind(self.queue, "from")
+        channel.confirm_delivery()
+        channel.basic_publish(self.exchange, "", b"tomorrow", pika.BasicProperties(headers={"x-delay": 86_400_000}))
+
+    def check(self) -> None:
+        if "tomorrow" in self.consumed:
+            raise WrongOutput("a message came a day early")
+        super().check()

@@ -11,6 +11,8 @@ class Product:
     name: str
     #: The proxy in front of the system that the product delivers to, if there is one.
     relay: Relay | None = None
+    #: If not, a shop that opens on the previous release deploys it after the upgrade.
+    is_in_previous_release = True
 
     def __init__(self, site: Site) -> None:
         """Deploys the product."""

@@ -13,7 +13,7 @@ from shop.business import RECOVERY_SECONDS, Shop
 from shop.clicks import CLICKS, Copier, RestProxy, S3Sink, Streams
 from shop.events import wait_until_whole
 from shop.kafka import REQUEST_SECONDS
-from shop.messages import Amqp, PushQueue
+from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc
 from shop.site import PARTITIONS, VALUE, Site
 from shop.stored import Encrypted, Offsets, Tiered
@@ -53,13 +53,13 @@ def write_lost_clicks(shop: Shop) -> set[str]:
 def restore(shop: Shop, _dice: random.Random) -> None:
     """All disks are lost. The clicks since the backup are lost with them, but have reached the S3 sink.
 
-    The orders since the backup are only in the database, whose slot has passed them. Messages wait in both queues.
+    The orders since the backup are only in the database, whose slot has passed them. Messages wait in all queues.
     """
     site, location = shop.site, new_location(shop.site)
     shop[Cdc].configure({"snapshot.mode": "initial"})
     site.ottla("queue push pause reminders")
     shop[Cdc].advance_slot()
-    for queue in (shop[PushQueue], shop[Amqp]):
+    for queue in (shop[PushQueue], shop[Amqp], shop[AmqpThroughTopic]):
         succeed(queue.feed)
     site.ottla(f"backup create {location}")
     shop[Cdc].advance_slot()

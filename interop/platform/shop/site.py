@@ -23,9 +23,10 @@ CONSOLE, REGISTRY, REST, CONNECT, SQL, AMQP = 8080, 8081, 8082, 8083, 8088, 5672
 PARTITIONS = 3
 KEY = "cards"
 VALUE = re.compile(r"value_\d+")
-#: Beyond the defaults. AMQP is off by default, Connect and SQL cannot reach other nodes, and tiering takes minutes.
+#: By default AMQP and the balancer are off, Connect and SQL cannot reach other nodes, and tiering takes minutes.
 SETTINGS = {
     "amqp.listeners": f"amqp://127.0.0.1:{AMQP}",
+    "balancer.enable": "true",
     "connect.listeners": f"http://0.0.0.0:{CONNECT}",
     "connect.rest.advertised.host.name": "{host}",
     "ksql.listeners": f"http://0.0.0.0:{SQL}",

@@ -14,17 +14,17 @@ from shop.access import Access
 from shop.business import Shop
 from shop.clicks import CLICKS
 from shop.events import wait_until_whole
-from shop.messages import Amqp, PushQueue
+from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc
 from shop.site import Side
 from shop.stored import Encrypted
 
 
 def failback(shop: Shop, _dice: random.Random) -> None:
-    """A planned switch, while messages wait in both queues. The first cluster keeps running."""
+    """A planned switch, while messages wait in all queues. The first cluster keeps running."""
     with linked_standby(shop) as (standby, link):
         shop.stop_applications()
-        for product in (shop[Cdc], shop[Amqp], shop[PushQueue]):
+        for product in (shop[Cdc], shop[Amqp], shop[AmqpThroughTopic], shop[PushQueue]):
             succeed(product.feed)
         standby.ottla(f"mirror promote {link} --fence --execute")
         serve(shop, standby, "on the standby")
@@ -111,7 +111,8 @@ def check_offsets(*sides: Side) -> None:
     first, second = ({it["group"]: it["lag"] for it in json.loads(side.ottla("group --format json"))} for side in sides)
     sinks = [lag for group, lag in second.items() if group.endswith(("connect-lake", "connect-reports"))]
     # A queue that is not served counts the transaction markers behind its waiting jobs as lag.
-    differing = [group for group in first.keys() & second.keys() - {"renewals"} if first[group] != second[group]]
+    waiting = {"renewals", "_ottla_amqp_delayed"}
+    differing = [group for group in first.keys() & second.keys() - waiting if first[group] != second[group]]
     expect(sinks == [0, 0, 0] and not differing, f"the lags are {first} and {second}")
 
 

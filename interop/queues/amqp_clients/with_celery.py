@@ -1,6 +1,6 @@
 """A Celery worker on one URL and a caller on another. Prints `name: value` lines.
 
-with_celery.py CALLER_URL WORKER_URL classic|quorum
+with_celery.py CALLER_URL WORKER_URL classic|quorum [ETA_TASKS]
 
 With quorum queues, Celery delays tasks in the broker, through a chain of 28 TTL queues.
 """
@@ -117,8 +117,18 @@ def control() -> None:
         print("event:", events[0]["type"], events[0]["result"])
 
 
+def eta_tasks(count: int) -> None:
+    """The worker holds them all unacknowledged, and raises its prefetch limit for each."""
+    with app.connection(transport_options={"confirm_publish": False}) as connection:
+        producer = app.amqp.Producer(connection, auto_declare=False)
+        for _ in range(count):
+            add.apply_async((0, 0), countdown=1500, producer=producer, ignore_result=True)
+    print("task behind them:", add.delay(2, 3).get(5 * TIMEOUT_SECONDS))
+
+
 def main() -> None:
     options = ["worker", "--pool=threads", "--concurrency=2", "--hostname=w@test", "--loglevel=info"]
+    options += ["--prefetch-multiplier=6000", "--loglevel=warning"] if sys.argv[4:] else []
     worker = subprocess.Popen(
         [sys.executable, "-m", "celery", "--app=with_celery", *options],
         env={**os.environ, "WORKER_URL": sys.argv[2], "QUEUE_KIND": KIND},
@@ -127,6 +137,8 @@ def main() -> None:
     )
     try:
         eventually(lambda: app.control.ping(["w@test"], timeout=2))
+        if sys.argv[4:]:
+            return eta_tasks(int(sys.argv[4]))
         tasks()
         control()
         app.control.shutdown(destination=["w@test"])

@@ -41,7 +41,7 @@ ADMIN = User("admin")
 
 class AllPorts:
     def __init__(self, directory: Path) -> None:
-        self.ports = {name: free_port() for name in (*SERVICES, "amqp", "postgres", "internal")}
+        self.ports = {name: free_port() for name in (*SERVICES, "amqp", "management", "postgres", "internal")}
         self.node, self.guid = Ottla(directory), ""
         self.server = f"127.0.0.1:{self.ports['internal']}"
         module = "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -51,6 +51,7 @@ class AllPorts:
             "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT",
             "inter.broker.listener.name": "INTERNAL",
             "amqp.listeners": f"amqp://127.0.0.1:{self.ports['amqp']}",
+            "amqp.management.listeners": f"http://127.0.0.1:{self.ports['management']}",
             "ksql.postgres.listener": f"127.0.0.1:{self.ports['postgres']}",
             "sasl.enabled.mechanisms": "SCRAM-SHA-256",
             "listener.name.clients.scram-sha-256.sasl.jaas.config": f"{module} required;",

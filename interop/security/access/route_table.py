@@ -17,6 +17,8 @@ EXISTING = {"topic": "payroll", "subject": "payroll-value", "group": "clerks", "
 ABSENT = {"topic": "payroll-absent", "subject": "payroll-absent-value", "group": "clerks-absent"}
 OTHERS = {"cluster": CLUSTER_ID, "name": "compression.type", "plugin": "FileStreamSink", "queue": "clerks-queue"}
 OTHERS |= {"partition": "0", "offset": "0", "task": "0", "part": "value", "command": "promote", "user": "x"}
+AMQP = {"vhost": "%2F", "source": "payroll-events", "type": "q", "destination": "payroll-jobs", "protocols": "amqp"}
+AMQP |= {"queue": "payroll-jobs", "exchange": "payroll-events"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -35,6 +37,8 @@ class Row:
     def target(self, guid: str = "", host: str = "") -> str:
         is_absent = self.method == "DELETE" or self.path.endswith("!")
         names = OTHERS | (ABSENT if is_absent else EXISTING | {"instance": host}) | {"guid": guid}
+        if self.port == "management":
+            names |= AMQP | dict.fromkeys(("queue", "exchange") if is_absent else (), "payroll-absent")
         return re.sub(r"{(\w+)}", lambda it: names.get(it[1], "1"), self.path.rstrip("!"))
 
     def send(self, node: AllPorts, user: User) -> tuple[int, str]:
@@ -63,7 +67,8 @@ def rows() -> Iterator[Row]:
 
 def served(node: AllPorts) -> Iterator[tuple[str, str, str]]:
     """From the OpenAPI descriptions, which are made of the route tables. Two ports have only their source."""
-    for port, base in (("schema.registry", ""), ("connect", ""), ("rest.proxy", ""), ("console", "/api")):
+    bases = {"schema.registry": "", "connect": "", "rest.proxy": "", "console": "/api", "management": "/api"}
+    for port, base in bases.items():
         paths = json.loads(node.http(ADMIN, port, "GET", f"{base}/openapi.json")[1])["paths"]
         yield from ((port, method.upper(), path) for path, methods in paths.items() for method in methods)
     source = "".join(file.read_text() for file in (ROOT / "crates/sql/server/src/http").glob("*.rs"))

@@ -84,7 +84,9 @@ def test_the_actions_of_services_are_recorded_without_secrets(node: AllPorts, lo
     node.post("ksql", "/ksql", {"ksql": select.format(f"/* {SECRET} */ '{SECRET}'")}, REMOTE)
     node.postgres(REMOTE, "DROP STREAM absent")
     node.amqp(REMOTE, "queue_bind", queue="payroll-jobs", exchange="amq.direct", routing_key="k")
+    node.http(REMOTE, "management", "PUT", "/api/policies/%2F/p", '{"pattern": "^$", "definition": {"expires": 9}}')
     node.create_user("eve")
+    node.http(User("eve"), "console", "DELETE", "/api/amqp/policies/%2F/p")
     node.http(User("eve"), "schema.registry", "DELETE", "/subjects/s?permanent=true")
     node.http(User("eve"), "connect", "DELETE", "/connectors/feed")
     node.amqp(User("eve"), "queue_delete", queue="payroll-jobs")
@@ -100,7 +102,8 @@ def test_the_actions_of_services_are_recorded_without_secrets(node: AllPorts, lo
     assert details("Stream:COPY")["statement"] == select.format("?")
     assert details("Stream:ABSENT", "failure")["statement"].startswith("DROP STREAM")
     assert details("Queue:payroll-jobs") == {"vhost": "/", "exchange": "amq.direct", "routing_key": "k"}
-    for resource in ("Subject:s", "Connector:feed", "Queue:payroll-jobs"):
+    assert details("Policy:p")["policy"]["definition"] == {"expires": 9}
+    for resource in ("Subject:s", "Connector:feed", "Queue:payroll-jobs", "Policy:p"):
         find(events, principal="User:eve", resource=resource, result="denied")
 
 

@@ -248,6 +248,7 @@ def test_doctor_before_an_upgrade(
         "ldap.group.search.scope": 2,
         "sasl.oauthbearer.jwks.endpoint.url": f"file:{directory}/keys",
         "sasl.oauthbearer.tenant.claim.name": "org",
+        "confluent.oauth.groups.claim.name": "groups",
     }
     cluster = Cluster(directory, [settings(slapd) | own]).start(stack)
     deny_contractors(cluster)
@@ -265,6 +266,7 @@ def test_doctor_before_an_upgrade(
         f"Group:admins (super.users) is ambiguous, and will no longer grant anything to: ann, {ODD_NAME}",
         "Group:sales (ALLOW) will no longer apply to these local users: bob",
         "super users can no longer log in with a token: bob",
+        "no longer makes a super user: Group:admins",
         "LDAP users can no longer log in with a token: ann, bob",
         "will be rejected, which can affect: Group:admins, Group:contractors, Group:sales, User:app",
         "to delete its subjects, which can affect: User:app",

@@ -164,6 +164,14 @@ def administrator(cluster: Cluster, tenant: str, *limits: object) -> Callable[[s
     return run
 
 
+def test_a_cached_login_of_a_deleted_user_gets_401(cluster: Cluster) -> None:
+    client, login = add_user(cluster, "gone"), basic("gone", "secret")
+    check("before the deletion", cluster.http("schema.registry", "/config", login)[0], 403)
+    alter_user(cluster, "gone", "--delete-config SCRAM-SHA-512")
+    eventually("the brokers know", lambda: log_in(client), "refused")
+    check("after the deletion", cluster.http("schema.registry", "/config", login)[0], 401)
+
+
 @pytest.mark.parametrize("limit", ["acls", "users"])
 def test_a_rejected_user_leaves_nothing(cluster: Cluster, limit: str) -> None:
     run = administrator(cluster, limit, f"--{limit}", 1)

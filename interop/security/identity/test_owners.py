@@ -1,4 +1,4 @@
-"""The query of an LDAP user does not run on groups that are not known."""
+"""The jobs of an LDAP user do not run on groups that are not known."""
 
 from contextlib import ExitStack
 from pathlib import Path
@@ -39,3 +39,25 @@ def test_a_query_needs_known_groups(stack: ExitStack, directory: Path, cause: st
     check("a record is copied", "4711" in cluster.ottla("record", "read", "C"), False)
     slapd.start()
     eventually("the query continues", lambda: "4711" in cluster.ottla("record", "read", "C"), True, 90)
+
+
+@pytest.mark.requires("apt-get", "dpkg-deb", "openssl")
+def test_a_connector_waits_for_the_groups_of_its_owner(stack: ExitStack, directory: Path) -> None:
+    slapd = start_slapd(stack, directory, Authority(directory / "certificates"))
+    slapd.modify(user("lea", "lea"), group("admins", "lea"))
+    settings = {**ldap_settings(slapd), "sasl.enabled.mechanisms": "PLAIN", "authentication.method": "BASIC"}
+    cluster = Cluster(directory, [settings]).start(stack)
+    broker, output = cluster.brokers[0], directory / "output"
+    output.touch()
+    cluster.ottla("topic", "create", "s")
+    config = {"connector.class": "FileStreamSink", "topics": "s", "file": str(output), "ottla.owner": "lea"}
+    body = {"name": "c", "config": config | {"value.converter": "org.apache.kafka.connect.storage.StringConverter"}}
+    eventually("it is created", lambda: cluster.http("connect", "/connectors", basic("lea", "of lea"), body)[0], 201)
+    slapd.stop()
+    broker.stop()
+    broker.start()
+    eventually("it has tried to read", lambda: "the groups of lea are not known" in broker.log.read_text(), True, 60)
+    cluster.ottla("record", "write", "s", stdin="4711")
+    check("the output in the outage", output.read_text(), "")
+    slapd.start()
+    eventually("it continues", output.read_text, "4711\n", 90)

@@ -12,6 +12,7 @@ use crate::value::Value;
 /// The prefix of a signing secret in the Standard Webhooks specification.
 pub const PUSH_SECRET_PREFIX: &str = "whsec_";
 const URL_BYTES_MAX: usize = 2048;
+const AUTHORIZATION_BYTES_MAX: usize = 8192;
 const SECRETS_MAX: usize = 4;
 /// Servers differ in whether they decode these before they resolve `..`.
 const AMBIGUOUS: [&str; 6] = ["%2e", "%2f", "%5c", "%25", "%00", ";"];
@@ -55,6 +56,15 @@ impl PushUrl {
             return Err("the path must not have a . or .. segment, ;, %2e, %2f, %5c, %25 or %00");
         }
         Ok(url)
+    }
+
+    /// Splits `push.authorization` into its URL and the header's value. The URL is part of the secret,
+    /// so only somebody who knows the value can have it sent elsewhere.
+    pub fn split_authorization(setting: &str) -> Option<(Self, &str)> {
+        let (url, value) = setting.trim().split_once(' ')?;
+        let is_valid = value.len() <= AUTHORIZATION_BYTES_MAX
+            && value.bytes().all(|byte| matches!(byte, b' '..=b'~'));
+        Self::parse(url).ok().zip(is_valid.then(|| value.trim()))
     }
 
     /// Whether an item of `push.allowed.urls` covers this URL.
@@ -143,6 +153,13 @@ pub(crate) fn check_allowed(name: &str, value: Option<&Value>) -> Result<(), Err
     items.iter().try_for_each(|item| {
         parse_allowed(item).map(drop).map_err(|reason| Error::invalid(name, item, reason))
     })
+}
+
+pub(crate) fn check_authorization(name: &str, value: Option<&Value>) -> Result<(), Error> {
+    let Some(Value::Password(setting)) = value else { return Ok(()) };
+    let reason = "expected the push URL, a space, and up to 8192 printable ASCII characters";
+    let parts = PushUrl::split_authorization(setting.reveal());
+    parts.map(drop).ok_or_else(|| Error::invalid(name, "[hidden]", reason))
 }
 
 pub(crate) fn check_secrets(name: &str, value: Option<&Value>) -> Result<(), Error> {

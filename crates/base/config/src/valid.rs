@@ -40,6 +40,8 @@ pub enum Valid {
     PushAllowedUrls,
     /// Signing secrets, separated by spaces.
     PushSecrets,
+    /// A URL, and the `Authorization` header for it.
+    PushAuthorization,
     /// `earliest`, `latest` or `by_duration:{ISO 8601 duration}`.
     OffsetReset,
 }
@@ -125,6 +127,7 @@ impl Valid {
             Valid::ThrottledReplicas => check_throttled_replicas(name, value),
             Valid::PushUrl => push::check_url(name, value),
             Valid::PushAllowedUrls => push::check_allowed(name, value),
+            Valid::PushAuthorization => push::check_authorization(name, value),
             Valid::PushSecrets => push::check_secrets(name, value),
             Valid::OffsetReset => check_offset_reset(name, value),
         }
@@ -153,6 +156,7 @@ impl std::fmt::Display for Valid {
             }
             Valid::PushUrl => f.write_str("http or https URL"),
             Valid::PushAllowedUrls => f.write_str("http or https URLs"),
+            Valid::PushAuthorization => f.write_str("URL VALUE"),
             Valid::PushSecrets => f.write_str("whsec_..."),
             Valid::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
         }

@@ -56,6 +56,8 @@ impl ServerConfig {
                 warnings.push(format!("{text}: {}", shown.collect::<Vec<_>>().join(", ")));
             }
         }
+        let invalid = statics.iter().filter(|(name, text)| table::balancer::is_ignored(name, text));
+        warnings.extend(invalid.map(|(name, _)| format!("ignoring the invalid value of {name}")));
         warnings.extend(self.unwise());
         warnings
     }

@@ -311,6 +311,17 @@ impl Env {
         }
     }
 
+    /// Returns the default size of a large buffer or cache: `full_bytes`, or in proportion less if
+    /// the process has under 2 GiB of [memory](Self::memory). A simulation has the full size.
+    #[must_use]
+    pub fn memory_budget(&self, full_bytes: usize) -> usize {
+        match &*self.0.tasks {
+            Tasks::Os(_) => memory::budget(full_bytes, memory::os()),
+            #[cfg(feature = "sim")]
+            Tasks::Sim(_) => full_bytes,
+        }
+    }
+
     /// Raises the limit of open files and connections as far as the system allows, and returns it.
     #[must_use]
     pub fn raise_open_files_limit(&self) -> u64 {

@@ -1,16 +1,41 @@
 //! Finds out how much memory this process may use.
 
-use std::fs::read_to_string;
+use std::path::Path;
+use std::sync::LazyLock;
 
 /// The assumed memory in bytes if the system does not report it.
 const UNKNOWN: u64 = 1 << 30;
 
+/// With this much memory or more, budgets have their full size. Together they are about half of it.
+const AMPLE: u64 = 2 << 30;
+/// Budgets shrink no further than for this much memory.
+const SCARCE: u64 = 128 << 20;
+
 /// Returns the machine's memory, or the limit of this process's control group (version 2 or 1).
 pub(crate) fn os() -> u64 {
-    let machine = meminfo_total(&read_to_string("/proc/meminfo").unwrap_or_default());
-    let groups = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
-    let bounds = groups.iter().filter_map(|path| read_to_string(path).ok()?.trim().parse().ok());
-    bounds.chain(machine).min().unwrap_or(UNKNOWN)
+    static BYTES: LazyLock<u64> =
+        LazyLock::new(|| limit(&|path| std::fs::read_to_string(path).unwrap_or_default()));
+    *BYTES
+}
+
+/// The limit of a group's ancestors applies too. In a container, only the root may be mounted.
+fn limit(read: &dyn Fn(&str) -> String) -> u64 {
+    let mut bounds = Vec::from_iter(meminfo_total(&read("/proc/meminfo")));
+    let groups = read("/proc/self/cgroup");
+    for (controller, file) in [("", "memory.max"), ("memory", "memory.limit_in_bytes")] {
+        let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+        let own = lines.find(|(names, _)| names.split(',').any(|name| name == controller));
+        for group in Path::new(own.map_or("", |(_, path)| path.trim_start_matches('/'))).ancestors()
+        {
+            let path = Path::new("/sys/fs/cgroup").join(controller).join(group).join(file);
+            bounds.extend(read(&path.to_string_lossy()).trim().parse::<u64>().ok());
+        }
+    }
+    bounds.into_iter().min().unwrap_or(UNKNOWN)
+}
+
+pub(crate) fn budget(full_bytes: usize, memory: u64) -> usize {
+    (full_bytes as u128 * u128::from(memory.clamp(SCARCE, AMPLE)) / u128::from(AMPLE)) as usize
 }
 
 /// Reads the `MemTotal` line, which is in KiB, and returns bytes.
@@ -22,7 +47,32 @@ fn meminfo_total(meminfo: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{meminfo_total, os};
+    use super::{budget, limit, meminfo_total, os};
+
+    #[test]
+    fn the_lowest_limit_above_the_process_counts() {
+        for (groups, file, expected) in [
+            ("0::/", "memory.max", 500),
+            ("0::/system.slice/ottla.service", "system.slice/ottla.service/memory.max", 500),
+            ("0::/system.slice/ottla.service", "system.slice/memory.max", 500),
+            ("0::/system.slice/ottla.service", "user.slice/memory.max", 1_024),
+            ("5:cpu:/b\n4:memory:/docker/a\n0::/", "memory/memory.limit_in_bytes", 500),
+            ("5:cpu:/b\n4:memory:/docker/a\n0::/", "memory/docker/a/memory.limit_in_bytes", 500),
+        ] {
+            let read = |path: &str| match path {
+                "/proc/meminfo" => "MemTotal: 1 kB",
+                "/proc/self/cgroup" => groups,
+                _ if path.strip_prefix("/sys/fs/cgroup/") == Some(file) => "500\n",
+                _ => "max\n",
+            };
+            assert_eq!(limit(&|path| read(path).to_owned()), expected, "{file}");
+        }
+    }
+
+    #[test]
+    fn budgets_shrink_in_proportion() {
+        assert_eq!([u64::MAX, 2 << 30, 512 << 20, 0].map(|it| budget(256, it)), [256, 256, 64, 16]);
+    }
 
     #[test]
     fn memory_is_told() {

@@ -24,6 +24,7 @@ use crate::open_connections::{Member, Registration};
 use crate::output::Output;
 use crate::server::Shared;
 use crate::times::{Leaving, Timeline};
+use crate::unordered::{UNCHARGED_BYTES, Unordered};
 
 /// Requests handled in one turn, before the task yields to the thread's other connections.
 const REQUESTS_PER_TURN: usize = 64;
@@ -46,6 +47,7 @@ pub(crate) struct Served {
     input: Input,
     output: Output,
     requests: VecDeque<Request>,
+    unordered: Unordered,
     /// Requests whose replies are in the output, or had none.
     leaving: Vec<Leaving>,
     /// When bytes were last received.
@@ -143,6 +145,7 @@ impl Served {
             input: Input::default(),
             output: Output::default(),
             requests: VecDeque::new(),
+            unordered: Unordered::default(),
             leaving: Vec::new(),
             arrived,
             now: None,
@@ -198,6 +201,7 @@ impl Served {
         loop {
             if self.output.is_empty() && !waiting_polled {
                 self.poll_waiting(cx);
+                self.poll_unordered(cx);
                 waiting_polled = true;
             }
             let stop = self.take_requests(cx, &mut turn);
@@ -251,7 +255,8 @@ impl Served {
 
     /// Ends a turn, and records the memory that the connection holds while it waits.
     fn sleep(&mut self, owed: Option<Owed>) -> Poll<End> {
-        let waits = !self.requests.is_empty() || self.muted.is_some() || self.held.is_waiting();
+        let has_requests = !self.requests.is_empty() || !self.unordered.is_empty();
+        let waits = has_requests || self.muted.is_some() || self.held.is_waiting();
         let member = &self.registration.member;
         member.waiting.store(waits, Ordering::Relaxed);
         let memory = self.output.memory() + self.parked;
@@ -305,7 +310,10 @@ impl Served {
     fn is_full(&mut self) -> bool {
         self.exclusive &= !self.requests.is_empty();
         let pending_max = self.shared.limits.pending_requests_max.max(1);
-        self.exclusive || self.requests.len() >= pending_max || self.parked >= OUTPUT_BATCH
+        self.exclusive
+            || self.requests.len() >= pending_max
+            || self.parked >= OUTPUT_BATCH
+            || self.unordered.is_full()
     }
 
     /// Takes the request at the front of the input, if it is complete and has its memory permit.
@@ -364,7 +372,10 @@ impl Served {
 
     fn call(&mut self, cx: &mut Context<'_>, head: Head, frame: Bytes, charge: u32) {
         self.counters().requests.add(1);
-        let called = self.time();
+        let (called, arrived, Head { api_key, api_version, .. }) =
+            (self.time(), self.arrived, head);
+        let line =
+            |now| Timeline { api_key, api_version, arrived, called, parked: now, answered: now };
         let state = match self.shared.handler.call(&self.context, frame) {
             Call::Ready(reply) => State::Done(reply),
             Call::Pending(waiting) => first_poll(cx, waiting),
@@ -372,11 +383,16 @@ impl Served {
                 self.exclusive = true;
                 first_poll(cx, waiting)
             }
+            Call::Unordered(waiting) => {
+                let kept = charge.saturating_sub(UNCHARGED_BYTES);
+                self.held.give(charge - kept);
+                self.unordered.push(waiting, kept, line(called));
+                self.now = None;
+                return self.poll_unordered(cx);
+            }
         };
         let now = self.tick();
-        let Head { api_key, api_version, .. } = head;
-        let arrived = self.arrived;
-        let line = Timeline { api_key, api_version, arrived, called, parked: now, answered: now };
+        let line = line(now);
         match state {
             State::Done(reply) if self.requests.is_empty() => {
                 self.sealed |= reply.is_close();
@@ -420,6 +436,20 @@ impl Served {
                 self.finish(reply, charge, line, now);
             }
         }
+    }
+
+    /// Moves unordered replies that are ready to the output.
+    fn poll_unordered(&mut self, cx: &mut Context<'_>) {
+        for _ in 0..REQUESTS_PER_TURN {
+            if self.closing.is_some() {
+                return;
+            }
+            let Some((reply, charge, line)) = self.unordered.next_done(cx) else { return };
+            self.sealed |= reply.is_close();
+            let answered = self.tick();
+            self.finish(reply, charge, Timeline { answered, ..line }, answered);
+        }
+        cx.waker().wake_by_ref();
     }
 
     /// Moves a reply whose turn has come to the output.
@@ -553,6 +583,7 @@ impl Drop for Served {
     fn drop(&mut self) {
         self.count(0);
         self.requests.clear();
+        self.unordered = Unordered::default();
         self.counters().connections_closed.add(1);
         self.shared.handler.disconnected(&self.context);
     }

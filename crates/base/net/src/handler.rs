@@ -20,7 +20,7 @@ pub trait Handler: Send + Sync + 'static {
     ///
     /// Calls on one connection are in request order, each after the previous one has returned and
     /// its future, if any, has been polled once. So a request runs up to its first wait before the
-    /// next one starts. Replies are always sent in request order.
+    /// next one starts. Replies are sent in request order. [`Call::Unordered`] is the exception to both.
     ///
     /// The future of a pending call is polled on the connection's thread, also spuriously, and
     /// dropped when the connection ends.
@@ -154,6 +154,9 @@ pub enum Call {
     /// request does in Apache Kafka. For requests whose effects must be visible to later requests
     /// (an offset commit, a new topic).
     Exclusive(Waiting),
+    /// The request may wait, and its reply is sent as soon as it is ready. Such requests are first
+    /// polled in their own order. Small ones hold no memory permit, so the handler must bound them.
+    Unordered(Waiting),
 }
 
 /// The future of a pending request.

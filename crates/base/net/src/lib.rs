@@ -28,6 +28,7 @@ mod server;
 mod tests;
 mod times;
 mod unauthenticated;
+mod unordered;
 
 pub use counters::Counts;
 pub use error::StartError;

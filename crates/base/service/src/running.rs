@@ -30,6 +30,8 @@ pub struct Running {
     acceptor: Option<Arc<tls::Acceptor>>,
     /// See [`Options::streaming`].
     pub streaming: bool,
+    /// The service's HTTP API, for other services of the node to call without a listener.
+    pub api: Option<Arc<dyn Handler>>,
     audit: HttpAudit,
     key: Option<Arc<ProcessKey>>,
     tasks: Vec<Task<()>>,
@@ -98,6 +100,11 @@ impl Running {
     /// The TLS of the `https` listeners, if there are any.
     pub fn tls_in_use(&self) -> Option<Arc<tls::Acceptor>> {
         self.acceptor.clone()
+    }
+
+    /// Gives the `https` listeners that follow this TLS instead of the node's.
+    pub fn use_tls(&mut self, acceptor: Arc<tls::Acceptor>) {
+        self.acceptor = Some(acceptor);
     }
 
     /// Has a task end with the listeners.

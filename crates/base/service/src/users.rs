@@ -32,9 +32,14 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
             let Some(login) = request.authorization() else { return challenge() };
             match users.log_in(&login).await {
                 Ok((name, handler)) => {
-                    let revoked = async move { users.revoked(&login).await };
+                    let watched = (Arc::clone(&users), login.clone());
+                    let revoked = async move { watched.0.revoked(&watched.1).await };
                     let answered = until_revoked(handler.answer(request), revoked).await;
                     let mut response = answered.unwrap_or_else(challenge);
+                    // The brokers close a deleted user's connections while its login is still cached.
+                    if response.status >= 500 && users.is_rejected(&login).await {
+                        response = challenge();
+                    }
                     response.set_user(&name);
                     response
                 }

@@ -1,6 +1,6 @@
 //! The names that connectors, queries, queues and stream applications give their topics and groups.
 
-use crate::{AMQP, AMQP_TRANSIT, CONNECT, Instance, SQL, SQL_PREFIX};
+use crate::{AMQP, AMQP_DELAYED, AMQP_TRANSIT, CONNECT, Instance, SQL, SQL_PREFIX};
 
 /// A sink connector reads with this and its name, unless it sets a group.
 pub const SINK_GROUP_PREFIX: &str = "connect-";
@@ -17,12 +17,13 @@ pub fn is_of_streams(topic: &str) -> bool {
 
 /// Whether AMQP names a queue's topic and group like this, in any virtual host.
 pub fn is_of_amqp(name: &str) -> bool {
-    name == AMQP_TRANSIT
+    let is_internal = |name| [AMQP_TRANSIT, AMQP_DELAYED].contains(&name);
+    is_internal(name)
         || name.split_once('.').is_some_and(|(first, rest)| {
             first == "amqp"
                 || first.starts_with("amqp-")
                 || rest.starts_with("amqp.")
-                || rest == AMQP_TRANSIT
+                || is_internal(rest)
         })
 }
 

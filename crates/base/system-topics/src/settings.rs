@@ -2,6 +2,7 @@
 
 pub const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replicas";
 pub const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
+pub const BALANCER_JOURNAL: &str = "balancer.journal";
 pub const MIRROR_LINK: &str = "mirror.link";
 /// A restore sets this topic setting to 0 until the topic is complete.
 pub const RESTORE_MARK: &str = "max.message.bytes";
@@ -14,11 +15,12 @@ enum Scope {
     Copied,
 }
 
-const OWNED: [(&str, Scope); 6] = [
+const OWNED: [(&str, Scope); 7] = [
     (LEADER_THROTTLED_REPLICAS, Scope::Local),
     (FOLLOWER_THROTTLED_REPLICAS, Scope::Local),
     ("leader.replication.throttled.rate", Scope::Local),
     ("follower.replication.throttled.rate", Scope::Local),
+    (BALANCER_JOURNAL, Scope::Local),
     (MIRROR_LINK, Scope::Local),
     // The controller sets it from the default key or the tenant's.
     ("encryption.key", Scope::Copied),

@@ -5,7 +5,7 @@ use crate::{Backup, CutOrder, Declaration, Mirror, SystemTopic, Tenants};
 
 pub const DECLARATIONS: &[&Declaration] = &[
     &BROKER, &REGISTRY, &REST, &CONSOLE, &CONNECT, &SQL, &AMQP, &PUSH, &METRICS, &MIRROR, &BACKUP,
-    &EVICTION,
+    &EVICTION, &BALANCER,
 ];
 
 /// The start of the names of the topics that only Ottla has.
@@ -145,6 +145,8 @@ pub const AMQP_CATALOG: &str = "_ottla_amqp";
 pub const AMQP_INBOX: &str = "_ottla_amqp_inbox_*";
 /// Also the share group that reads this topic.
 pub const AMQP_TRANSIT: &str = "dlq.amqp";
+/// Also the share group that reads this topic.
+pub const AMQP_DELAYED: &str = "_ottla_amqp_delayed";
 
 pub const AMQP: Declaration = Declaration {
     topics: &[
@@ -160,12 +162,18 @@ pub const AMQP: Declaration = Declaration {
             loss: Some("AMQP queues lose their dead letters"),
             ..SystemTopic::new(AMQP_TRANSIT, "AMQP dead letters on their way to an exchange")
         },
+        SystemTopic {
+            mirror: Mirror::WithService,
+            loss: Some("AMQP loses its delayed messages"),
+            ..SystemTopic::new(AMQP_DELAYED, "AMQP messages that are not due yet")
+        },
     ],
     effects: Some("Routes dead letters, and deletes expired queues"),
     tenants: Tenants::Shared,
     ..Declaration::stateless("amqp", "AMQP")
 };
 
+pub const BALANCER: Declaration = Declaration::stateless("balancer", "Self-balancing");
 pub const METRICS: Declaration = Declaration::stateless("metrics", "Metrics authentication");
 
 pub const PUSH: Declaration = Declaration {

@@ -149,6 +149,7 @@ pub(crate) fn read(
     let provider = settings.provider()?;
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_protocol_versions(&settings.versions()?).map_err(unusable)?;
+    settings.check_suites(own.key.algorithm())?;
     let builder = match settings.get("ssl.client.auth") {
         Some(mode @ ("required" | "requested")) => {
             let truststore = settings.truststore(files)?;
@@ -166,6 +167,25 @@ pub(crate) fn read(
 mod tests {
     use super::*;
     use crate::tests::{files_in, settings};
+
+    #[test]
+    fn cipher_suites_that_the_key_cannot_serve_are_rejected() {
+        const RSA: &str = "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384";
+        const ECDSA: &str = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384";
+        let files = files_in(&Env::sim(1));
+        let error = |keystore, suites: &str, versions| {
+            let more = [("ssl.cipher.suites", suites), ("ssl.enabled.protocols", versions)];
+            read(&files, &settings(keystore, "", &more)).err().map(|error| error.to_string())
+        };
+        let message = error("v1.pem", RSA, "").expect("an ECDSA key");
+        assert!(message.contains("ssl.cipher.suites") && message.contains(ECDSA), "{message}");
+        assert!(error("v1-rsa.pem", ECDSA, "").is_some());
+        assert_eq!(error("v1-rsa.pem", RSA, ""), None);
+        assert_eq!(error("ed25519.pem", ECDSA, ""), None);
+        let with_tls13 = format!("{RSA},TLS_AES_256_GCM_SHA384");
+        assert_eq!(error("v1.pem", &with_tls13, ""), None);
+        assert!(error("v1.pem", &with_tls13, "TLSv1.2").is_some());
+    }
 
     #[test]
     fn an_expired_certificate_causes_a_warning_until_it_is_replaced() {

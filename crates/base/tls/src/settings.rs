@@ -7,7 +7,7 @@ use ::aws_lc_rs::digest::{Context, SHA256};
 use env::Files;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::sign::CertifiedKey;
-use rustls::{SupportedCipherSuite, SupportedProtocolVersion, version};
+use rustls::{SignatureAlgorithm, SupportedCipherSuite, SupportedProtocolVersion, version};
 
 use crate::chain::Truststore;
 use crate::stores::{Passwords, Store, StoreError};
@@ -179,18 +179,33 @@ impl Settings {
         let setting = "ssl.cipher.suites";
         if let Some(wanted) = self.get(setting) {
             let wanted: Vec<&str> = wanted.split(',').map(str::trim).collect();
-            // Java has no version in the names of TLS 1.3.
-            let name = |suite: &SupportedCipherSuite| {
-                format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
-            };
-            let supported: Vec<String> = provider.cipher_suites.iter().map(name).collect();
-            provider.cipher_suites.retain(|suite| wanted.contains(&name(suite).as_str()));
+            let supported: Vec<String> = provider.cipher_suites.iter().map(suite_name).collect();
+            provider.cipher_suites.retain(|suite| wanted.contains(&suite_name(suite).as_str()));
             if provider.cipher_suites.is_empty() {
                 let supported = format!("one of {}", supported.join(", "));
                 return Err(TlsError::Value { setting, value: wanted.join(","), supported });
             }
         }
         Ok(Arc::new(provider))
+    }
+
+    /// Checks that a server with such a key can complete a handshake. A suite of TLS 1.2 needs one
+    /// type of key.
+    pub(crate) fn check_suites(&self, key: SignatureAlgorithm) -> Result<(), TlsError> {
+        let versions = self.versions()?;
+        let fits = |suite: &SupportedCipherSuite| {
+            versions.contains(&suite.version()) && suite.usable_for_signature_algorithm(key)
+        };
+        if self.provider()?.cipher_suites.iter().any(fits) {
+            return Ok(());
+        }
+        let usable: Vec<String> =
+            provider().cipher_suites.iter().filter(|it| fits(it)).map(suite_name).collect();
+        Err(unusable(format!(
+            "ssl.cipher.suites has no suite for the keystore's {key:?} key; use another type of \
+             key, or add one of {}",
+            usable.join(", ")
+        )))
     }
 
     /// `ssl.enabled.protocols`
@@ -222,6 +237,11 @@ pub fn provider() -> Arc<CryptoProvider> {
     let mut provider = aws_lc_rs::default_provider();
     provider.kx_groups.push(&p521::Secp521r1);
     Arc::new(provider)
+}
+
+/// Java has no version in the names of TLS 1.3.
+fn suite_name(suite: &SupportedCipherSuite) -> String {
+    format!("{:?}", suite.suite()).replace("TLS13_", "TLS_")
 }
 
 fn in_text(setting: &'static str) -> impl FnOnce(StoreError) -> TlsError {

@@ -315,18 +315,22 @@ impl Client {
         Ok(StreamedResponse { status, headers, host: self.host.clone(), open, body })
     }
 
-    /// Sends a request to a server that is not trusted, and returns only the status. A large or slow
-    /// body ends the connection.
+    /// Sends a request to a server that is not trusted, and returns the status and the headers. A large
+    /// or slow body ends the connection.
     ///
     /// # Errors
     /// As [`send`](Self::send).
-    pub async fn send_for_status(&mut self, outgoing: &ClientRequest) -> Result<u16, Unreachable> {
-        let StreamedResponse { status, mut open, body, .. } = self.send_streaming(outgoing).await?;
+    pub async fn send_for_head(
+        &mut self,
+        outgoing: &ClientRequest,
+    ) -> Result<(u16, HeaderMap), Unreachable> {
+        let StreamedResponse { status, headers, mut open, body, .. } =
+            self.send_streaming(outgoing).await?;
         let discard = drive(&mut open.driver, read(hyper::Response::new(body), DISCARD_BYTES_MAX));
         if let Ok(Ok(Some(_))) = tokio::time::timeout(DISCARD_TIMEOUT, discard).await {
             self.open = Some(open);
         }
-        Ok(status)
+        Ok((status, headers))
     }
 
     async fn exchange(&mut self, outgoing: &ClientRequest) -> Result<ClientResponse, Unreachable> {

@@ -28,6 +28,12 @@ pub const SERVICE_ACCOUNT_PREFIX: &str = "ServiceAccount:";
 /// The most users that one [`DescribePrincipalsRequest`] may name.
 pub const DESCRIBED_PRINCIPALS_MAX: usize = 1_000;
 
+/// The `max_wait_ms` of a ShareFetch without a timeout, on a [multiplexed](tag::MULTIPLEX) connection.
+pub const WAIT_UNLIMITED_MS: i32 = i32::MAX;
+
+/// The most fetches of a share session that wait in a [chain](tag::CHAINED_FETCH).
+pub const CHAINED_FETCHES_MAX: usize = 8;
+
 /// Ottla's tagged fields in requests and responses. A tag is unique within its message. Apache Kafka
 /// numbers its own from 0, and ignores these.
 pub mod tag {
@@ -37,6 +43,8 @@ pub mod tag {
     pub const PRINCIPAL_GROUPS: u32 = 10_000;
     /// The principal of an Envelope: the name of the sender's source.
     pub const PRINCIPAL_SOURCE: u32 = 10_001;
+    /// DelegationTokenRecord: the name of the source that its owner had logged in from.
+    pub const TOKEN_OWNER_SOURCE: u32 = 10_001;
     /// The quorum's messages: the ID of the sender's metadata log, in eight bytes.
     pub const LOG_ID: u32 = 10_000;
     /// Vote: the status of a candidate, in one byte of flags.
@@ -72,8 +80,22 @@ pub mod tag {
     pub const MIRROR_LINK: u32 = 10_114;
     /// AlterReplicaLogDirs: when records were appended.
     pub const ARRIVALS: u32 = 10_115;
+    /// ApiVersions, empty: responses to ShareFetch and ShareAcknowledge may come out of order on this
+    /// connection. The response repeats it.
+    pub const MULTIPLEX: u32 = 10_116;
+    /// ShareAcknowledge on a multiplexed connection, empty: the session's fetch goes on waiting.
+    pub const KEEP_FETCH: u32 = 10_117;
+    /// ShareAcknowledge, empty: only ends a session of this connection, as closing the connection
+    /// would. So it needs no permission.
+    pub const DISCONNECT_SESSION: u32 = 10_118;
+    /// A partition of WriteShareGroupState and of the ReadShareGroupState response, and a stored
+    /// share snapshot: the checkpoint of a queue.
+    pub const QUEUE_CHECKPOINT: u32 = 10_119;
     /// ApiVersions: failure detection.
     pub const PING: u32 = 10_120;
+    /// ShareFetch on a multiplexed connection, empty: it starts after the session's waiting fetches,
+    /// instead of interrupting them.
+    pub const CHAINED_FETCH: u32 = 10_125;
     /// DescribeCluster: empty in a request. The response has the name of the sender's tenant, and the
     /// authorized operations within that tenant.
     pub const TENANT: u32 = 10_144;
@@ -97,6 +119,10 @@ pub mod report {
     pub const WRITERS: &str = "ottla.writers";
     /// Of a broker: byte counts by topic, and request latencies.
     pub const TRAFFIC: &str = "ottla.traffic";
+    /// Of a broker: the size and byte counts of each replica, and the latency of produce requests.
+    pub const LOAD: &str = "ottla.load";
+    /// Of a broker: the status of the balancer. An entry about a topic has a name that ends in `@TOPIC`.
+    pub const BALANCER: &str = "ottla.balancer";
     /// Of a broker: tiered storage and scheduled backups.
     pub const STORAGE: &str = "ottla.storage";
     /// Of a broker: the settings that rename system topics, and the status of each service that has no

@@ -3,6 +3,8 @@
 //! The client logs in as the node, and then names the user in DescribeCluster. From then on the
 //! broker treats the connection as that user's.
 
+use std::net::IpAddr;
+
 use authentication::Owner;
 use bytes::Bytes;
 use web::{Authorization, Credentials, url};
@@ -53,9 +55,14 @@ pub(crate) async fn send(connection: &Connection, tags: TaggedFields) -> Result<
 }
 
 /// Turns a new connection into one of `user`.
-pub(crate) async fn begin(connection: &Connection, user: &Owner) -> Result<(), Error> {
+pub(crate) async fn begin(
+    connection: &Connection,
+    user: &Owner,
+    address: Option<IpAddr>,
+) -> Result<(), Error> {
     let (name, identity) = (Str::copy_from(&user.name), Str::copy_from(&user.identity));
-    let exactly = ActAs { name: name.clone(), identity, ..ActAs::default() };
+    let address = address.map(|it| it.to_string().into()).unwrap_or_default();
+    let exactly = ActAs { name: name.clone(), identity, address, ..ActAs::default() };
     if !user.identity.is_empty() && send(connection, exactly.to_tags()?).await? {
         return Ok(());
     }

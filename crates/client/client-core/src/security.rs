@@ -1,6 +1,7 @@
 //! How a client protects its connections, and who it says it is.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
@@ -30,7 +31,8 @@ const NONCE_BYTES: usize = 18;
 pub struct Security {
     tls: Option<Arc<Connector>>,
     proof: Option<Arc<SaslCredentials>>,
-    impersonated: Option<Arc<Owner>>,
+    /// With the address that ACLs see, unless that is the connection's.
+    impersonated: Option<Arc<(Owner, Option<IpAddr>)>>,
     pub(crate) relay: Option<Arc<Relayed>>,
 }
 
@@ -147,7 +149,11 @@ impl Security {
     }
 
     pub(crate) fn acting_as(self, user: Option<Owner>) -> Self {
-        Self { impersonated: user.map(Arc::new), ..self }
+        Self { impersonated: user.map(|user| Arc::new((user, None))), ..self }
+    }
+
+    pub(crate) fn acting_from(self, user: Owner, address: IpAddr) -> Self {
+        Self { impersonated: Some(Arc::new((user, Some(address)))), ..self }
     }
 
     pub(crate) fn relayed(self, relayed: Relayed) -> Self {
@@ -207,8 +213,8 @@ impl Security {
                 .await?;
         }
         let lifetime = self.log_in(env, connection).await?;
-        if let Some(user) = &self.impersonated {
-            impersonation::begin(connection, user).await?;
+        if let Some((user, address)) = self.impersonated.as_deref() {
+            impersonation::begin(connection, user, *address).await?;
         }
         Ok(lifetime)
     }

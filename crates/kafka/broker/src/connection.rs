@@ -6,7 +6,8 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use net::{Call, Connection, Handler, Reply};
-use requests::ClientConnection;
+use parking_lot::Mutex;
+use requests::{ClientConnection, Groups};
 use wire::ApiKey;
 
 use crate::dispatch;
@@ -31,6 +32,8 @@ pub(crate) struct ConnectionState {
     pub(crate) last_asked: LastAsked,
     /// Initialized only on connections that produce to topics with schemas.
     pub(crate) produce_order: OnceLock<ProduceOrder>,
+    /// Set on a multiplexed connection: the groups of its user at the last ping.
+    pub(crate) multiplexed: OnceLock<Mutex<Groups>>,
 }
 
 impl BrokerHandler {
@@ -52,6 +55,7 @@ fn unless_revoked(call: Call, connection: &Arc<Connection>) -> Call {
     match call {
         Call::Pending(waiting) => Call::pending(checked(waiting)),
         Call::Exclusive(waiting) => Call::exclusive(checked(waiting)),
+        Call::Unordered(waiting) => Call::Unordered(Box::pin(checked(waiting))),
         ready @ Call::Ready(_) => ready,
     }
 }
@@ -94,6 +98,7 @@ impl Handler for BrokerHandler {
             telemetry: Session::default(),
             last_asked: LastAsked::new(self.broker.env.now()),
             produce_order: OnceLock::new(),
+            multiplexed: OnceLock::new(),
         })
     }
 

@@ -117,8 +117,7 @@ served! {
         ShareGroupDescribe => share_group_describe::handle, each_item;
         ShareFetch => share_fetch::handle,
             |r, by| by.needs(Read, Group(r.group_id.as_deref().unwrap_or_default()));
-        ShareAcknowledge => share_acknowledge::handle,
-            |r, by| by.needs(Read, Group(r.group_id.as_deref().unwrap_or_default()));
+        ShareAcknowledge => share_acknowledge::handle, share_acknowledge::authorize;
         InitializeShareGroupState => initialize_share_group_state::handle, each_item;
         ReadShareGroupState => read_share_group_state::handle, each_item;
         WriteShareGroupState => write_share_group_state::handle, each_item;
@@ -164,9 +163,12 @@ pub(crate) fn serve(received: Received, request: Request) -> Call {
     // A transactional produce waits for its coordinator, so later requests must wait too.
     let waits_alone = received.api() == ApiKey::Produce
         && produce::names_transaction(received.version(), received.body());
+    let is_unordered = matches!(received.api(), ApiKey::ShareFetch | ApiKey::ShareAcknowledge)
+        && request.is_multiplexed();
     let received = received.audited(&request.broker.identity.audit, &request.image);
     match route(received, request) {
         Call::Pending(waiting) if waits_alone => Call::Exclusive(waiting),
+        Call::Pending(waiting) if is_unordered => Call::Unordered(waiting),
         call => call,
     }
 }

@@ -23,6 +23,7 @@ mod lag;
 mod leader_hint;
 mod lifecycle;
 mod liveness;
+mod load;
 mod loggers;
 mod once;
 mod other_brokers;

@@ -47,6 +47,25 @@ impl Request {
             .is_none_or(|state| state.client.current().is_known())
     }
 
+    /// Multiplexes the connection, or takes the ping of one that is. Returns whether it is.
+    pub(crate) fn multiplex(&self) -> bool {
+        let Some(state) = self.connection.state::<ConnectionState>() else { return false };
+        if !self.is_authenticated()
+            || !self.broker.shares.sessions().multiplex(self.connection.id())
+        {
+            return false;
+        }
+        let groups = state.multiplexed.get_or_init(|| self.groups.clone().into());
+        if std::mem::replace(&mut *groups.lock(), self.groups.clone()) != self.groups {
+            self.broker.shares.waiting.interrupt_unlimited(None);
+        }
+        true
+    }
+
+    pub(crate) fn is_multiplexed(&self) -> bool {
+        self.connection.state::<ConnectionState>().is_some_and(|it| it.multiplexed.get().is_some())
+    }
+
     /// The connection's telemetry state.
     pub(crate) fn session(&self) -> &Session {
         static NONE: LazyLock<Session> = LazyLock::new(Session::default);

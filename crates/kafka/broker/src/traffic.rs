@@ -17,15 +17,18 @@ use crate::state::Broker;
 const LATENCIES: [(&str, ApiKey, Stage); 2] =
     [("produce", ApiKey::Produce, Stage::Total), ("fetch", ApiKey::Fetch, Stage::Local)];
 
+pub(crate) fn histogram(broker: &Broker, api: ApiKey, stage: Stage) -> String {
+    let requests = broker.meter.get().map(net::Meter::request_times).unwrap_or_default();
+    let times = requests.iter().filter(|times| ApiKey::from_code(times.api_key) == Some(api));
+    let buckets = times.flat_map(|times| times.stage(stage).buckets());
+    Vec::from_iter(buckets.map(|(max, count)| format!("{max}:{count}"))).join(" ")
+}
+
 /// Returns the entries, with only the visible topics.
 pub(crate) fn report(broker: &Broker, visible: VisibleName<'_>) -> Vec<(String, String)> {
     let mut entries = vec![(TRAFFIC.to_owned(), env!("CARGO_PKG_VERSION").to_owned())];
-    let requests = broker.meter.get().map(net::Meter::request_times).unwrap_or_default();
     for (name, api, stage) in LATENCIES {
-        let times = requests.iter().filter(|times| ApiKey::from_code(times.api_key) == Some(api));
-        let buckets = times.flat_map(|times| times.stage(stage).buckets());
-        let buckets: Vec<String> = buckets.map(|(max, count)| format!("{max}:{count}")).collect();
-        entries.push((name.to_owned(), buckets.join(" ")));
+        entries.push((name.to_owned(), histogram(broker, api, stage)));
     }
     for (topic, counts) in broker.replicas.traffic().by_topic {
         if (counts.bytes_in > 0 || counts.bytes_out > 0)

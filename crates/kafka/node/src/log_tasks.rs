@@ -11,6 +11,7 @@ use crate::settings;
 /// Compaction, and the search for bit rot.
 #[derive(Debug, Clone)]
 pub(crate) struct LogTasks {
+    env: Env,
     pub(crate) cleaner: Arc<Cleaner>,
     pub(crate) scrubber: Arc<Scrubber>,
 }
@@ -23,15 +24,15 @@ impl LogTasks {
         others: Arc<dyn ToLeaders>,
         config: &ServerConfig,
     ) -> Self {
-        let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(config));
+        let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(env, config));
         let pace = settings::scrubber(config);
         let scrubber = Scrubber::start(env, Arc::clone(replicas), others, pace);
-        Self { cleaner, scrubber }
+        Self { env: env.clone(), cleaner, scrubber }
     }
 
     /// Puts settings in force that were changed.
     pub(crate) fn reconfigure(&self, config: &ServerConfig) {
-        self.cleaner.reconfigure(settings::cleaner(config));
+        self.cleaner.reconfigure(settings::cleaner(&self.env, config));
         self.scrubber.reconfigure(settings::scrubber(config));
     }
 

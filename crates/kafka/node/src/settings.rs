@@ -362,7 +362,9 @@ pub(crate) async fn limits(env: &Env, config: &ServerConfig) -> Limits {
     let queued = usize::try_from(network.queued_max_request_bytes).ok().filter(|max| *max > 0);
     Limits {
         request_bytes_max: u32::try_from(network.socket_request_max_bytes).unwrap_or(0),
-        requests_memory_bytes: queued.unwrap_or(defaults.requests_memory_bytes),
+        requests_memory_bytes: queued
+            .unwrap_or_else(|| env.memory_budget(defaults.requests_memory_bytes)),
+        replies_memory_bytes: env.memory_budget(defaults.replies_memory_bytes),
         connections_max: bound_of(Some(network.max_connections)).min(room),
         strangers_max: defaults.strangers_max.min(room / 2),
         connections_per_address_max: bound_of(Some(network.max_connections_per_ip)),
@@ -452,12 +454,12 @@ pub(crate) fn expiry(config: &ServerConfig) -> ExpiryIntervals {
 }
 
 /// How compaction is done.
-pub(crate) fn cleaner(config: &ServerConfig) -> CleanerSettings {
+pub(crate) fn cleaner(env: &Env, config: &ServerConfig) -> CleanerSettings {
     let log = &config.log_manager;
     let threads = if log.cleaner_enable { log.cleaner_threads } else { 0 };
     CleanerSettings {
         threads: usize::try_from(threads).unwrap_or(0),
-        dedupe_buffer_bytes: usize::try_from(log.cleaner_dedupe_buffer_size).unwrap_or(0),
+        dedupe_buffer_bytes: replication::dedupe_buffer_bytes(env, config),
         load_factor: log.cleaner_io_buffer_load_factor,
         io_buffer_bytes: usize::try_from(log.cleaner_io_buffer_size).unwrap_or(0),
         bytes_per_second: log.cleaner_io_max_bytes_per_second,

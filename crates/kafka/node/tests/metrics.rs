@@ -52,6 +52,12 @@ pub(crate) async fn assert_metrics(env: &Env, prefix: &str, lines: &[&str]) {
     }
 }
 
+/// The sum of the samples that start with `prefix`.
+pub(crate) async fn metric_sum(env: &Env, prefix: &str) -> u64 {
+    let (_, page) = get(env, "/metrics").await;
+    samples(&page).iter().filter(|it| it.0.starts_with(prefix)).map(|it| *it.1 as u64).sum()
+}
+
 #[test]
 fn without_anonymous_names_only_totals_are_shown() {
     crate::support::on_a_node(1, async |broker, _| {
@@ -143,9 +149,17 @@ fn everything_in_the_table_is_told() {
         let elsewhere = |name: &str| {
             [FOLLOWERS_LAG, "ottla_quorum_ping_gap_max_seconds"].contains(&name)
                 || OF_OPTIONAL_FEATURES.iter().any(|it| name.starts_with(it))
-                || ["_connect_", "_console_", "_sql_", "_backup_", "_mirror_", "remote"]
-                    .iter()
-                    .any(|it| name.contains(it))
+                || [
+                    "_connect_",
+                    "_console_",
+                    "_sql_",
+                    "_backup_",
+                    "_balancer_",
+                    "_mirror_",
+                    "remote",
+                ]
+                .iter()
+                .any(|it| name.contains(it))
         };
         for row in table::rows().filter(|row| !elsewhere(row.name)) {
             assert!(page.contains(&format!("\n# TYPE {} ", row.name)), "{} is missing", row.name);

@@ -47,11 +47,11 @@ async fn start_node(env: &Env, id: usize) -> Node {
 
 fn begin(host: &SimNode, id: usize) -> Task<Node> {
     let env = host.start();
-    env.clone().spawn("start", async move { start_node(&env, id).await })
+    env.clone().spawn("start", async move { Box::pin(start_node(&env, id)).await })
 }
 
 async fn start_all(hosts: &[SimNode]) -> Vec<Node> {
-    start_together(hosts, |env, id| async move { start_node(&env, id).await }).await
+    start_together(hosts, |env, id| async move { Box::pin(start_node(&env, id)).await }).await
 }
 
 async fn create_replicated(cluster: &Cluster, min_in_sync: &str) {

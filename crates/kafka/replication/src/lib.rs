@@ -33,7 +33,7 @@ mod tiered;
 mod upkeep;
 
 pub use broker_context::DirectoryAssignment;
-pub use cleaner::{Cleaner, CleanerFigures, CleanerSettings, cleanable_bytes};
+pub use cleaner::{Cleaner, CleanerFigures, CleanerSettings, cleanable_bytes, dedupe_buffer_bytes};
 pub use delete_records::delete_records;
 pub use error::{AppendError, LookupError, ReadError};
 pub use fetcher::{

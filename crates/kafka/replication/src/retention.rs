@@ -35,6 +35,22 @@ impl Replicas {
         }
     }
 
+    /// Frees the space of deleted records without waiting for the next retention check. A log without
+    /// records also gives up its active segment. Blocks on disk I/O.
+    pub fn reclaim(&self, mut partitions: Vec<Arc<Partition>>) {
+        partitions.retain(|partition| !partition.is_compacted());
+        for partition in &partitions {
+            let mut state = partition.lock();
+            if state.log.log_start_offset() == state.log.log_end_offset()
+                && let Err(error) = state.log.roll(self.env().clock().wall_ms())
+            {
+                drop(state);
+                tracing::warn!("cannot roll the active segment of {partition:?}: {error}");
+            }
+        }
+        self.delete_old_segments(&partitions);
+    }
+
     /// Deletes the expired segments of these logs. Blocks on disk I/O.
     pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) {
         for partition in partitions {

@@ -59,7 +59,17 @@ impl ClientGroups {
         let is_partial = listed.is_unknown
             || login.groups.is_partial
             || source == Source::DelegationToken && sources.has_groups_of_logins;
-        let names = login.groups.names.iter().chain(&listed.names);
+        let is_reserved =
+            |name: &&String| login.tenant.is_none() && sources.is_reserved_group(name);
+        let (reserved, claimed): (Vec<_>, Vec<_>) =
+            login.groups.names.iter().partition(is_reserved);
+        for name in reserved.into_iter().filter(|name| !listed.names.contains(name)) {
+            tracing::info!(
+                "ignoring the group {name} in the token of {user:?}: it may be an LDAP group of super \
+                 users, and principal.shared.names lacks token:Group:{name}"
+            );
+        }
+        let names = claimed.into_iter().chain(&listed.names);
         let names = names.filter(|name| login.tenant.is_some() || !is_of_tenant(name));
         Groups::new(names.map(|name| Str::copy_from(name)), is_partial)
     }

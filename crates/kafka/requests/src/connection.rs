@@ -111,12 +111,18 @@ impl ClientConnection {
     /// The reply that closes the connection.
     pub fn check_session(&self) -> Result<(), net::Reply> {
         let own = self.login.as_ref().map_or(Ok(()), |login| login.check_session());
-        let checked = own
-            .and_then(|()| self.acting.get().map_or(Ok(()), |it| it.user.check(&self.principals)));
-        checked.map_err(|why| {
+        own.and_then(|()| self.check_acting()).map_err(|why| {
             self.principals.revoked_sessions.add(1);
             net::Reply::close(why)
         })
+    }
+
+    /// Checks that the user whom the connection acts as, if any, exists and has known groups.
+    ///
+    /// # Errors
+    /// Why no request can be served for that user.
+    pub fn check_acting(&self) -> Result<(), String> {
+        self.acting.get().map_or(Ok(()), |it| it.user.check(&self.principals))
     }
 
     /// Whether the client is authenticated or need not be.

@@ -245,8 +245,8 @@ impl Login {
         if let Some((directory, plain)) = self.for_directory(&message) {
             return Call::exclusive(Arc::clone(self).ask_directory(directory, plain, form));
         }
-        if let Some((keys, token)) = self.for_new_keys(&message) {
-            return Call::exclusive(Arc::clone(self).await_keys(keys, token, message, form));
+        if let Some(token) = self.token_that_waits(&message) {
+            return Call::exclusive(Arc::clone(self).check_token(token, message, form));
         }
         if !self.takes_long(&message) {
             let outcome = self.answer(&message);
@@ -268,24 +268,36 @@ impl Login {
         })
     }
 
-    /// The token in a message, with the keys that must be refreshed before it can be judged.
-    fn for_new_keys(&self, message: &[u8]) -> Option<(Arc<KeySource>, String)> {
+    /// The token in a message, if judging it takes a request to the identity provider or to LDAP.
+    fn token_that_waits(&self, message: &[u8]) -> Option<String> {
         let step = self.step.lock();
         let Step::Messages { exchange, .. } = &*step else { return None };
         let token = exchange.token_of(message)?;
-        Some((self.offer.tokens.as_ref()?.outdated_keys(token)?, token.to_owned()))
+        (self.outdated_keys(token).is_some() || self.looks_up_names()).then(|| token.to_owned())
     }
 
-    async fn await_keys(
-        self: Arc<Self>,
-        keys: Arc<KeySource>,
-        token: String,
-        message: Bytes,
-        form: Form,
-    ) -> Reply {
+    fn outdated_keys(&self, token: &str) -> Option<Arc<KeySource>> {
+        self.offer.tokens.as_ref()?.outdated_keys(token)
+    }
+
+    fn looks_up_names(&self) -> bool {
+        self.offer.principals.directory_for_lookups().is_some()
+    }
+
+    async fn check_token(self: Arc<Self>, token: String, message: Bytes, form: Form) -> Reply {
         // Clients give up at an authentication error, but retry a closed connection.
-        if !keys.refresh_for(&token).await {
+        if let Some(keys) = self.outdated_keys(&token)
+            && !keys.refresh_for(&token).await
+        {
             return self.refuse(Reply::nothing(), "the JWKS is unavailable".to_owned()).await;
+        }
+        if self.looks_up_names()
+            && let Ok(proven) = Known(&self.offer, Mechanism::OAuthBearer).bearer(&token)
+            && !Session::is_exempt(&self.offer, &proven.name, Source::Token)
+            && let Err(error) = self.offer.principals.look_up(&proven).await
+        {
+            tracing::warn!("cannot check whether {:?} is an LDAP user: {error}", proven.name);
+            return self.refuse(Reply::nothing(), "LDAP is unavailable".to_owned()).await;
         }
         match self.reply(self.answer(&message), form) {
             (reply, Some(why)) => self.refuse(reply, why).await,
@@ -447,8 +459,11 @@ impl Login {
     ) -> Result<(), String> {
         self.claim(&proven.name, source);
         let failed = |why| format!("Authentication failed: {why}");
-        let is_external = matches!(source, Source::Directory | Source::Token | Source::Kerberos);
-        let name = identity::principal_name(&self.offer.image.load().tenants, proven, is_external);
+        let name = identity::principal_name(
+            &self.offer.image.load().tenants,
+            proven,
+            source.is_external(),
+        );
         let principal = Principal::user(name.map_err(failed)?);
         let begun =
             Session::begin(&self.offer, principal.name.clone(), source, proven).map_err(failed)?;

@@ -11,7 +11,9 @@ pub mod queue;
 pub mod session;
 
 mod batch;
+mod checkpoint;
 mod key;
 
 pub use batch::{NO_OFFSET, StateBatch, combine};
+pub use checkpoint::Checkpoint;
 pub use key::ShareKey;

@@ -1,7 +1,8 @@
 //! Share sessions.
 //!
 //! A session remembers the partitions that a member fetches (kafka-semantics 164). It belongs to a
-//! connection and ends with it.
+//! connection and ends with it. All sessions of a multiplexed connection count as one towards
+//! `group.share.max.share.sessions`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,6 +15,9 @@ pub const FINAL_EPOCH: i32 = -1;
 
 /// The most partitions in all sessions of a broker.
 const PARTITIONS_MAX: usize = 1_000_000;
+
+/// The most sessions of a broker beyond the first of each multiplexed connection.
+pub const MULTIPLEXED_MAX: usize = 100_000;
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -124,6 +128,10 @@ pub struct Sessions {
     sessions_max: usize,
     sessions: HashMap<SessionKey, Session>,
     by_connection: HashMap<u64, BTreeSet<SessionKey>>,
+    /// The number of sessions on each multiplexed connection.
+    multiplexed: HashMap<u64, usize>,
+    /// The sessions that count towards `sessions_max`.
+    counted: usize,
     members: HashMap<Str, usize>,
     partitions: usize,
 }
@@ -142,6 +150,8 @@ impl Sessions {
             sessions_max,
             sessions: HashMap::new(),
             by_connection: HashMap::new(),
+            multiplexed: HashMap::new(),
+            counted: 0,
             members: HashMap::new(),
             partitions: 0,
         }
@@ -165,6 +175,14 @@ impl Sessions {
         self.sessions.contains_key(key)
     }
 
+    /// Makes a connection multiplexed, unless it has had sessions before. Returns whether it is.
+    pub fn multiplex(&mut self, connection: u64) -> bool {
+        if !self.by_connection.contains_key(&connection) {
+            self.multiplexed.entry(connection).or_default();
+        }
+        self.multiplexed.contains_key(&connection)
+    }
+
     /// A member opens a session in place of the one it may have.
     ///
     /// # Errors
@@ -176,11 +194,17 @@ impl Sessions {
         connection: u64,
     ) -> Result<(), SessionError> {
         self.close(key);
-        if self.sessions.len() >= self.sessions_max
-            || self.partitions + partitions.len() > PARTITIONS_MAX
-        {
+        let is_counted = self.multiplexed.get(&connection).is_none_or(|count| *count == 0);
+        let is_full = if is_counted {
+            self.counted >= self.sessions_max
+        } else {
+            self.sessions.len() - self.counted >= MULTIPLEXED_MAX
+        };
+        if is_full || self.partitions + partitions.len() > PARTITIONS_MAX {
             return Err(SessionError::LimitReached);
         }
+        self.counted += usize::from(is_counted);
+        self.multiplexed.entry(connection).and_modify(|count| *count += 1);
         let key = SessionKey { group_id: key.group_id.detach(), member_id: key.member_id.detach() };
         let mut session = Session::new(connection);
         partitions.iter().for_each(|partition| session.add(*partition, false));
@@ -250,6 +274,9 @@ impl Sessions {
     pub fn close(&mut self, key: &SessionKey) -> Option<Vec<TopicIdPartition>> {
         let session = self.sessions.remove(key)?;
         self.partitions -= session.places.len();
+        self.multiplexed.entry(session.connection).and_modify(|count| *count -= 1);
+        self.counted -=
+            usize::from(self.multiplexed.get(&session.connection).is_none_or(|count| *count == 0));
         if let Some(count) = self.members.get_mut(&key.group_id) {
             *count -= 1;
         }
@@ -260,8 +287,21 @@ impl Sessions {
 
     /// Ends all sessions of a closed connection.
     pub fn disconnected(&mut self, connection: u64) -> Disconnected {
+        let keys = self.by_connection.remove(&connection).unwrap_or_default();
+        let gone = self.end(keys, connection);
+        self.multiplexed.remove(&connection);
+        gone
+    }
+
+    /// Ends one session of a connection as if that were closed.
+    pub fn disconnect(&mut self, key: &SessionKey, connection: u64) -> Disconnected {
+        let key = self.by_connection.get_mut(&connection).and_then(|keys| keys.take(key));
+        self.end(key, connection)
+    }
+
+    fn end(&mut self, keys: impl IntoIterator<Item = SessionKey>, connection: u64) -> Disconnected {
         let mut gone = Disconnected::default();
-        for key in self.by_connection.remove(&connection).unwrap_or_default() {
+        for key in keys {
             let is_its = |session: &Session| session.connection == connection;
             if self.sessions.get(&key).is_some_and(is_its)
                 && let Some(partitions) = self.close(&key)
@@ -281,7 +321,8 @@ impl Sessions {
         self.sessions.clear();
         self.members.clear();
         self.by_connection.clear();
-        self.partitions = 0;
+        self.multiplexed.values_mut().for_each(|count| *count = 0);
+        (self.counted, self.partitions) = (0, 0);
     }
 }
 
@@ -308,6 +349,21 @@ mod tests {
 
     fn answer(index: i32, has_records: bool, has_error: bool) -> Answer {
         Answer { partition: partition(index), has_records, has_error }
+    }
+
+    #[test]
+    fn a_multiplexed_connection_counts_once_and_ends_only_its_own_sessions() {
+        let mut sessions = Sessions::new(2);
+        assert!(sessions.multiplex(7));
+        for (member, connection) in [("a", 7), ("other", 8), ("b", 7)] {
+            assert_eq!(sessions.open(&key(member), &[partition(0)], connection), Ok(()));
+        }
+        assert!(sessions.multiplex(7) && !sessions.multiplex(8) && sessions.multiplex(9));
+        assert_eq!(sessions.disconnect(&key("other"), 7), Disconnected::default());
+        assert_eq!(sessions.disconnect(&key("a"), 7).closed, [(key("a"), vec![partition(0)])]);
+        assert_eq!(sessions.open(&key("c"), &[], 9), Err(SessionError::LimitReached));
+        assert_eq!(sessions.disconnected(7).closed.len(), 1);
+        assert_eq!(sessions.open(&key("c"), &[], 9), Ok(()));
     }
 
     /// kafka-semantics 164: epochs grow by one, from 1 on and never to 0.

@@ -66,7 +66,8 @@ impl History {
             delivery_count_limit: 2 + dice.below(5) as i16,
             ..Settings::default()
         };
-        let stored = ReadState { state_epoch: 0, start_offset: 0, batches: Vec::new() };
+        let stored =
+            ReadState { state_epoch: 0, start_offset: 0, batches: Vec::new(), checkpoint: None };
         let partition = SharePartition::new(0, &stored, 0).expect("a state");
         Self {
             dice,

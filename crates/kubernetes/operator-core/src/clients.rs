@@ -7,11 +7,13 @@ use crate::cluster::Listener;
 
 pub(crate) const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
+/// Escapes a value for double quotes in `sasl.jaas.config`.
+pub(crate) fn quote(text: &str) -> String {
+    text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r")
+}
+
 /// Returns the value of `sasl.jaas.config`, in which the name and the password stay data.
 pub(crate) fn jaas(module: &str, username: &str, password: &str) -> String {
-    let quote = |text: &str| {
-        text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r")
-    };
     format!("{module} required username=\"{}\" password=\"{}\";", quote(username), quote(password))
 }
 

@@ -1,13 +1,16 @@
 //! Finalizers, which exist only while there is a cluster to clean up in.
 
 use crate::cluster::Cluster;
-use crate::{Kind, Pass, Step, rebalance, topic, user};
+use crate::{Kind, Pass, Step, declared, job_queue, link, rebalance, tenant, topic, user};
 
 /// Every finalizer of the operator, with the kind that has it.
-pub const ALL: [(Kind, &str); 3] = [
+pub const ALL: [(Kind, &str); 6] = [
     (topic::KIND, topic::FINALIZER),
     (user::KIND, user::FINALIZER),
     (rebalance::KIND, rebalance::FINALIZER),
+    (link::KIND, declared::FINALIZER),
+    (job_queue::KIND, declared::FINALIZER),
+    (tenant::KIND, declared::FINALIZER),
 ];
 
 /// Removes the operator's finalizer from the resource.

@@ -28,6 +28,8 @@ pub struct KindInfo {
     pub plural: &'static str,
     pub cached: Cached,
     pub is_namespaced: bool,
+    /// The operator also runs without permissions for it, as with the RBAC rules of an older chart.
+    pub is_optional: bool,
 }
 
 impl KindInfo {
@@ -43,7 +45,20 @@ impl KindInfo {
 
     /// A kind that the operator creates.
     pub const fn managed(group: &'static str, name: &'static str, plural: &'static str) -> Self {
-        Self { name, group, version: "v1", plural, cached: Cached::Managed, is_namespaced: true }
+        Self {
+            name,
+            group,
+            version: "v1",
+            plural,
+            cached: Cached::Managed,
+            is_namespaced: true,
+            is_optional: false,
+        }
+    }
+
+    #[must_use]
+    pub const fn optional(self) -> Self {
+        Self { is_optional: true, ..self }
     }
 
     const fn referenced(name: &'static str, plural: &'static str) -> Self {
@@ -76,6 +91,8 @@ pub const NODE: Kind = &KindInfo {
     ..KindInfo::managed("", "Node", "nodes")
 };
 pub const POD: Kind = &KindInfo::managed("", "Pod", "pods");
+/// Watched only on OpenShift.
+pub const ROUTE: Kind = &KindInfo::managed("route.openshift.io", "Route", "routes").optional();
 pub const SECRET: Kind = &KindInfo::referenced("Secret", "secrets");
 pub const SERVICE: Kind = &KindInfo::managed("", "Service", "services");
 pub const SERVICE_ACCOUNT: Kind = &KindInfo::managed("", "ServiceAccount", "serviceaccounts");
@@ -92,6 +109,7 @@ const BUILT_IN: &[Kind] = &[
     NETWORK_POLICY,
     NODE,
     POD,
+    ROUTE,
     SECRET,
     SERVICE,
     SERVICE_ACCOUNT,

@@ -13,11 +13,14 @@ mod call;
 mod clients;
 pub mod cluster;
 pub mod connect;
+mod declared;
 pub mod finalizers;
+pub mod job_queue;
 pub mod json;
 pub mod kafka;
 pub mod kinds;
 pub mod labels;
+pub mod link;
 mod object;
 mod outage;
 mod pass;
@@ -27,9 +30,11 @@ pub mod properties;
 mod queue;
 pub mod rebalance;
 mod round;
+mod secret_ref;
 mod spec;
 mod status;
 mod store;
+pub mod tenant;
 #[cfg(test)]
 mod testing;
 pub mod topic;
@@ -61,6 +66,9 @@ pub static CONTROLLERS: &[Controller] = &[
     binding::policy::CONTROLLER,
     backup::CONTROLLER,
     backup::restore::CONTROLLER,
+    link::CONTROLLER,
+    job_queue::CONTROLLER,
+    tenant::CONTROLLER,
 ];
 
 /// Returns the controller of a kind.

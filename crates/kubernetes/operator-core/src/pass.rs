@@ -68,6 +68,8 @@ pub struct Settings {
     pub namespace: String,
     /// If Strimzi is installed, only labelled resources are reconciled.
     pub is_strimzi_installed: bool,
+    /// OpenShift assigns user IDs itself, and has Routes.
+    pub is_openshift: bool,
 }
 
 /// What a round has collected.

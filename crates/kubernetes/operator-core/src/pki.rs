@@ -29,6 +29,9 @@ pub struct Subject {
     pub organization: Option<String>,
     /// DNS names and IP addresses.
     pub hosts: Vec<String>,
+    /// Otherwise its key is ECDSA.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_rsa_key: bool,
 }
 
 /// Makes a CA certificate, for a new key unless one is given.

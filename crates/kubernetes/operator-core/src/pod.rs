@@ -6,6 +6,9 @@ use serde_json::{Map, Value, json};
 
 use crate::{Field, Settings, json};
 
+/// The user and the group of the image.
+const USER_ID: u32 = 1000;
+
 /// The labels and annotations of a template.
 #[derive(Debug, Clone, Default)]
 pub struct Metadata {
@@ -91,8 +94,10 @@ impl PodTemplate {
         // A Service named `kafka` would otherwise set KAFKA_PORT, which is read as a setting.
         spec["enableServiceLinks"] = false.into();
         spec["imagePullSecrets"] = (!secrets.is_empty()).then_some(secrets).into();
+        // OpenShift assigns the IDs from the namespace's range, and rejects others.
+        let id = (!settings.is_openshift).then_some(USER_ID);
         spec["securityContext"] = json!({
-            "runAsNonRoot": true, "runAsUser": 1000, "runAsGroup": 1000, "fsGroup": 1000,
+            "runAsNonRoot": true, "runAsUser": id, "runAsGroup": id, "fsGroup": id,
             "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": {"type": "RuntimeDefault"},
         });
         for (name, value) in &self.spec {

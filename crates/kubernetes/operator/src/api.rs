@@ -60,6 +60,11 @@ impl Api {
         Ok(versions.contains_key("core.strimzi.io"))
     }
 
+    /// Tells whether the last discovery has found an API group.
+    pub(crate) fn serves(&self, group: &str) -> bool {
+        self.versions.lock().contains_key(group)
+    }
+
     pub(crate) fn resource(&self, kind: Kind) -> ApiResource {
         let versions = self.versions.lock();
         let preferred = versions.get(kind.group).filter(|_| kind.cached == kinds::Cached::All);

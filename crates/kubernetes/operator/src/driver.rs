@@ -10,7 +10,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use operator_core::kinds::{self, Cached, KindInfo};
 use operator_core::{
     Answers, CONTROLLERS, Dependency, Done, Effect, Event, Failure, Key, Kind, Object, Write,
-    connect, labels, timestamp,
+    connect, job_queue, labels, link, tenant, timestamp,
 };
 use serde_json::{Value, json};
 
@@ -21,6 +21,8 @@ use crate::state::Shared;
 use crate::watch::Watch;
 
 const EVENT: Kind = &KindInfo::managed("", "Event", "events");
+const POLLED: [Kind; 5] =
+    [connect::connector::KIND, connect::mirror::KIND, link::KIND, job_queue::KIND, tenant::KIND];
 const BATCHES_MAX: usize = 64;
 /// A pass with more rounds than this is a bug.
 const ROUNDS_MAX: usize = 5_000;
@@ -91,7 +93,11 @@ impl Driver {
 
     fn watches(&self) -> FuturesUnordered<BoxFuture<'_, ()>> {
         let tasks: FuturesUnordered<BoxFuture<'_, ()>> = FuturesUnordered::new();
-        for kind in kinds::all().into_iter().filter(|kind| kind.cached != Cached::Never) {
+        let is_openshift = self.api.serves("security.openshift.io");
+        self.shared.lock().settings.is_openshift = is_openshift;
+        let is_watched =
+            |kind: &Kind| kind.cached != Cached::Never && (*kind != kinds::ROUTE || is_openshift);
+        for kind in kinds::all().into_iter().filter(is_watched) {
             for namespace in self.namespaces.iter().map(Option::as_deref) {
                 let (env, api, shared) = (&self.io.env, &*self.api, &*self.shared);
                 shared.lock().starting += 1;
@@ -131,9 +137,9 @@ impl Driver {
         Ok(())
     }
 
-    /// Tells whether a pass may be no more than the periodic look at a connector's tasks.
+    /// Tells whether a pass may be no more than a periodic look at a connector, a link or the like.
     fn is_polling(&self, key: &Key) -> bool {
-        [connect::connector::KIND, connect::mirror::KIND].contains(&key.kind)
+        POLLED.contains(&key.kind)
             && self.shared.lock().store.get(key).is_some_and(Object::is_observed)
     }
 

@@ -61,6 +61,7 @@ async fn remove_all(
     loop {
         let page = match api.send(collection.list(&params)).await {
             Err(failure) if failure.reason == NOT_FOUND => return Ok(()),
+            Err(failure) if failure.is_refusal() && kind.is_optional => return Ok(()),
             page => page?,
         };
         let objects = items(&page["items"]).iter().map(|json| Object::new(kind, json.clone()));

@@ -81,7 +81,7 @@ impl Options {
             image_pull_secrets: secrets.cloned().collect(),
             cluster_domain: self.cluster_domain.clone(),
             namespace: self.namespace.as_deref().unwrap_or(default_namespace).to_owned(),
-            is_strimzi_installed: false,
+            ..Settings::default()
         }
     }
 }

@@ -14,8 +14,8 @@ use operator_core::{Dependency, Key, Kind, Object, labels};
 use crate::api::Api;
 use crate::state::Shared;
 
-/// The pause before a kind whose CRD is not installed is looked for again.
-const MISSING_PAUSE: Duration = Duration::from_secs(300);
+/// The first and the longest pause before a kind that is unavailable is looked for again.
+const MISSING_PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
@@ -66,7 +66,7 @@ impl Watch<'_> {
             config = config.labels(&format!("{}={}", labels::MANAGED_BY, labels::OPERATOR));
         }
         let mut events = pin!(watcher::watcher(self.typed::<DynamicObject>(), config).boxed());
-        let (mut phase, mut failures) = (Phase::Starting, 0);
+        let (mut phase, mut failures) = (Phase::Starting, 0_u32);
         // What was cached before a new listing, and has not been in it so far.
         let mut unseen: BTreeSet<(Key, String)> = BTreeSet::new();
         while let Some(event) = events.next().await {
@@ -91,12 +91,20 @@ impl Watch<'_> {
                     self.reach(&mut phase, Phase::Listed);
                     failures = 0;
                 }
-                Err(Error::InitialListFailed(kube::Error::Api(status))) if status.code == 404 => {
-                    if phase != Phase::Listed {
-                        tracing::info!("the CRD of {} is not installed", self.kind.name);
+                // The API server checks permissions first, so a missing CRD can be either.
+                Err(Error::InitialListFailed(kube::Error::Api(status)))
+                    if status.code == 404 || (status.code == 403 && self.kind.is_optional) =>
+                {
+                    let name = self.kind.name;
+                    match (phase, status.code) {
+                        (Phase::Listed, _) => {}
+                        (_, 404) => tracing::info!("the CRD of {name} is not installed"),
+                        _ => tracing::warn!("ignoring the kind {name}: {}", status.message),
                     }
                     self.reach(&mut phase, Phase::Listed);
-                    self.env.sleep(MISSING_PAUSE).await;
+                    let (first, max) = MISSING_PAUSE;
+                    self.env.sleep(Backoff::delay(first, max, failures, self.env.random())).await;
+                    failures = failures.saturating_add(1);
                 }
                 Err(error) => {
                     if is_denial(&error) {

@@ -18,6 +18,7 @@ use crate::launch::container;
 use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
 use crate::launch::logging;
+use crate::launch::memory_defaults;
 use crate::launch::secure::{self, Chosen, Secure, guard};
 use crate::launch::systemd::Systemd;
 use crate::services::{SERVICES, backups};
@@ -188,7 +189,8 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
     member::check_mounted(env.files(), &settings)?;
     let is_secure = security.is_some();
-    let (secure, joined_id, settings) = prepare(&env, security, join, settings)?;
+    let (secure, joined_id, mut settings) = prepare(&env, security, join, settings)?;
+    memory_defaults::apply(&env, &mut settings);
     let cluster_id = joined_id.or(cluster_id);
     let config = ServerConfig::new(settings)?;
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));

@@ -1,8 +1,9 @@
 //! The AMQP 0-9-1 server beside a broker.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_server::{Config, Definitions, Server};
+use amqp_server::{Config, Definitions, Management, Server};
 use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use env::{Env, ListenOptions};
@@ -12,6 +13,8 @@ use node::{BrokerView, StartError};
 use service::{
     Access, ClusterInstance, ClusterService, Host, Running, Service, own_client, start_error,
 };
+
+use super::{amqp_management, amqp_tls};
 
 const CLIENT_ID: &str = "ottla-amqp";
 const LISTENERS: &str = "amqp.listeners";
@@ -67,6 +70,7 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         consumer_timeout: timeout_ms.map(Duration::from_millis),
         temporary_bytes_max: products.amqp_temporary_max_bytes.unsigned_abs() as usize,
         connections_max: products.amqp_max_connections.unsigned_abs(),
+        certificate_logins: amqp_tls::has_logins(config),
         replication_factor,
         min_insync_replicas,
         record_locks_max: share.max_partition_max_record_locks,
@@ -78,7 +82,11 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let urls = host.listeners.iter().map(|listener| as_http(listener));
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
     let server_config = server_config(env, config)?;
-    let access = Access::beside_broker(host, CLIENT_ID, &urls).await;
+    let mut access = amqp_tls::access(host, CLIENT_ID, &urls).await;
+    if matches!(access, Ok(Access::Open(_))) {
+        // Anonymous clients must be safe on the listeners of the management API too.
+        access = Access::beside_broker(host, CLIENT_ID, amqp_management::configured(host)).await;
+    }
     let evicted = |client| ClientConfig { node_id: Some(config.node.node_id), ..client };
     let access = match access.map_err(start_error)? {
         Access::Open(client) => amqp_server::Access::Open(evicted(client)),
@@ -89,7 +97,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let mut listeners = Vec::new();
     for url in &urls {
         let (address, is_tls) = resolve_any(env, LISTENERS, url).await?;
-        let tls = if is_tls { Some(running.acceptor(env, LISTENERS)?) } else { None };
+        let tls = if is_tls { Some(amqp_tls::acceptor(host, running)?) } else { None };
         let failed = |error: &dyn std::error::Error| start_error(format!("{LISTENERS}: {error}"));
         let options = ListenOptions { backlog: 1_024, ..ListenOptions::default() };
         let port = env.network().bind(address, &options).map_err(|error| failed(&error))?;
@@ -118,6 +126,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         ));
     }
     running.also(own.spawn("amqp", follow_tenants(view.clone(), current.clone())));
+    amqp_management::start(host, &own, running, Arc::new(Management(current.clone()))).await?;
     view.add_metrics(move |text| current().write_metrics(text));
     Ok(())
 }

@@ -39,7 +39,12 @@ const REGISTRY_USER: &str = "schema.registry.basic.auth.user.info";
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::CONSOLE,
     listeners: Some(BESIDE_BROKER),
-    needs: &[&system_topics::REGISTRY, &system_topics::CONNECT, &system_topics::SQL],
+    needs: &[
+        &system_topics::REGISTRY,
+        &system_topics::CONNECT,
+        &system_topics::SQL,
+        &system_topics::AMQP,
+    ],
     is_required: false,
     start: |host, running| Box::pin(start(host, running)),
 };
@@ -244,6 +249,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         console
             .use_backups(BackupLocation { store, options: backups::create_options(&own, config)? });
     }
+    console.use_amqp(host.needed(&system_topics::AMQP).api.clone());
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;
     running.also(own.spawn("console watch", console.keep_watch()));

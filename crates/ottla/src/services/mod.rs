@@ -2,7 +2,10 @@
 //! broker, so that they also serve other Kafka clusters.
 
 pub(crate) mod amqp;
+mod amqp_management;
+mod amqp_tls;
 pub(crate) mod backups;
+mod balancer;
 #[cfg(feature = "connectors")]
 pub(crate) mod connect_beside;
 #[cfg(feature = "connectors")]
@@ -71,4 +74,5 @@ pub(crate) const SERVICES: &[Service] = &[
     backups::SERVICE,
     push::SERVICE,
     mirrors::SERVICE,
+    balancer::SERVICE,
 ];

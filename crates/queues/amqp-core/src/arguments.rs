@@ -7,6 +7,13 @@ use crate::message::DURATION_MS_MAX;
 
 /// A queue's topic has a partition for each priority level, and at most this many.
 pub const LEVELS_MAX: u8 = 16;
+/// With more priorities than levels, those up to this one still have a level each. Applications
+/// declare a wide range and use its low end.
+const OWN_LEVEL_MAX: u8 = 10;
+/// A quorum queue has two priorities, as in RabbitMQ 4.2. This is the highest value of the lower one.
+const QUORUM_NORMAL_MAX: u8 = 4;
+const STRATEGY: &str = "x-dead-letter-strategy";
+const STRATEGIES: [(&str, bool); 2] = [("at-most-once", false), ("at-least-once", true)];
 /// The default of `x-delivery-limit` for quorum queues, as in RabbitMQ 4.
 const QUORUM_DELIVERY_LIMIT: i64 = 20;
 
@@ -47,6 +54,8 @@ pub struct Settings {
     pub expires_ms: Option<i64>,
     pub dead_letter_exchange: Option<Str>,
     pub dead_letter_routing_key: Option<Str>,
+    /// A dead letter is kept until its targets exist and have taken it.
+    pub keeps_dead_letters: bool,
     /// Limits on the messages that wait for a consumer, and on their bodies.
     pub max_length: Option<i64>,
     pub max_length_bytes: Option<i64>,
@@ -120,7 +129,7 @@ impl Source<'_> {
 impl Settings {
     /// Whether a length limit makes the queue reject new messages.
     pub fn rejects_when_full(&self) -> bool {
-        self.overflow != Overflow::DropHead && self.max_length.or(self.max_length_bytes).is_some()
+        self.overflow != Overflow::DropHead && self.has_length_limit()
     }
 
     /// `policy` has the keys of a policy, spelled as arguments.
@@ -141,12 +150,15 @@ impl Settings {
         ];
         let limit = source.integer("x-delivery-limit", -1, (i16::MAX - 1).into())?;
         let name = |argument| source.text(argument).map(|text| text.map(Str::copy_from));
+        let strategy =
+            arguments.get(STRATEGY).or_else(|| policy.get(STRATEGY).filter(|_| is_quorum));
         let settings = Self {
             is_quorum,
             message_ttl_ms: source.integer("x-message-ttl", 0, DURATION_MS_MAX)?,
             expires_ms: source.integer("x-expires", 1, DURATION_MS_MAX)?,
             dead_letter_exchange: name("x-dead-letter-exchange")?,
             dead_letter_routing_key: name("x-dead-letter-routing-key")?,
+            keeps_dead_letters: strategy.and_then(Value::as_text) == Some("at-least-once"),
             max_length: source.integer("x-max-length", 0, i64::MAX)?,
             max_length_bytes: source.integer("x-max-length-bytes", 0, i64::MAX)?,
             overflow: source.choice("x-overflow", &overflows)?.unwrap_or_default(),
@@ -165,9 +177,27 @@ impl Settings {
         Ok(settings)
     }
 
+    /// Rejects arguments that would have no effect. Only new queues are checked, because older
+    /// releases have stored queues with such arguments.
+    ///
+    /// # Errors
+    /// A value is unknown, or the argument needs a quorum queue.
+    pub fn check_effective(&self, arguments: &Table) -> Result<(), Invalid> {
+        Source([arguments, &Table::default()]).choice(STRATEGY, &STRATEGIES)?;
+        let mut of_quorum = ["x-delivery-limit", "x-delayed-retry-type"].into_iter();
+        match of_quorum.find(|name| !self.is_quorum && arguments.get(name).is_some()) {
+            Some(name) => Err((name, "it needs x-queue-type=quorum".to_owned())),
+            None => Ok(()),
+        }
+    }
+
+    pub fn has_length_limit(&self) -> bool {
+        self.max_length.or(self.max_length_bytes).is_some()
+    }
+
     /// Whether the oldest messages go when a length limit is exceeded.
     pub fn drops_head(&self) -> bool {
-        self.overflow == Overflow::DropHead && self.max_length.or(self.max_length_bytes).is_some()
+        self.overflow == Overflow::DropHead && self.has_length_limit()
     }
 
     /// The number of partitions of the queue's topic.
@@ -175,10 +205,24 @@ impl Settings {
         self.max_priority.min(LEVELS_MAX - 1) + 1
     }
 
-    /// The partition for a priority. Beyond [`LEVELS_MAX`], neighbouring priorities share one.
+    /// The partition for a priority. Beyond [`LEVELS_MAX`], high priorities share one.
     pub fn level(&self, priority: u8) -> u8 {
-        let scaled = u16::from(priority.min(self.max_priority)) * u16::from(self.levels() - 1);
-        scaled.checked_div(self.max_priority.into()).unwrap_or(0) as u8
+        let priority = priority.min(self.max_priority);
+        if self.max_priority < LEVELS_MAX || priority <= OWN_LEVEL_MAX {
+            return priority;
+        }
+        let first = OWN_LEVEL_MAX + 1;
+        let scaled = u16::from(priority - first) * u16::from(LEVELS_MAX - first);
+        first + (scaled / u16::from(self.max_priority - OWN_LEVEL_MAX)) as u8
+    }
+
+    /// Orders the priorities that share a partition; higher ones go first.
+    pub fn urgency(&self, priority: u8) -> u8 {
+        match self.max_priority {
+            0 => u8::from(self.is_quorum && priority > QUORUM_NORMAL_MAX),
+            LEVELS_MAX.. if priority > OWN_LEVEL_MAX => priority.min(self.max_priority),
+            _ => 0,
+        }
     }
 }
 
@@ -262,6 +306,8 @@ mod tests {
         for max_priority in 0..=u8::MAX {
             let settings = Settings { max_priority, ..Settings::default() };
             let levels: Vec<u8> = (0..=u8::MAX).map(|priority| settings.level(priority)).collect();
+            let order = (0..=max_priority).map(|it| (settings.level(it), settings.urgency(it)));
+            assert!(order.is_sorted_by(|a, b| a < b));
             assert!(levels.is_sorted() && levels[0] == 0 && levels[255] == settings.levels() - 1);
             assert!(
                 max_priority >= LEVELS_MAX || levels[usize::from(max_priority)] == max_priority

@@ -57,7 +57,7 @@ pub fn dead_letter(
     if let Some(expiration) = properties.expiration {
         death.set("original-expiration", Value::Text(expiration.to_vec()));
     }
-    record(&mut headers, death);
+    let deaths = record(&mut headers, death, message.deaths);
     // A new routing key replaces all keys, but consumers still see the header `CC`.
     let routing = match routing_key {
         Some(_) => headers.get("CC").map(|_| Bytes::new()),
@@ -71,11 +71,13 @@ pub fn dead_letter(
         properties: properties.to_bytes().into(),
         body: message.body.clone(),
         routing,
+        deaths,
     })
 }
 
 /// `x-death` has one entry for each queue and reason, the most recent first.
-fn record(headers: &mut Table, mut death: Table) {
+/// Takes and returns [`Message::deaths`].
+fn record(headers: &mut Table, mut death: Table, own: usize) -> usize {
     let is_first = headers.get(DEATHS).is_none();
     for field in ["reason", "queue", "exchange"] {
         let value = death.get(field).cloned().unwrap_or(Value::Void);
@@ -86,13 +88,17 @@ fn record(headers: &mut Table, mut death: Table) {
     }
     let mut deaths = entries(headers.get(DEATHS).cloned());
     let is_same = |old: &Table| ["queue", "reason"].iter().all(|it| old.get(it) == death.get(it));
-    if let Some(at) = deaths.iter().position(is_same) {
-        death = deaths.remove(at);
-        let count = death.get("count").and_then(Value::as_integer).unwrap_or(1);
-        death.set("count", Value::I64(count.saturating_add(1)));
+    let own = 1 + deaths.iter().take(own).filter(|old| !is_same(old)).count();
+    let earlier: Vec<Table> = deaths.extract_if(.., |old| is_same(old)).collect();
+    if let Some(first) = earlier.first() {
+        let counts =
+            earlier.iter().map(|it| it.get("count").and_then(Value::as_integer).unwrap_or(1));
+        death = first.clone();
+        death.set("count", Value::I64(counts.fold(1, i64::saturating_add)));
     }
     deaths.insert(0, death);
     headers.set(DEATHS, Value::Array(deaths.into_iter().map(Value::Table).collect()));
+    own
 }
 
 fn entries(header: Option<Value>) -> Vec<Table> {
@@ -102,9 +108,9 @@ fn entries(header: Option<Value>) -> Vec<Table> {
 }
 
 /// Whether a dead letter has already left `target`, and no consumer has rejected it since. It would
-/// then circle for ever, so it is dropped.
+/// then circle for ever, so it is dropped. Entries that came from the publisher do not count.
 pub fn is_cycle(message: &Message, target: &str) -> bool {
-    for death in entries(message.properties().header(DEATHS)) {
+    for death in entries(message.properties().header(DEATHS)).iter().take(message.deaths) {
         let text = |field| death.get(field).and_then(Value::as_text);
         if text("reason") == Some(Reason::Rejected.name()) {
             return false;
@@ -152,6 +158,21 @@ mod tests {
         assert_eq!(properties.header("x-first-death-exchange"), Some(Value::text("shop")));
         assert_eq!(properties.header("x-last-death-queue"), Some(Value::text("wait")));
         assert_eq!((properties.expiration, &*message.exchange), (None, "dlx"));
+    }
+
+    #[test]
+    fn published_entries_are_merged_and_form_no_cycle() {
+        let old = |queue| {
+            Value::Table([("queue", Value::text(queue)), ("reason", Value::text("expired"))].into())
+        };
+        let mut message = published();
+        message
+            .change_headers(|it| it.set(DEATHS, Value::Array(vec![old("a"), old("b"), old("a")])));
+        let message = died(&message, "a", Reason::Expired);
+        let deaths = entries(message.properties().header(DEATHS));
+        assert_eq!((deaths.len(), deaths[0].get("count")), (2, Some(&Value::I64(3))));
+        assert!(is_cycle(&message, "a") && !is_cycle(&message, "b"));
+        assert!(is_cycle(&died(&message, "b", Reason::Expired), "a"));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! Error codes and texts follow RabbitMQ's, because clients match on them.
 
 pub mod arguments;
+pub mod bridge;
 pub mod channel;
 pub mod dead_letter;
 pub mod definitions;
@@ -15,7 +16,9 @@ mod message;
 pub mod names;
 pub mod policy;
 pub mod queue;
+mod record;
 pub mod topology;
 
 pub use exception::{Code, Exception};
 pub use message::{Message, Schedule};
+pub use record::KEY_HEADER;

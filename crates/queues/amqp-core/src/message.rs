@@ -1,22 +1,14 @@
-//! A message, and the record that stores it.
-//!
-//! The record's value is the body and its key the routing key. The header `amqp.exchange` has the
-//! exchange unless it is the default one, and `amqp.properties` has the properties as they were on
-//! the wire. `amqp.routing` is present only with [`Message::routing`].
+//! A message, and what decides when it is delivered.
 
-use amqp_codec::{Properties, SHORT_BYTES_MAX, Table, Value};
+use amqp_codec::{Properties, Table, Value};
 use bytes::Bytes;
-use records::Header;
 use wire::Str;
 
 use crate::{Code, Exception};
 
-const EXCHANGE: &[u8] = b"amqp.exchange";
-const PROPERTIES: &[u8] = b"amqp.properties";
-const ROUTING: &[u8] = b"amqp.routing";
+const DELAY: &str = "x-delay";
 /// The headers with further routing keys.
 pub(crate) const KEY_HEADERS: [&str; 2] = ["CC", "BCC"];
-const PERSISTENT: u8 = 2;
 /// The longest TTL or delay, as in RabbitMQ: ten years.
 pub(crate) const DURATION_MS_MAX: i64 = 315_360_000_000;
 
@@ -30,6 +22,9 @@ pub struct Message {
     pub body: Bytes,
     /// The fields `CC` and `BCC` by which its dead letter is routed, if its headers have others.
     pub routing: Option<Bytes>,
+    /// How many of the first entries of `x-death` the server has recorded since the message was
+    /// published. The others came from the publisher.
+    pub deaths: usize,
 }
 
 /// What decides when a message is delivered.
@@ -38,11 +33,12 @@ pub struct Schedule {
     pub priority: u8,
     /// Counts from the end of the delay.
     pub ttl_ms: Option<i64>,
+    /// Only nodes of older releases route a message before it is due.
     pub delay_ms: i64,
 }
 
 impl Schedule {
-    /// Reads priority and expiration. A delay applies only if a delayed exchange routes the message.
+    /// Reads priority and expiration.
     ///
     /// # Errors
     /// The expiration is not a number of milliseconds.
@@ -58,18 +54,24 @@ impl Schedule {
         Ok(Self { priority, ttl_ms: ttl_ms.transpose()?, delay_ms: 0 })
     }
 
-    /// Applies the header `x-delay`.
-    #[must_use]
-    pub fn delayed(self, properties: &Properties<'_>) -> Self {
-        let header = properties.header("x-delay");
-        let ms = header.and_then(|it| it.as_integer().or_else(|| it.as_text()?.parse().ok()));
-        self.with_delay(ms.unwrap_or(0))
-    }
-
     #[must_use]
     pub fn with_delay(self, ms: i64) -> Self {
         Self { delay_ms: ms.clamp(0, DURATION_MS_MAX), ..self }
     }
+}
+
+/// The header `x-delay`, if it is positive. As in RabbitMQ's plugin, a fraction is truncated.
+pub(crate) fn delay_ms(properties: &Properties<'_>) -> Option<i64> {
+    let ms = match properties.header(DELAY)? {
+        Value::F32(ms) => ms as i64,
+        Value::F64(ms) => ms as i64,
+        Value::Decimal(places, digits) => i64::from(digits) / 10_i64.checked_pow(places.into())?,
+        Value::Text(text) | Value::Bytes(text) => {
+            str::from_utf8(&text).ok()?.parse::<f64>().ok()? as i64
+        }
+        other => other.as_integer()?,
+    };
+    (ms > 0).then_some(ms.min(DURATION_MS_MAX))
 }
 
 impl Message {
@@ -95,6 +97,7 @@ impl Message {
             properties: Bytes::copy_from_slice(&self.properties),
             body: Bytes::copy_from_slice(&self.body),
             routing: self.routing.as_deref().map(Bytes::copy_from_slice),
+            deaths: self.deaths,
         }
     }
 
@@ -130,51 +133,17 @@ impl Message {
         routed
     }
 
-    /// Returns the key, the value and the headers of its record.
-    pub fn into_record(self) -> (Bytes, Bytes, Vec<Header>) {
-        let header = |key, value| Header { key: Bytes::from_static(key), value: Some(value) };
-        let mut headers = vec![header(PROPERTIES, self.properties)];
-        if !self.exchange.is_empty() {
-            headers.push(header(EXCHANGE, self.exchange.into_bytes()));
-        }
-        headers.extend(self.routing.map(|fields| header(ROUTING, fields)));
-        (self.routing_key.into_bytes(), self.body, headers)
+    /// How long a delayed exchange holds the message.
+    pub fn delay_ms(&self) -> Option<i64> {
+        delay_ms(&self.properties())
     }
 
-    /// The inverse of [`into_record`](Self::into_record). A record of a Kafka producer becomes a
-    /// persistent message with the record's headers, published to `queue` through the default
-    /// exchange unless its key can be the routing key.
-    pub fn from_record(
-        queue: &Str,
-        key: Option<Bytes>,
-        value: Option<Bytes>,
-        headers: &[Header],
-    ) -> Self {
-        let header = |key: &[u8]| headers.iter().find(|it| it.key == key)?.value.clone();
-        let name = |bytes: Option<Bytes>| {
-            Str::from_utf8(bytes.filter(|bytes| bytes.len() <= SHORT_BYTES_MAX)?).ok()
-        };
-        let properties = header(PROPERTIES).filter(|bytes| Properties::read(bytes).is_ok());
-        Self {
-            exchange: name(header(EXCHANGE)).unwrap_or_default(),
-            routing_key: name(key).unwrap_or_else(|| queue.clone()),
-            properties: properties.unwrap_or_else(|| foreign_properties(headers)),
-            body: value.unwrap_or_default(),
-            routing: header(ROUTING),
+    /// Negates `x-delay`, so that no exchange delays the message or its dead letter again.
+    pub fn end_delay(&mut self) {
+        if let Some(ms) = self.delay_ms() {
+            self.change_headers(|headers| headers.set(DELAY, Value::I64(-ms)));
         }
     }
-}
-
-fn foreign_properties(headers: &[Header]) -> Bytes {
-    let field = |header: &Header| {
-        let value = header.value.as_ref().map_or(Value::Void, |bytes| Value::Text(bytes.to_vec()));
-        (String::from_utf8_lossy(&header.key).into_owned(), value)
-    };
-    let fields = Table(headers.iter().map(field).collect()).to_fields();
-    let headers = Some(&*fields).filter(|fields| !fields.is_empty());
-    Properties { headers, delivery_mode: Some(PERSISTENT), ..Properties::default() }
-        .to_bytes()
-        .into()
 }
 
 #[cfg(test)]
@@ -182,22 +151,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_survives_its_record() {
-        let properties =
-            Properties { priority: Some(4), ..Properties::default() }.to_bytes().into();
-        let (exchange, routing_key) = ("shop".into(), Str::new());
-        let (body, routing) = ("body".into(), Some(Bytes::new()));
-        let message = Message { exchange, routing_key, properties, body, routing };
-        let (key, value, headers) = message.clone().into_record();
-        assert_eq!(Message::from_record(&"q".into(), Some(key), Some(value), &headers), message);
-    }
-
-    #[test]
-    fn a_record_of_a_kafka_producer_becomes_a_message() {
-        let headers = [Header { key: "trace".into(), value: Some("7".into()) }];
-        let message = Message::from_record(&"q".into(), Some(vec![0xFF].into()), None, &headers);
-        assert_eq!((&*message.exchange, &*message.routing_key), ("", "q"));
-        assert_eq!(message.properties().header("trace"), Some(Value::text("7")));
+    fn a_delay_is_any_positive_number_and_applies_once() {
+        for value in [
+            Value::U16(1_500),
+            Value::F64(1_500.9),
+            Value::Decimal(1, 15_009),
+            Value::text("1500.0"),
+        ] {
+            let mut message = Message::default();
+            message.change_headers(|headers| headers.set(DELAY, value));
+            assert_eq!(message.delay_ms(), Some(1_500));
+            message.end_delay();
+            assert_eq!(
+                (message.delay_ms(), message.properties().header(DELAY)),
+                (None, Some(Value::I64(-1_500)))
+            );
+        }
     }
 
     #[test]

@@ -68,6 +68,11 @@ fn escaped(name: &str, allowed: &str, chars_max: usize, with_hash: bool) -> Stri
     format!("{plain}-{:016x}", hasher.finish())
 }
 
+/// RabbitMQ removes CR and LF from the names of queues and exchanges that clients declare.
+pub fn without_line_breaks(name: &str) -> Str {
+    name.replace(['\r', '\n'], "").into()
+}
+
 /// Whether only the server may declare this name.
 pub fn is_reserved(name: &str) -> bool {
     name.starts_with("amq.")

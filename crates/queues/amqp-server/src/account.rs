@@ -1,12 +1,12 @@
 //! A user's client of the brokers, and what their ACLs allow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_core::{Code, names};
-use client_core::{Admin, Cluster, Str};
-use env::Instant;
+use client_core::{Admin, ClientConfig, Cluster, Str};
+use env::{Env, Instant};
 use parking_lot::Mutex;
 
 use crate::error::{OrException, Result};
@@ -25,6 +25,12 @@ pub(crate) enum Operation {
     Describe = 8,
 }
 
+impl Operation {
+    fn is_in(self, operations: i32) -> bool {
+        operations & (1 << self as u8) != 0
+    }
+}
+
 /// All connections of a user share one account.
 #[derive(Debug)]
 pub(crate) struct Account {
@@ -38,11 +44,20 @@ pub(crate) struct Account {
 
 impl Account {
     pub(crate) fn new(cluster: &Cluster) -> Arc<Self> {
+        Self::in_tenant(cluster, cluster.known_tenant().cloned())
+    }
+
+    /// For a client of the node that acts as a user of `vhost`, and has not connected yet.
+    pub(crate) fn acting(env: &Env, config: ClientConfig, vhost: &str) -> Arc<Self> {
+        Self::in_tenant(&Cluster::new(env, config), names::tenant_of(vhost).map(Str::copy_from))
+    }
+
+    fn in_tenant(cluster: &Cluster, tenant: Option<Str>) -> Arc<Self> {
         Arc::new(Self {
             id: cluster.env().random().u64(),
             cluster: cluster.clone(),
             admin: Admin::new(&cluster.separate()),
-            tenant: cluster.known_tenant().cloned(),
+            tenant,
             permissions: Mutex::default(),
         })
     }
@@ -63,13 +78,12 @@ impl Account {
         name: &str,
     ) -> Result<()> {
         let (resource, now) = (self.name(&names::resource(vhost, name)), self.cluster.env().now());
-        let allows = |operations: i32| operations & (1 << operation as u8) != 0;
         let known = self.permissions.lock().get(&resource).copied();
-        if known.is_some_and(|(operations, until)| allows(operations) && now < until) {
+        if known.is_some_and(|(operations, until)| operation.is_in(operations) && now < until) {
             return Ok(());
         }
         let operations = Box::pin(self.operations(&resource)).await?;
-        if !allows(operations) {
+        if !operation.is_in(operations) {
             let also =
                 if matches!(operation, Operation::Describe) { "ACL" } else { "ACLs Describe and" };
             return Err(Code::AccessRefused.because(format!(
@@ -83,6 +97,20 @@ impl Account {
         }
         permissions.insert(resource, (operations, now + PERMISSION_AGE_MAX));
         Ok(())
+    }
+
+    /// Asks what this user may do with topics now, without a denial in the audit log.
+    pub(crate) async fn probe(
+        &self,
+        topics: &BTreeSet<&str>,
+    ) -> Result<impl Fn(Operation, &str) -> bool + use<>> {
+        let cluster = self.admin.cluster();
+        let told = Box::pin(cluster.retrying(|| cluster.topic_operations_unlogged(topics)))
+            .await
+            .or_exception()?;
+        Ok(move |operation: Operation, topic: &str| {
+            told.get(topic).is_some_and(|it| operation.is_in(*it))
+        })
     }
 
     async fn operations(&self, topic: &Str) -> Result<i32> {

@@ -1,5 +1,6 @@
 //! This node's copy of the topology, and the topic that it is replayed from.
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use client_core::{
     Cluster, ConsumedRecord, ConsumerConfig, Follow, Follower, Offsets, Producer, ProducerConfig,
     ProducerRecord, StateTopic, Str,
 };
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use tokio::sync::Notify;
 use wire::Uuid;
 
 use crate::error::{OrException, Result, from_kafka};
@@ -24,6 +26,9 @@ const TENANT_BYTES_MAX: usize = 2 << 20;
 
 pub(crate) struct Catalog {
     topology: RwLock<Topology>,
+    /// The queues whose share groups may lack a change of their policy.
+    pub(crate) outdated: Mutex<BTreeSet<Uuid>>,
+    pub(crate) has_outdated: Notify,
     topic: StateTopic,
     producer: Producer,
     follower: OnceLock<Follower>,
@@ -41,6 +46,8 @@ impl Catalog {
         let cluster = cluster.separate();
         Self {
             topology: RwLock::default(),
+            outdated: Mutex::default(),
+            has_outdated: Notify::new(),
             producer: Producer::new(&cluster, config),
             topic: StateTopic::new(&cluster, TOPIC),
             follower: OnceLock::new(),
@@ -72,9 +79,14 @@ impl Catalog {
         let apply = |ConsumedRecord { key, value, offset, .. }| {
             let applied = topology.apply(&Change { key: key.unwrap_or_default(), value });
             let log = |error: &_| tracing::error!("skipping offset {offset} of {TOPIC}: {error}");
-            applied.inspect_err(log).ok()?
+            applied.inspect_err(log).unwrap_or_default()
         };
-        records.into_iter().filter_map(apply).collect()
+        let changed = records.into_iter().flat_map(apply).collect();
+        for id in topology.take_outdated() {
+            self.outdated.lock().insert(id);
+            self.has_outdated.notify_one();
+        }
+        changed
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Topology> {

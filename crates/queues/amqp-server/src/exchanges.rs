@@ -1,6 +1,7 @@
 //! Declares, binds and deletes exchanges.
 
 use amqp_codec::Table;
+use amqp_core::definitions::BindingDefinition;
 use amqp_core::policy::Subject;
 use amqp_core::topology::{Binding, Change, Declaration, Destination, Exchange};
 use amqp_core::{Code, Exception, names};
@@ -23,6 +24,14 @@ pub(crate) struct Link<'a> {
     pub(crate) target: Target<'a>,
     pub(crate) key: &'a str,
     pub(crate) arguments: Table,
+}
+
+impl<'a> From<&'a BindingDefinition> for Link<'a> {
+    fn from(binding: &'a BindingDefinition) -> Self {
+        let BindingDefinition { source, destination: name, routing_key: key, .. } = binding;
+        let target = if binding.is_to_queue { Target::Queue(name) } else { Target::Exchange(name) };
+        Self { source, target, key, arguments: binding.arguments.clone() }
+    }
 }
 
 fn check_not_default(name: &str) -> Result<()> {
@@ -65,7 +74,8 @@ impl Client {
         let existing =
             catalog.read().exchange(&self.vhost, &name).map(|it| declared.check_same(it));
         if let Some(result) = existing {
-            return result;
+            result?;
+            return self.adopt_bridge(&name).await;
         }
         if names::is_reserved(&name) {
             return Err(reserved("exchange", &name));
@@ -76,7 +86,8 @@ impl Client {
         }
         catalog.check_room(&self.vhost)?;
         let policy = catalog.read().policy(&declared, Subject::Exchange);
-        let exchange = Exchange::new(declared.declaration, kind, internal, policy)?;
+        let mut exchange = Exchange::new(declared.declaration, kind, internal, policy)?;
+        exchange.bridge = self.open_bridge(&exchange).await?;
         catalog.write(vec![Change::exchange(&exchange)]).await
     }
 

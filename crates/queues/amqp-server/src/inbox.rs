@@ -16,7 +16,7 @@ use crate::error::{OrException, Result};
 use crate::local::{Entry, Writer};
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
-use crate::topics;
+use crate::{management, topics};
 
 const QUEUE: &str = "amqp.queue";
 const DELAY_MS: &str = "amqp.delay.ms";
@@ -32,7 +32,7 @@ const RECEIPT_TIMEOUT: Duration = Duration::from_secs(10);
 const WRITERS_MAX: usize = 1_000;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-fn topic(node: i32) -> Str {
+pub(crate) fn topic(node: i32) -> Str {
     system_topics::AMQP_INBOX.replace('*', &node.to_string()).into()
 }
 
@@ -140,6 +140,9 @@ pub(crate) async fn run(node: Arc<Node>, mut replay: Replay) {
 fn receive(node: &Arc<Node>, record: ConsumedRecord) -> Option<()> {
     let ConsumedRecord { key, value, headers, .. } = record;
     let header = |name: &str| headers.iter().find(|it| it.key == name)?.value.as_deref();
+    if let Some(tag) = header(management::PEER_HEADER) {
+        return management::receive(node, tag, value?);
+    }
     let id_in = |name| Some(Uuid(header(name)?.try_into().ok()?));
     let Some(id) = id_in(QUEUE) else {
         let outcome = header(REJECTED).map_or(Outcome::Stored, |_| Outcome::Refused);

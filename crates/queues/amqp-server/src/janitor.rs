@@ -43,9 +43,10 @@ impl PendingCleanup {
     pub(crate) fn used(&self, node: &Node, queue: &Queue) {
         let is_elsewhere =
             matches!(queue.home, Home::Memory { owner, .. } if owner != node.incarnation);
-        if let Some(ms) = queue.settings.expires_ms.filter(|_| !is_elsewhere) {
-            self.expiries.lock().insert(queue.id, node.now_ms() + ms);
-        }
+        match queue.settings.expires_ms.filter(|_| !is_elsewhere) {
+            Some(ms) => self.expiries.lock().insert(queue.id, node.now_ms() + ms),
+            None => self.expiries.lock().remove(&queue.id),
+        };
     }
 
     pub(crate) fn retire(&self, node: &Node, group: &Str) {
@@ -107,7 +108,7 @@ impl Janitor {
                 }
                 // The last consumer's departure is a use, which starts the time again.
                 if local.consumer_count(node) == 0 {
-                    node.remove_queue(&node.system, local.queue()).await?;
+                    node.remove_queue(&node.system, &local.queue()).await?;
                 }
             }
             if let std::collections::btree_map::Entry::Occupied(entry) = expiries.lock().entry(id)

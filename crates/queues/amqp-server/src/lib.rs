@@ -5,17 +5,25 @@
 //! node replays. `amqp_core` makes the decisions, and this crate does the I/O.
 
 mod account;
+mod bridge;
 mod catalog;
+mod certificates;
+mod configure;
 mod connection;
 mod dead_letters;
+mod delayed;
 mod error;
 mod exchanges;
+mod grants;
 mod import;
 mod inbox;
 mod janitor;
 mod local;
+mod management;
 mod node;
+mod policies;
 mod queues;
+mod relay;
 mod server;
 mod statistics;
 mod subscriptions;
@@ -24,4 +32,5 @@ mod ticket;
 mod topics;
 
 pub use amqp_core::definitions::Definitions;
+pub use management::Management;
 pub use server::{Access, Config, Server};

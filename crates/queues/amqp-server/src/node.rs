@@ -7,25 +7,31 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use amqp_core::queue::Budget;
 use amqp_core::topology::{Home, Incarnation, Queue, Route};
-use amqp_core::{Code, Exception, Message, Schedule};
-use client_core::Cluster;
+use amqp_core::{Code, Exception, Message, Schedule, names};
+use client_core::{Cluster, Str};
+use config::tenant::SERVICE_USER;
 use env::{Env, Instant};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::Uuid;
 
 use crate::account::Account;
+use crate::bridge::Bridges;
 use crate::catalog::Catalog;
-use crate::dead_letters::DeadLetter;
+use crate::certificates::Certificates;
+use crate::dead_letters::{DeadLetter, Origins};
+use crate::delayed::{self, Delayed};
 use crate::inbox::{self, Inboxes};
 use crate::janitor::PendingCleanup;
-use crate::local::{Local, Memory, Stored};
+use crate::local::{Local, Memory, Stored, UNACKED_BYTES_MAX};
+use crate::management;
 use crate::server::Config;
 use crate::statistics::Statistics;
 use crate::tenants::Transits;
 use crate::ticket::{Outcome, Ticket};
 
 const NAME_LOCKS: usize = 64;
+const SERVICE_ACCOUNTS_MAX: usize = 10_000;
 
 pub(crate) struct Node {
     pub(crate) env: Env,
@@ -36,6 +42,12 @@ pub(crate) struct Node {
     pub(crate) catalog: Catalog,
     pub(crate) statistics: Statistics,
     pub(crate) budget: Arc<Budget>,
+    pub(crate) unacked_budget: Arc<Budget>,
+    pub(crate) bridges: Bridges,
+    pub(crate) certificates: Certificates,
+    pub(crate) delayed: Delayed,
+    pub(crate) management: management::State,
+    pub(crate) origins: Origins,
     pub(crate) inboxes: Inboxes,
     pub(crate) cleanup: PendingCleanup,
     pub(crate) transits: Transits,
@@ -45,6 +57,8 @@ pub(crate) struct Node {
     pub(crate) standby: Mutex<Option<String>>,
     /// Lock it before the catalog, never after.
     locals: Mutex<BTreeMap<Uuid, Local>>,
+    /// By tenant.
+    service_accounts: Mutex<BTreeMap<Str, Arc<Account>>>,
     name_locks: [tokio::sync::Mutex<()>; NAME_LOCKS],
     last_id: AtomicU64,
     started: Instant,
@@ -63,12 +77,19 @@ impl Node {
             catalog: Catalog::new(system),
             statistics: Statistics::default(),
             budget: Budget::new(config.temporary_bytes_max),
+            unacked_budget: Budget::new(env.memory_budget(UNACKED_BYTES_MAX)),
+            bridges: Bridges::default(),
+            certificates: Certificates::default(),
+            delayed: Delayed::default(),
+            management: management::State::default(),
+            origins: Origins::default(),
             inboxes: Inboxes::default(),
             cleanup: PendingCleanup::default(),
             transits: Transits::default(),
             dead_letters,
             standby: Mutex::default(),
             locals: Mutex::default(),
+            service_accounts: Mutex::default(),
             name_locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
             last_id: AtomicU64::new(0),
             started: env.now(),
@@ -80,6 +101,23 @@ impl Node {
     /// Fails on standby, where the topology belongs to another cluster or to a restore.
     pub(crate) fn check_active(&self) -> Result<(), Exception> {
         self.standby.lock().as_ref().map_or(Ok(()), |it| Err(Code::ConnectionForced.because(it)))
+    }
+
+    /// The account for what the server writes by itself. In a tenant, its limits and quotas apply.
+    pub(crate) fn service_account(&self, vhost: &str) -> Arc<Account> {
+        let Some(tenant) = names::tenant_of(vhost) else { return Arc::clone(&self.system) };
+        let mut accounts = self.service_accounts.lock();
+        if let Some(account) = accounts.get(tenant) {
+            return Arc::clone(account);
+        }
+        if accounts.len() >= SERVICE_ACCOUNTS_MAX {
+            accounts.clear();
+        }
+        let config =
+            self.system.cluster.config().impersonating(&format!("{tenant}/{SERVICE_USER}"));
+        let account = Account::acting(&self.env, config, vhost);
+        accounts.insert(Str::copy_from(tenant), Arc::clone(&account));
+        account
     }
 
     /// Monotonic time for the state machines.
@@ -110,7 +148,7 @@ impl Node {
         if let Some(local) = locals.get(&queue.id) {
             return Some(local.clone());
         }
-        self.catalog.read().queue_by_id(queue.id)?;
+        let queue = &Arc::clone(self.catalog.read().queue_by_id(queue.id)?);
         let local = Local::Stored(Stored::new(self, queue, queue.topic()?));
         locals.insert(queue.id, local.clone());
         Some(local)
@@ -144,24 +182,37 @@ impl Node {
             None => self.close_local(id),
             Some(queue) => {
                 self.cleanup.used(self, &queue);
+                self.origins.remember(&queue);
                 self.transits.serve(self, &queue);
-                self.existing_local(id).into_iter().for_each(|local| local.elect(self));
+                self.existing_local(id).into_iter().for_each(|local| local.follow(self, &queue));
             }
         }
     }
 
-    /// Gives a copy of a message to each queue of its route.
+    /// Gives a copy of a message to each destination of its route.
     pub(crate) fn send(
         self: &Arc<Self>,
         account: &Arc<Account>,
         route: &Route,
+        message: (&Message, Schedule),
+        ticket: Ticket,
+    ) {
+        self.send_as(|_| Arc::clone(account), route, message, ticket);
+    }
+
+    /// The same with an account for each queue.
+    pub(crate) fn send_as(
+        self: &Arc<Self>,
+        account: impl Fn(&Queue) -> Arc<Account>,
+        route: &Route,
         (message, schedule): (&Message, Schedule),
         ticket: Ticket,
     ) {
+        delayed::hold(self, &route.delayed, message, &ticket);
         for queue in &route.queues {
             match (&queue.home, self.local(queue)) {
                 (_, Some(Local::Stored(stored))) => {
-                    stored.publish(account, message.clone(), schedule, ticket.clone());
+                    stored.publish(&account(queue), message.clone(), schedule, ticket.clone());
                 }
                 (Home::Memory { owner, .. }, _) => {
                     if owner.node != self.incarnation.node && queue.settings.rejects_when_full() {
@@ -177,7 +228,12 @@ impl Node {
         for address in &route.replies {
             self.send_to_memory(*address, message, schedule, ticket.clone());
         }
-        ticket.finish(Outcome::Stored);
+        // A blocked topic rejects the message, like a full queue.
+        let mut is_taken = true;
+        for sink in &route.topics {
+            is_taken &= self.bridges.write(self, sink, (message, None), &ticket);
+        }
+        ticket.finish(if is_taken { Outcome::Stored } else { Outcome::Refused });
     }
 
     pub(crate) fn send_to_memory(

@@ -1,8 +1,9 @@
 //! Declares, finds and deletes queues.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use amqp_codec::Table;
+use amqp_codec::{Table, Value};
 use amqp_core::policy::Subject;
 use amqp_core::topology::{Change, Declaration, Home, Queue};
 use amqp_core::{Code, names};
@@ -13,7 +14,10 @@ use crate::account::{Account, Operation};
 use crate::error::{OrException, Result, is_code, not_found};
 use crate::local::Local;
 use crate::node::Node;
-use crate::{dead_letters, topics};
+use crate::statistics::Loss;
+use crate::topics;
+
+const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A user in a virtual host, on one connection.
 pub(crate) struct Client {
@@ -71,7 +75,7 @@ impl Client {
     /// Returns the queue, and whether it is new.
     pub(crate) async fn declare_queue(
         &self,
-        declaration: Declaration,
+        mut declaration: Declaration,
         exclusive: bool,
     ) -> Result<(Local, bool)> {
         let (node, name) = (&self.node, declaration.name.clone());
@@ -87,20 +91,38 @@ impl Client {
         let existing = node.catalog.read().queue(&self.vhost, &name).cloned();
         // RabbitMQ reports a conflict over exclusivity before invalid arguments.
         existing.as_ref().map_or(Ok(()), |queue| self.check_exclusivity(queue, exclusive))?;
+        if !exclusive {
+            self.add_default_type(&mut declaration, existing.as_deref());
+        }
         let declared = Queue::new(declaration.clone(), id, home, Table::default())?;
         let is_new = existing.is_none();
         if is_new {
             Box::pin(self.create(declared)).await?;
         }
         let local = self.known_queue(&name)?;
-        self.check_exclusivity(local.queue(), exclusive)?;
+        self.check_exclusivity(&local.queue(), exclusive)?;
         local.queue().check_same(&declaration)?;
         Ok((local, is_new))
+    }
+
+    /// A queue that was declared before its virtual host got a default type keeps its type.
+    fn add_default_type(&self, declaration: &mut Declaration, existing: Option<&Queue>) {
+        let can_be_quorum = declaration.durable
+            && !declaration.auto_delete
+            && existing.is_none_or(|it| it.settings.is_quorum);
+        if can_be_quorum
+            && declaration.arguments.get("x-queue-type").is_none()
+            && self.node.catalog.read().default_queue_type(&self.vhost) == Some("quorum")
+        {
+            declaration.arguments.set("x-queue-type", Value::text("quorum"));
+        }
     }
 
     async fn create(&self, Queue { declaration, id, home, settings, .. }: Queue) -> Result<()> {
         let node = &self.node;
         node.catalog.check_room(&self.vhost)?;
+        let checked = settings.check_effective(&declaration.arguments);
+        checked.map_err(|(name, why)| declaration.invalid("queue", name, &why))?;
         if let Some(exchange) = &settings.dead_letter_exchange {
             self.check_queue(Operation::Read, &declaration.name).await?;
             self.check_exchange(Operation::Write, exchange).await?;
@@ -128,11 +150,14 @@ impl Client {
             node.close_local(queue.id);
             return written;
         }
-        let winner = node.catalog.read().queue(&queue.vhost, &queue.name).map(|it| it.id);
-        if winner.is_some_and(|id| id != queue.id) {
-            node.remove_queue(&node.system, &queue).await
-        } else {
-            Ok(())
+        let winner = node.catalog.read().queue(&queue.vhost, &queue.name).cloned();
+        match winner {
+            Some(winner) if winner.id != queue.id => node.remove_queue(&node.system, &queue).await,
+            // The policy has changed meanwhile.
+            Some(winner) if winner.settings != queue.settings => {
+                node.configure_queue(&winner).await
+            }
+            _ => Ok(()),
         }
     }
 
@@ -143,21 +168,22 @@ impl Client {
         topic: &Str,
     ) -> std::result::Result<Uuid, client_core::Error> {
         let Node { system, config, cleanup, .. } = &*self.node;
-        if queue.settings.dead_letter_exchange.is_some() && names::tenant_of(&self.vhost).is_some()
-        {
-            dead_letters::open(&self.node, &dead_letters::transit_topic(&self.vhost)).await?;
-        }
+        self.node.open_transit(queue).await?;
         let settings = Some((&*self.vhost, &queue.settings));
         topics::configure_group(&system.admin, config, topic, settings).await?;
         let (account, partitions) = (&self.account, queue.settings.levels().into());
         let created = async {
             let own = config.queue_topic(&account.name(topic));
-            if account.tenant.is_none() || partitions == 1 {
-                return topics::ensure(&account.admin, own, partitions).await;
-            }
             // A tenant may not choose the replicas of further partitions.
-            topics::ensure(&account.admin, own, 1).await?;
-            topics::ensure(&system.admin, config.queue_topic(topic), partitions).await
+            let first = if account.tenant.is_some() { 1 } else { partitions };
+            let ensured = topics::ensure(&account.admin, own, first).await?;
+            if first < partitions {
+                topics::ensure(&system.admin, config.queue_topic(topic), partitions).await?;
+            }
+            if !ensured.is_new {
+                self.node.configure_topic(topic, true).await?;
+            }
+            Ok(ensured.id)
         };
         created.await.inspect_err(|_| cleanup.retire(&self.node, topic))
     }
@@ -185,7 +211,7 @@ impl Client {
         if if_unused && local.consumer_count(&self.node) > 0 {
             return Err(Code::PreconditionFailed.because(format!("{label} in use")));
         }
-        self.node.remove_queue(&self.account, local.queue()).await.map(|()| ready)
+        self.node.remove_queue(&self.account, &local.queue()).await.map(|()| ready)
     }
 }
 
@@ -210,6 +236,16 @@ impl Node {
         Ok(self.catalog.read().queue_by_id(queue.id).map_or(queue.id, |_| other.topic_id))
     }
 
+    /// For a metric only, so a queue whose leader does not answer counts as empty.
+    async fn unfinished(&self, topic: &Str) -> u64 {
+        let stats = tokio::select! {
+            biased;
+            stats = self.system.admin.queue_stats(topic, std::slice::from_ref(topic)) => stats,
+            () = self.env.sleep(COUNT_TIMEOUT) => return 0,
+        };
+        stats.unwrap_or_default().values().map(|it| it.depth.unsigned_abs()).sum()
+    }
+
     /// Deletes a queue with its messages and bindings. The topic goes first: a queue without its
     /// topic is found and removed, but a topic without its queue would revive old messages.
     pub(crate) async fn remove_queue(&self, account: &Account, queue: &Queue) -> Result<()> {
@@ -217,7 +253,9 @@ impl Node {
         match queue.topic() {
             Some(topic) => {
                 let id = self.topic_id(queue, topic).await?;
+                let waiting = self.unfinished(topic).await;
                 Box::pin(topics::delete(&account.admin, id)).await.or_exception()?;
+                self.statistics.dropped(Loss::QueueDeleted, waiting);
                 self.cleanup.retire(self, topic);
             }
             None => self.close_local(queue.id),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_core::Exception;
 use amqp_core::definitions::Definitions;
+use amqp_core::{Code, Exception};
 use client_core::{ClientConfig, Cluster, UserLogins, Users};
 use env::{Backoff, Env, Listener, Task};
 use parking_lot::Mutex;
@@ -16,10 +16,14 @@ use crate::error::{OrException, Result};
 use crate::janitor::Janitor;
 use crate::local::Local;
 use crate::node::Node;
-use crate::{catalog, connection, dead_letters, import, inbox, statistics, topics};
+use crate::{
+    bridge, catalog, connection, dead_letters, import, inbox, policies, statistics, topics,
+};
 
 /// How long nothing is accepted after the system refused a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long a client waits for a starting server. It is less than the handshake may take.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a stopping server waits for its connections to clean up.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which a call to the brokers is retried. It covers a failover.
@@ -38,6 +42,8 @@ pub struct Config {
     pub consumer_timeout: Option<Duration>,
     pub temporary_bytes_max: usize,
     pub connections_max: u32,
+    /// Whether clients can log in with their TLS certificates.
+    pub certificate_logins: bool,
     /// For all topics that the server creates. With `None`, the controller chooses.
     pub replication_factor: Option<i16>,
     pub min_insync_replicas: i16,
@@ -79,9 +85,23 @@ pub(crate) struct Frontend {
     tasks: Mutex<Vec<Task<()>>>,
 }
 
+impl Frontend {
+    pub(crate) async fn await_start(&self) -> Result<()> {
+        let mut phase = self.phase.subscribe();
+        tokio::select! {
+            biased;
+            _ = phase.wait_for(|phase| *phase != Phase::Starting) => return Ok(()),
+            () = self.node.env.sleep(START_TIMEOUT) => {}
+        }
+        let reason = self.start_error.lock().clone();
+        let reason = reason.as_deref().unwrap_or("it is waiting for the brokers");
+        Err(Code::InternalError.because(format!("the server is not ready: {reason}")))
+    }
+}
+
 /// Its tasks run in the environment of its cluster client, which should have one thread.
 #[derive(Clone)]
-pub struct Server(Arc<Frontend>);
+pub struct Server(pub(crate) Arc<Frontend>);
 
 impl Server {
     /// Starts in the background; connections wait until the topology is loaded. `system` has the
@@ -152,6 +172,9 @@ impl Server {
             }
             node.env.sleep(backoff.next(node.env.random())).await;
         };
+        self.spawn("amqp delayed", crate::delayed::run(Arc::clone(node)));
+        self.spawn("amqp bridges", bridge::run(Arc::clone(node)));
+        self.spawn("amqp policies", policies::follow(Arc::clone(node)));
         self.spawn("amqp inbox", inbox::run(Arc::clone(node), inbox));
         self.spawn(
             "amqp transit",
@@ -174,13 +197,14 @@ impl Server {
         node.catalog.follow(move |records| {
             if let Some(node) = weak.upgrade() {
                 node.catalog.apply(records).into_iter().for_each(|id| node.queue_changed(id));
+                node.bridges.wake();
             }
         });
         dead_letters::open(node, &dead_letters::TOPIC).await.or_exception()?;
         node.catalog.sync().await?;
         janitor.remove_dead_nodes().await?;
         if let Some(definitions) = &node.config.definitions {
-            import::import(node, definitions).await?;
+            import::import_file(node, definitions).await?;
         }
         inbox::open(node).await
     }
@@ -205,12 +229,14 @@ impl Server {
                 continue;
             };
             let halves = match &tls {
-                Some(tls) => tls.accept(socket).map(|(reader, writer, _)| (reader, writer)),
-                None => Ok(socket.split()),
+                Some(tls) => {
+                    tls.accept(socket).map(|(reader, writer, peer)| ((reader, writer), Some(peer)))
+                }
+                None => Ok((socket.split(), None)),
             };
-            let Ok(halves) = halves else { continue };
-            let serving =
-                trail.scope(peer.ip(), Box::pin(connection::serve(frontend, halves, peer)));
+            let Ok((halves, certificate)) = halves else { continue };
+            let serving = trail
+                .scope(peer.ip(), Box::pin(connection::serve(frontend, halves, peer, certificate)));
             drop(env.spawn("amqp connection", async move {
                 serving.await;
                 drop(permit);
@@ -223,6 +249,7 @@ impl Server {
         let Frontend { node, phase, room, tasks, .. } = &*self.0;
         phase.send_replace(Phase::Stopping);
         let finished = async {
+            node.bridges.stop().await;
             _ = room.acquire_many(node.config.connections_max).await;
             for local in node.all_locals() {
                 if let Local::Stored(stored) = local {
@@ -247,5 +274,6 @@ impl Server {
 
     pub fn write_metrics(&self, text: &mut metrics::Text) {
         statistics::write(&self.0.node, text);
+        self.0.node.bridges.write_metrics(text);
     }
 }

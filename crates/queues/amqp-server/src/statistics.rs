@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 
 use crate::node::Node;
 
+const WARNING_INTERVAL_MS: i64 = 60_000;
+
 #[derive(Debug, Default)]
 pub(crate) struct Gauge(AtomicU64);
 
@@ -28,6 +30,37 @@ impl Gauge {
     }
 }
 
+/// Why a message that the server had accepted reaches no consumer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Loss {
+    /// Its queue has no dead-letter exchange.
+    Died(Reason),
+    Unroutable,
+    Cycle,
+    TargetFull,
+    Purged,
+    QueueDeleted,
+}
+
+impl Loss {
+    fn all() -> impl Iterator<Item = Self> {
+        let others =
+            [Self::Unroutable, Self::Cycle, Self::TargetFull, Self::Purged, Self::QueueDeleted];
+        Reason::ALL.into_iter().map(Self::Died).chain(others)
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Died(reason) => reason.name(),
+            Self::Unroutable => "unroutable",
+            Self::Cycle => "cycle",
+            Self::TargetFull => "target_full",
+            Self::Purged => "purged",
+            Self::QueueDeleted => "queue_deleted",
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Statistics {
     pub(crate) connections: Gauge,
@@ -41,6 +74,11 @@ pub(crate) struct Statistics {
     pub(crate) acknowledged: Tally,
     pub(crate) requeued: Tally,
     pub(crate) rejected: Tally,
+    pub(crate) delayed: Tally,
+    pub(crate) postponed: Tally,
+    dropped: Mutex<BTreeMap<&'static str, u64>>,
+    /// When the log may next tell of each kind of loss.
+    warnings: Mutex<BTreeMap<&'static str, i64>>,
     dead_letters: [Tally; Reason::ALL.len()],
     errors: Mutex<BTreeMap<Code, u64>>,
 }
@@ -50,8 +88,34 @@ impl Statistics {
         self.dead_letters[reason as usize].add(1);
     }
 
+    pub(crate) fn dropped(&self, loss: Loss, count: u64) {
+        *self.dropped.lock().entry(loss.name()).or_default() += count;
+    }
+
+    /// Whether a warning of this kind may be logged now.
+    pub(crate) fn may_warn(&self, kind: &'static str, now_ms: i64) -> bool {
+        let mut warnings = self.warnings.lock();
+        let is_due = warnings.get(kind).is_none_or(|next_ms| *next_ms <= now_ms);
+        if is_due {
+            warnings.insert(kind, now_ms + WARNING_INTERVAL_MS);
+        }
+        is_due
+    }
+
     pub(crate) fn error(&self, code: Code) {
         *self.errors.lock().entry(code).or_default() += 1;
+    }
+}
+
+/// Counts and logs a message that `exchange` could not pass on, since no publisher can be told.
+pub(crate) fn lost(node: &Node, loss: Loss, vhost: &str, exchange: &str) {
+    node.statistics.dropped(loss, 1);
+    let reason = loss.name();
+    if node.statistics.may_warn(reason, node.now_ms()) {
+        tracing::warn!(
+            "exchange '{exchange}' in vhost '{vhost}' dropped a dead letter or a delayed message \
+             ({reason}); see ottla_amqp_dropped_total"
+        );
     }
 }
 
@@ -76,12 +140,18 @@ pub(crate) fn write(node: &Node, text: &mut Text) {
         ("acknowledged", &all.acknowledged),
         ("requeued", &all.requeued),
         ("rejected", &all.rejected),
+        ("delayed", &all.delayed),
+        ("dead_letter_postponed", &all.postponed),
     ] {
         family.sample([event], tally.get());
     }
     let mut family = text.family(&table::DEAD_LETTERS);
     for reason in Reason::ALL {
         family.sample([reason.name()], all.dead_letters[reason as usize].get());
+    }
+    let mut family = text.family(&table::DROPPED);
+    for reason in Loss::all().map(Loss::name) {
+        family.sample([reason], all.dropped.lock().get(reason).copied().unwrap_or(0));
     }
     text.one(&table::TEMPORARY_BYTES, [], node.budget.used() as u64);
     let mut family = text.family(&table::ERRORS);

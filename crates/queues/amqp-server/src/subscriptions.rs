@@ -6,7 +6,7 @@ use amqp_core::queue::ConsumerId;
 use amqp_core::topology::Change;
 
 use crate::error::Result;
-use crate::local::{Local, Source};
+use crate::local::{Local, Member};
 use crate::node::Node;
 
 impl Node {
@@ -17,10 +17,10 @@ impl Node {
     pub(crate) async fn subscribe(
         &self,
         local: &Local,
-        consumer: (ConsumerId, Source),
+        consumer: Member,
         exclusive: bool,
     ) -> Result<()> {
-        let (queue, id) = (local.queue(), consumer.0);
+        let (queue, id) = (local.queue(), consumer.id);
         let _lock = self.lock_name(&queue.name).await;
         let in_use =
             || Code::AccessRefused.because(format!("{} in exclusive use", queue.label("queue")));
@@ -46,7 +46,7 @@ impl Node {
         let announced = self.announce(local).await;
         let result = announced.and_then(|()| if has_rival() { Err(in_use()) } else { Ok(()) });
         if result.is_err() {
-            local.roster().consumers.retain(|(known, _)| *known != id);
+            local.roster().consumers.retain(|known| known.id != id);
             // The janitor repeats what fails here.
             _ = self.announce(local).await;
         }
@@ -57,13 +57,13 @@ impl Node {
     pub(crate) async fn unsubscribe(&self, local: &Local, id: ConsumerId) -> Result<()> {
         let queue = local.queue();
         let _lock = self.lock_name(&queue.name).await;
-        local.roster().consumers.retain(|(known, _)| *known != id);
+        local.roster().consumers.retain(|known| known.id != id);
         if self.catalog.read().queue_by_id(queue.id).is_none() {
             return Ok(());
         }
         self.announce(local).await?;
         if queue.auto_delete && local.consumer_count(self) == 0 {
-            return self.remove_queue(&self.system, queue).await;
+            return self.remove_queue(&self.system, &queue).await;
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl Node {
         match local {
             // Only its own connection can use it, so no other node needs to know.
             Local::Memory(_) => {
-                self.cleanup.used(self, local.queue());
+                self.cleanup.used(self, &local.queue());
                 local.elect(self);
                 Ok(())
             }

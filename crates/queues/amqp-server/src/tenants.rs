@@ -78,7 +78,7 @@ impl Transits {
     }
 }
 
-/// Removes the exchanges and bindings of deleted tenants. Their queues have gone with their topics.
+/// Removes the topology of deleted tenants. Their queues have gone with their topics.
 pub(crate) async fn sweep(node: &Node) -> Result<()> {
     node.transits.stop_unused(node);
     let is_tenant = |vhost: &&Str| names::tenant_of(vhost).is_some();
@@ -90,7 +90,7 @@ pub(crate) async fn sweep(node: &Node) -> Result<()> {
     for tenant in node.system.admin.describe_tenants().await.or_exception()? {
         let vhost = names::tenant_host(&tenant.name);
         if tenant.state == "deleted" && hosts.contains(&vhost) {
-            let changes = node.catalog.read().routing_removal(&vhost);
+            let changes = node.catalog.read().host_removal(&vhost);
             node.catalog.write(changes).await?;
         }
     }

@@ -14,7 +14,7 @@ use crate::dead_letters;
 use crate::error::is_code;
 use crate::server::Config;
 
-const GROUP_RESOURCE: i8 = 32;
+pub(crate) const GROUP_RESOURCE: i8 = 32;
 const CONTROLLER_TIMEOUT_MS: i32 = 30_000;
 /// What a record needs beside the body: properties of up to one frame, and `x-death`.
 const RECORD_MARGIN: usize = 1 << 20;
@@ -22,8 +22,11 @@ const RECORD_MARGIN: usize = 1 << 20;
 const SEGMENT_BYTES: usize = 128 << 20;
 /// A shorter TTL could pass while the message is replicated, although a consumer is waiting.
 pub(crate) const TTL_MS_MIN: i64 = 50;
+/// Limits the unacknowledged messages of a partition. Controllers of older releases reject it.
+pub(crate) const LOCKS: &str = "queue.max.record.locks";
+const LOCKS_MAX: &str = "200000";
 /// The topic settings for which a tenant's lower limit is taken.
-const BOUNDED_BY_TENANT: [&str; 2] = ["retention.ms", "max.message.bytes"];
+pub(crate) const BOUNDED_BY_TENANT: [&str; 2] = ["retention.ms", "max.message.bytes"];
 /// How a broker's metadata is polled for a change that the controller has made.
 const METADATA_POLL: Duration = Duration::from_millis(2);
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
@@ -65,17 +68,23 @@ impl Config {
 }
 
 /// Every group setting that the server manages, with its value for a queue.
-fn group_settings(
+pub(crate) fn group_settings(
     config: &Config,
     topic: &Str,
     (vhost, of): (&str, &Settings),
 ) -> Vec<(&'static str, Option<String>)> {
     let text = |text: &str| Some(text.to_owned());
     let has_exchange = of.dead_letter_exchange.is_some();
+    let priority = if of.max_priority > 0 {
+        text("partition")
+    } else {
+        text("header").filter(|_| of.is_quorum)
+    };
     vec![
         ("share.auto.offset.reset", text("earliest")),
         ("share.isolation.level", text("read_committed")),
         ("share.partition.max.record.locks", Some(config.record_locks_max.to_string())),
+        (LOCKS, text(LOCKS_MAX)),
         (queue::TOPICS, text(topic)),
         (queue::TRIM, text("true")),
         ("queue.headers.enable", text("true")),
@@ -83,7 +92,7 @@ fn group_settings(
         ("queue.ttl.ms", of.message_ttl_ms.map(|ms| ms.max(TTL_MS_MIN).to_string())),
         ("queue.backoff.ms", of.retry_delay_ms.map(|(first, _)| first.to_string())),
         ("queue.backoff.max.ms", of.retry_delay_ms.map(|(_, longest)| longest.to_string())),
-        (queue::PRIORITY, text("partition").filter(|_| of.max_priority > 0)),
+        (queue::PRIORITY, priority),
         (
             queue::DEAD_LETTER_TOPIC,
             text(&dead_letters::transit_topic(vhost)).filter(|_| has_exchange),
@@ -106,12 +115,31 @@ pub(crate) async fn configure_group(
         let value = value.filter(|_| settings.is_some());
         (Str::from(name), value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.into())))
     };
-    let changes: Vec<_> = all.into_iter().map(change).collect();
-    repeating(admin, || admin.alter_configs(GROUP_RESOURCE, topic, changes.clone())).await
+    alter_group(admin, topic, all.into_iter().map(change).collect()).await
+}
+
+/// During an upgrade this may leave out [`LOCKS`], which the next node that starts then sets.
+pub(crate) async fn alter_group(
+    admin: &Admin,
+    group: &Str,
+    mut changes: Vec<(Str, ConfigChange)>,
+) -> Result<(), Error> {
+    loop {
+        match repeating(admin, || admin.alter_configs(GROUP_RESOURCE, group, changes.clone())).await
+        {
+            Err(error)
+                if is_code(&error, ErrorCode::InvalidConfig)
+                    && changes.iter().any(|it| it.0 == LOCKS) =>
+            {
+                changes.retain(|it| it.0 != LOCKS);
+            }
+            result => return result,
+        }
+    }
 }
 
 /// Retries a change that may be made twice, also after its broker has gone silent.
-async fn repeating<T, F>(admin: &Admin, change: impl Fn() -> F) -> Result<T, Error>
+pub(crate) async fn repeating<T, F>(admin: &Admin, change: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
@@ -121,13 +149,18 @@ where
     }
 }
 
+pub(crate) struct Ensured {
+    pub(crate) id: Uuid,
+    pub(crate) is_new: bool,
+}
+
 /// Creates a topic unless it exists, with at least `partitions` partitions. They all get the same
-/// replicas, since priorities are strict only under one leader. Returns the topic's ID.
+/// replicas, since priorities are strict only under one leader.
 pub(crate) async fn ensure(
     admin: &Admin,
     topic: NewTopic,
     partitions: usize,
-) -> Result<Uuid, Error> {
+) -> Result<Ensured, Error> {
     let name = &topic.name;
     let create = || admin.create_topic_within_limits(topic.clone(), &BOUNDED_BY_TENANT);
     let created = match repeating(admin, create).await {
@@ -146,7 +179,7 @@ pub(crate) async fn ensure(
         }
         describe(admin, name, |it| it.partitions.len() >= partitions).await?;
     }
-    Ok(found.topic_id)
+    Ok(Ensured { id: found.topic_id, is_new: created.is_some() })
 }
 
 /// Waits until the broker's metadata has the topic as `is_current` expects it.

@@ -5,6 +5,7 @@
 //! safe if two brokers briefly run the same subscription.
 
 mod message;
+mod outcome;
 mod runner;
 mod scheduler;
 mod signature;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use client_core::ConsumedRecord;
 use serde_json::{Map, Value, json};
 use web::client::ClientRequest;
-use web::header::{CONTENT_TYPE, HeaderName, HeaderValue};
+use web::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use web::{HeaderMap, Method};
 
 use crate::subscription::{Format, Subscription};
@@ -25,6 +25,9 @@ const BINARY: &str = "-bin";
 pub(crate) struct Message {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
+    pub(crate) is_retry: bool,
+    /// How many records the target had accepted when it was last unavailable for this one.
+    pub(crate) deferred_at: Option<u64>,
     /// The same in every attempt, and unique even if the topic is created again.
     id: String,
     headers: HeaderMap,
@@ -52,7 +55,8 @@ impl Message {
                 (raw_headers(record, &id, &name, &time)?, body)
             }
         };
-        Some(Message { partition, offset, id, headers, body })
+        let is_retry = attempt(record) > 1;
+        Some(Message { partition, offset, is_retry, deferred_at: None, id, headers, body })
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -72,6 +76,7 @@ impl Message {
             let name = HeaderName::from_static(name);
             headers.extend(HeaderValue::try_from(value).map(|value| (name, value)));
         }
+        headers.extend(subscription.authorization.clone().map(|value| (AUTHORIZATION, value)));
         let (target, body) = (subscription.url.target.clone(), self.body.clone());
         ClientRequest { method: Method::POST, target, headers, body }
     }
@@ -168,6 +173,7 @@ mod tests {
             topic_id: Uuid::ZERO,
             url: PushUrl::parse("http://a").unwrap(),
             format,
+            authorization: None,
             secrets: Secrets::parse("whsec_abcd").unwrap(),
             timeout: Duration::ZERO,
             in_flight_max: 1,

@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a record is accepted only after the target has responded to it with 2xx.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use client_core::{
@@ -16,12 +16,16 @@ use tokio::sync::oneshot;
 use web::client::Client;
 
 use crate::message::Message;
+use crate::outcome::Outcome;
 use crate::status::SharedStatus;
 use crate::subscription::Subscription;
-use crate::window::{Outcome, Window};
+use crate::window::Window;
 
 /// No more records are fetched while the held ones are larger than this.
 const HELD_BYTES_MAX: usize = 16 << 20;
+/// How many further records are tried on an unavailable target, in case the first ones are the cause.
+const PROBES_MAX: usize = 32;
+const BLAMED_MAX: usize = 100_000;
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 /// How long open requests may take when the subscription stops.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
@@ -49,8 +53,13 @@ struct Session<'a> {
     handle: ShareHandle,
     window: Window,
     waiting: VecDeque<Message>,
+    /// The target was unavailable for these. They stay locked, so an outage uses up no attempts.
+    deferred: VecDeque<Message>,
+    accepted: u64,
+    /// The partitions and offsets of records for which alone the target has been unavailable.
+    blamed: BTreeSet<(i32, i64)>,
     requests: FuturesUnordered<BoxFuture<'a, Sent>>,
-    /// Of `waiting` and `requests`.
+    /// Of `waiting`, `deferred` and `requests`.
     held_bytes: usize,
     idle: Vec<Client>,
 }
@@ -89,6 +98,9 @@ impl Runner {
             handle: stream.handle(),
             window: Window::new(*in_flight_max),
             waiting: VecDeque::new(),
+            deferred: VecDeque::new(),
+            accepted: 0,
+            blamed: BTreeSet::new(),
             requests: FuturesUnordered::new(),
             held_bytes: 0,
             idle: Vec::new(),
@@ -131,8 +143,10 @@ impl Runner {
         let outcome = match client.connect().await {
             Ok(()) => {
                 let request = message.request(&self.subscription, self.env().clock().wall_ms());
-                let status = client.send_for_status(&request).await;
-                status.map_or_else(Outcome::NoResponse, Outcome::Status)
+                let head = client.send_for_head(&request).await;
+                head.map_or_else(Outcome::NoResponse, |(status, headers)| {
+                    Outcome::of_response(status, &headers, self.env().clock().wall_ms())
+                })
             }
             Err(error) => Outcome::NoConnection(error),
         };
@@ -143,7 +157,8 @@ impl Runner {
 impl Session<'_> {
     /// The number of records to hold: twice the window, so that the next ones are at hand.
     fn limit(&self) -> usize {
-        if self.held_bytes < HELD_BYTES_MAX { 2 * self.window.size() } else { 1 }
+        let probes = self.deferred.len().min(PROBES_MAX);
+        if self.held_bytes < HELD_BYTES_MAX { 2 * self.window.size() + probes } else { 1 }
     }
 
     fn take(&mut self, event: ShareEvent) {
@@ -156,9 +171,8 @@ impl Session<'_> {
                             "offset {offset} of partition {partition} was rejected: its headers \
                              do not fit into an HTTP request"
                         );
-                        let Runner { status, subscription, .. } = self.runner;
                         let now_ms = self.runner.env().clock().wall_ms();
-                        status.lock().fail(&subscription.group, error, now_ms);
+                        self.runner.status.lock().note(error, now_ms);
                         self.acknowledge(partition, offset, AcknowledgeType::Reject);
                         continue;
                     };
@@ -167,19 +181,27 @@ impl Session<'_> {
                 }
             }
             ShareEvent::Lost { partition: (_, partition), offsets } => {
-                self.waiting.retain(|message| {
-                    let is_lost =
-                        message.partition == partition && offsets.contains(&message.offset);
-                    self.held_bytes -= if is_lost { message.bytes() } else { 0 };
-                    !is_lost
-                });
+                for held in [&mut self.waiting, &mut self.deferred] {
+                    held.retain(|message| {
+                        let is_lost =
+                            message.partition == partition && offsets.contains(&message.offset);
+                        self.held_bytes -= if is_lost { message.bytes() } else { 0 };
+                        !is_lost
+                    });
+                }
             }
         }
     }
 
+    /// A failing target gets a record that it has not seen, which shows whether it fails for all.
+    fn next(&mut self) -> Option<Message> {
+        let deferred = self.window.is_healthy().then(|| self.deferred.pop_front()).flatten();
+        deferred.or_else(|| self.waiting.pop_front()).or_else(|| self.deferred.pop_front())
+    }
+
     fn send(&mut self) {
         while self.requests.len() < self.window.size()
-            && let Some(message) = self.waiting.pop_front()
+            && let Some(message) = self.next()
         {
             let client = self.idle.pop().unwrap_or_else(|| self.runner.client());
             self.requests.push(Box::pin(self.runner.post(client, message)));
@@ -187,19 +209,45 @@ impl Session<'_> {
         }
     }
 
-    fn finish(&mut self, Sent { message, client, outcome, began }: Sent) {
+    /// The record is the cause if the target has accepted others between two of its failures. That is
+    /// remembered for its later attempts, which would otherwise look like an outage.
+    fn blames(&mut self, message: &mut Message) -> bool {
+        let key = (message.partition, message.offset);
+        if message.deferred_at.replace(self.accepted).is_some_and(|at| at < self.accepted) {
+            if self.blamed.len() >= BLAMED_MAX {
+                self.blamed.clear();
+            }
+            self.blamed.insert(key);
+        }
+        self.blamed.contains(&key)
+    }
+
+    fn finish(&mut self, Sent { mut message, client, mut outcome, began }: Sent) {
         let (env, group) = (self.runner.env(), &self.runner.subscription.group);
-        self.window.observe(&outcome, env.now(), env.random());
+        if let Outcome::Unavailable { status, .. } = outcome
+            && !outcome.is_throttling()
+            && self.blames(&mut message)
+        {
+            outcome = Outcome::Rejected(status);
+        }
+        self.window.observe(&outcome, message.is_retry, env.now(), env.random());
         {
             let mut status = self.runner.status.lock();
             status.in_flight -= 1;
-            status.count(group, &outcome, env.now() - began, env.clock().wall_ms());
+            let result = (&outcome, self.window.is_healthy());
+            status.count(group, result, env.now() - began, env.clock().wall_ms());
         }
         let kind = match outcome {
-            // The record stays locked, so an outage does not use up its attempts.
             Outcome::NoConnection(_) => return self.waiting.push_front(message),
-            _ if outcome.is_ack() => AcknowledgeType::Accept,
-            _ => AcknowledgeType::Release,
+            Outcome::Unavailable { .. } => {
+                self.idle.push(client);
+                return self.deferred.push_back(message);
+            }
+            Outcome::Accepted => {
+                self.accepted += 1;
+                AcknowledgeType::Accept
+            }
+            Outcome::Rejected(_) | Outcome::NoResponse(_) => AcknowledgeType::Release,
         };
         self.idle.push(client);
         self.held_bytes -= message.bytes();
@@ -222,7 +270,7 @@ impl Session<'_> {
             }
         }
         self.runner.status.lock().in_flight -= self.requests.len();
-        for message in &self.waiting {
+        for message in self.waiting.iter().chain(&self.deferred) {
             self.acknowledge(message.partition, message.offset, AcknowledgeType::PutBack);
         }
     }

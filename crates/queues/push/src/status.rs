@@ -9,8 +9,9 @@ use parking_lot::{Mutex, MutexGuard};
 use web::client::Unreachable;
 use wire::Str;
 
+use crate::outcome::Outcome;
 use crate::subscription::Stopped;
-use crate::window::{FAILURES_MAX, Outcome};
+use crate::window::FAILURES_MAX;
 
 /// An idle subscription is not failing any more this long after its last failure.
 const FAILING_MS: i64 = 60_000;
@@ -37,17 +38,32 @@ pub(crate) struct Status {
     /// With its time in ms since the Unix epoch.
     last_error: Option<(i64, String)>,
     warned_ms: Option<i64>,
+    /// The end of the last `Retry-After`.
+    retry_at_ms: i64,
 }
 
 impl Status {
-    pub(crate) fn count(&mut self, group: &str, outcome: &Outcome, took: Duration, now_ms: i64) {
+    pub(crate) fn count(
+        &mut self,
+        group: &str,
+        (outcome, is_healthy): (&Outcome, bool),
+        took: Duration,
+        now_ms: i64,
+    ) {
         // A response's body is never shown: it may hold what the group's users must not see.
         let (result, error) = match outcome {
-            _ if outcome.is_ack() => (0, None),
-            Outcome::Status(status @ 300..=399) => {
+            Outcome::Accepted => (0, None),
+            Outcome::Unavailable { status, retry_after: Some(delay) } => {
+                self.retry_at_ms = now_ms + delay.as_millis() as i64;
+                let seconds = delay.as_secs();
+                (1, Some(format!("the target responded with {status} and Retry-After {seconds}")))
+            }
+            Outcome::Unavailable { status: status @ 300..=399, .. } => {
                 (1, Some(format!("the target responded with {status}; redirects are not followed")))
             }
-            Outcome::Status(status) => (1, Some(format!("the target responded with {status}"))),
+            Outcome::Rejected(status) | Outcome::Unavailable { status, .. } => {
+                (1, Some(format!("the target responded with {status}")))
+            }
             Outcome::NoResponse(error @ Unreachable::Silent { .. }) => (2, Some(error.to_string())),
             Outcome::NoResponse(error) | Outcome::NoConnection(error) => {
                 (3, Some(error.to_string()))
@@ -55,9 +71,13 @@ impl Status {
         };
         self.requests[result] += 1;
         self.duration += took;
+        if is_healthy {
+            self.failures = 0;
+        }
         match error {
+            Some(error) if is_healthy => self.note(error, now_ms),
             Some(error) => self.fail(group, error, now_ms),
-            None => self.failures = 0,
+            None => {}
         }
     }
 
@@ -69,11 +89,19 @@ impl Status {
             self.warned_ms = Some(now_ms);
             tracing::warn!(group, "push subscription is failing: {error}");
         }
+        self.note(error, now_ms);
+    }
+
+    /// Shows an error without counting it against the subscription's health.
+    pub(crate) fn note(&mut self, error: String, now_ms: i64) {
         self.last_error = Some((now_ms, error));
     }
 
     fn state(&self, now_ms: i64) -> &'static str {
-        let is_recent = self.last_error.as_ref().is_some_and(|(at, _)| now_ms - at < FAILING_MS);
+        let is_recent = self
+            .last_error
+            .as_ref()
+            .is_some_and(|(at, _)| now_ms - self.retry_at_ms.max(*at) < FAILING_MS);
         match self.stopped {
             Some(Stopped::Paused) => "paused",
             Some(Stopped::Standby(_)) => "standby",

@@ -6,6 +6,7 @@ use client_core::Placement;
 use config::{PushUrl, Value, table};
 use metadata::{ConfigMap, Image};
 use security::{JobDenial, Owner, Resource};
+use web::header::HeaderValue;
 use wire::{Str, Uuid};
 
 use crate::scheduler::Host;
@@ -29,6 +30,7 @@ pub(crate) struct Subscription {
     pub(crate) url: PushUrl,
     pub(crate) format: Format,
     pub(crate) secrets: Secrets,
+    pub(crate) authorization: Option<HeaderValue>,
     pub(crate) timeout: Duration,
     pub(crate) in_flight_max: usize,
 }
@@ -46,6 +48,19 @@ pub(crate) enum Stopped {
 pub(crate) fn owner(image: &Image, group: &str) -> Option<i32> {
     let active = image.cluster.brokers.values().filter(|broker| broker.is_active());
     Placement::by_key(active.map(|broker| broker.id).collect(), group).owner()
+}
+
+fn authorization(settings: &ConfigMap, url: &PushUrl) -> Result<Option<HeaderValue>, Stopped> {
+    let Some(setting) = settings.get("push.authorization") else { return Ok(None) };
+    let parts = PushUrl::split_authorization(setting).filter(|(own, _)| own == url);
+    let mut value =
+        parts.and_then(|(_, value)| HeaderValue::from_str(value).ok()).ok_or_else(|| {
+            Stopped::Blocked(
+                "push.authorization is for another URL; set it again, or delete it".into(),
+            )
+        })?;
+    value.set_sensitive(true);
+    Ok(Some(value))
 }
 
 impl Subscription {
@@ -102,6 +117,7 @@ impl Subscription {
             group: group.clone(),
             topic_id: image.topics.id(&topic).ok_or_else(missing)?,
             topic: Str::from(topic),
+            authorization: authorization(settings, &url)?,
             url,
             format: if text("push.format")? == "raw" { Format::Raw } else { Format::PubSub },
             secrets: Secrets::parse(&text("push.secret")?).ok_or_else(|| invalid("push.secret"))?,

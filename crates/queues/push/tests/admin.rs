@@ -176,9 +176,9 @@ fn contradictory_settings_and_missing_topics_are_warned_of() {
         let late = changes(&[("queue.delay.ms", "9000"), ("queue.ttl.ms", "8000")]);
         world.create("late", short, late).await.expect("a queue");
         world.admin.delete_topics(&["dlq.late".into()]).await.expect("a deletion");
-        world.until("three warnings", async || world.queue("late").await.warnings.len() == 3).await;
+        world.until("two warnings", async || world.queue("late").await.warnings.len() == 2).await;
         let all = world.queue("late").await.warnings.join("\n");
-        for part in ["expire before", "before they are due", "topic dlq.late does not exist"] {
+        for part in ["before they are due", "topic dlq.late does not exist"] {
             assert!(all.contains(part), "{all}");
         }
     });

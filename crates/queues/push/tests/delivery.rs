@@ -16,12 +16,15 @@ fn most_at_once(calls: &[Call]) -> usize {
     calls.iter().map(open_at).max().unwrap_or(0)
 }
 
-async fn reach(world: &World, state: &str) -> Option<String> {
+pub(crate) async fn reach(world: &World, state: &str) -> Option<String> {
     world.until(state, async || world.status().await.is_some_and(|it| it.state == state)).await;
     world.status().await?.error
 }
 
-async fn update(world: &World, pairs: &[(&str, &str)]) -> Result<(), queue_admin::Error> {
+pub(crate) async fn update(
+    world: &World,
+    pairs: &[(&str, &str)],
+) -> Result<(), queue_admin::Error> {
     queue_admin::update(&world.admin, &world.queue("jobs").await, changes(pairs)).await
 }
 

@@ -3,3 +3,4 @@
 mod admin;
 mod delivery;
 mod support;
+mod targets;

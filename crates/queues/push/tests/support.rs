@@ -236,6 +236,7 @@ pub(crate) struct Call {
     pub(crate) ends: Instant,
     pub(crate) status: u16,
     pub(crate) is_raw: bool,
+    pub(crate) has_token: bool,
 }
 
 #[derive(Clone)]
@@ -272,6 +273,7 @@ impl Handler for Target {
         let target = self.clone();
         Box::pin(async move {
             let raw_attempt = request.header("ottla-delivery-attempt").map(str::parse::<u64>);
+            let has_token = request.header("authorization") == Some("Bearer t0ken");
             let Ok(body) = request.body.read(1 << 20).await else { return Response::text(400, "") };
             let is_raw = raw_attempt.is_some();
             let (value, attempt) = match raw_attempt {
@@ -280,10 +282,15 @@ impl Handler for Target {
             };
             let number = serde_json::from_slice(&value).expect("a number");
             let ((delay, status), began) = ((target.respond)(number, attempt), target.env.now());
-            let call = Call { number, attempt, began, ends: began + delay, status, is_raw };
+            let call =
+                Call { number, attempt, began, ends: began + delay, status, is_raw, has_token };
             target.calls.lock().expect("a lock").push(call);
             target.env.sleep(delay).await;
-            Response { status, ..Response::empty() }
+            let mut response = Response { status, ..Response::empty() };
+            if status == 429 {
+                response.headers.insert("retry-after", 120.into());
+            }
+            response
         })
     }
 }

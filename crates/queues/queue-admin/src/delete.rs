@@ -28,8 +28,10 @@ impl Deletion {
             let name = &queue.name;
             queue.check_complete()?;
             if queue.is_amqp {
-                let text =
-                    format!("{name} belongs to the AMQP server; delete it with an AMQP client");
+                let text = format!(
+                    "{name} belongs to the AMQP server; delete it with an AMQP client or \
+                     `ottla queue amqp delete`"
+                );
                 return Err(Error::Rejected(text));
             }
             if queue.consumers != Some(0) {

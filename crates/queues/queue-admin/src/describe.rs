@@ -92,7 +92,9 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<Queue>, Error>> {
     Box::pin(async move {
         let operations = admin.cluster().own_cluster_operations().await;
         let may_list = operations.ok().is_none_or(|bits| bits & DESCRIBE_CONFIGS != 0);
-        let mut all = all_settings(admin, may_list).await?.into_iter();
+        let mut all = all_settings(admin, may_list).await?;
+        all.retain(|(name, _)| !settings::is_internal(name));
+        let mut all = all.into_iter();
         let mut queues = Vec::new();
         while all.len() > 0 {
             let some = all.by_ref().take(CONCURRENCY);

@@ -3,6 +3,7 @@
 //! A queue is a share group with its settings and topics, and is named after the group. This crate
 //! stores nothing, and has only the permissions of its client.
 
+mod amqp;
 mod create;
 mod delete;
 mod describe;
@@ -15,6 +16,7 @@ mod redrive;
 mod settings;
 mod warnings;
 
+pub use amqp::count_amqp_consumers;
 pub use create::{NewQueue, Source, create, update};
 pub use delete::Deletion;
 pub use describe::{PartitionDepth, Queue, describe, list};

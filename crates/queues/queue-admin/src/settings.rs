@@ -46,9 +46,17 @@ impl Settings {
     }
 }
 
+/// Whether the AMQP server uses a group for its own work, for the cluster or for a tenant.
+pub(crate) fn is_internal(name: &str) -> bool {
+    let in_tenant = name.split_once('.').map_or(name, |(_, rest)| rest);
+    [system_topics::AMQP_TRANSIT, system_topics::AMQP_DELAYED]
+        .iter()
+        .any(|own| name == *own || (in_tenant == *own && !is_amqp(name)))
+}
+
 /// Whether a name belongs to the AMQP server: `amqp.QUEUE` or `amqp-VHOST.QUEUE`.
 pub(crate) fn is_amqp(name: &str) -> bool {
-    name == system_topics::AMQP_TRANSIT
+    [system_topics::AMQP_TRANSIT, system_topics::AMQP_DELAYED].contains(&name)
         || name.starts_with("amqp.")
         || name.starts_with("amqp-") && name.contains('.')
 }

@@ -19,11 +19,8 @@ fn millis(settings: &Settings, name: &str) -> Option<i64> {
 /// Returns the warnings about a queue's own settings.
 pub(crate) fn of_settings(settings: &Settings) -> Vec<String> {
     let mut found = Vec::new();
-    let delay = millis(settings, "queue.delay.ms").unwrap_or(0);
-    if let Some(ttl) = millis(settings, "queue.ttl.ms").filter(|ttl| *ttl <= delay) {
-        found.push(format!(
-            "records expire before they are delivered: the TTL is {ttl} ms and the delay {delay} ms"
-        ));
+    if millis(settings, "queue.ttl.ms") == Some(0) {
+        found.push("records expire before they are delivered: the TTL is 0 ms".to_owned());
     }
     let max = millis(settings, "queue.backoff.max.ms").unwrap_or(i64::MAX);
     if let Some(backoff) = millis(settings, "queue.backoff.ms").filter(|backoff| *backoff > max) {

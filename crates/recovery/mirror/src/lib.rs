@@ -15,6 +15,7 @@
 //! - A promotion stops the source's services before it starts this cluster's.
 
 mod access;
+mod claims;
 mod coordinator;
 mod copy;
 mod error;
@@ -36,6 +37,7 @@ pub mod truncate;
 mod unmirrored;
 mod verify;
 
+pub use claims::Claim;
 pub use error::Error;
 pub use link::{Filter, LinkOptions, Source};
 pub use links::{Command, Links};

@@ -171,7 +171,11 @@ impl Links {
                 check_identity(&remote.cluster_id, &link.cluster_id)?;
                 set_source(&mut link, (&self.cluster, store), source, &remote).await?;
             }
-            store.write(vec![Key::Link.put(name, &Link { options, ..link })]).await
+            // A promotion may have begun while the source was being asked.
+            store.catch_up().await?;
+            let Link { servers, all_servers, sealed, .. } = link;
+            let link = Link { servers, all_servers, sealed, options, ..self.find(name)?.1 };
+            store.write(vec![Key::Link.put(name, &link)]).await
         })
     }
 

@@ -35,6 +35,11 @@ impl Source {
         SOURCES.iter().find(|(source, _)| *source == self).map_or("", |(_, name)| name)
     }
 
+    /// Whether another system chooses the names of these users.
+    pub fn is_external(self) -> bool {
+        matches!(self, Self::Directory | Self::Token | Self::Kerberos)
+    }
+
     pub fn from_name(name: &str) -> Option<Self> {
         SOURCES.iter().find(|(_, known)| *known == name).map(|(source, _)| *source)
     }

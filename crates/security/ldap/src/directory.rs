@@ -13,6 +13,7 @@ use tokio::sync::{Semaphore, oneshot};
 use crate::active_directory;
 use crate::client::{LdapClient, LdapError, Purpose};
 use crate::graph::{Memberships, UserGroups};
+use crate::lookups::{Answer, Lookups};
 use crate::memberships::load_graph;
 use crate::settings::{Mode, Settings};
 use crate::tenant_groups::TenantError;
@@ -23,6 +24,8 @@ const START_MAX: Duration = Duration::from_secs(10);
 const LOGINS_MAX: usize = 32;
 /// The time limit of a password check. After 30 s, a listener closes the connection.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(28);
+/// A login waits only this long for a lookup whose earlier answer is still valid.
+const REPEATED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// A longer user name is refused.
 const NAME_BYTES_MAX: usize = 256;
 /// While reloads fail, the log says so this often.
@@ -34,6 +37,7 @@ pub struct Directory {
     settings: Settings,
     client: Arc<dyn LdapClient>,
     snapshot: ArcSwap<Snapshot>,
+    lookups: Lookups,
     logins: Semaphore,
     accepted: Tally,
     refused: Tally,
@@ -63,6 +67,7 @@ impl Directory {
                 memberships,
                 loaded: env.now(),
             }),
+            lookups: Lookups::default(),
             logins: Semaphore::new(LOGINS_MAX),
             accepted: Tally::default(),
             refused: Tally::default(),
@@ -93,6 +98,42 @@ impl Directory {
     pub fn admits_without_groups(&self, user: &str) -> bool {
         let is_listed = |all: &Memberships| all.without_groups.contains(&user.to_lowercase());
         !self.has_tenants() && self.snapshot.load().memberships.as_ref().is_some_and(is_listed)
+            || self.needs_lookups() && self.lookups.get(user).is_some_and(|answer| answer.is_user)
+    }
+
+    /// Whether users can log in who were not read with the groups.
+    pub fn needs_lookups(&self) -> bool {
+        !self.has_tenants()
+            && self.snapshot.load().memberships.as_ref().is_some_and(|all| !all.has_all_users)
+    }
+
+    /// Makes a name known to [`Self::admits_without_groups`]. Answers age as the groups do.
+    ///
+    /// # Errors
+    /// The directory cannot say, and there is no earlier answer.
+    pub async fn look_up(&self, name: &str) -> Result<(), LdapError> {
+        let at = self.env.now();
+        let age = self.lookups.get(name).map(|answer| at.saturating_duration_since(answer.at));
+        if age.is_some_and(|age| age < self.settings.refresh) {
+            return Ok(());
+        }
+        let is_known = age.is_some_and(|age| age < self.settings.age_max);
+        let limit = if is_known { REPEATED_LOOKUP_TIMEOUT } else { LOGIN_TIMEOUT };
+        let search = async {
+            let _permit = self.logins.acquire().await;
+            self.find_named(name).await
+        };
+        match within(limit, search).await {
+            Ok(found) => self.lookups.insert(name, Answer { is_user: !found.is_empty(), at }),
+            Err(_) if is_known => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Whether the directory has this group, or its groups are not known.
+    pub fn may_have_group(&self, name: &str) -> bool {
+        self.snapshot.load().memberships.as_ref().is_none_or(|all| all.groups.contains(name))
     }
 
     /// Whether the groups have been loaded, and have not expired.
@@ -123,9 +164,7 @@ impl Directory {
         name: &str,
         password: &str,
     ) -> Result<Option<String>, LdapError> {
-        let outcome = tokio::time::timeout(LOGIN_TIMEOUT, self.check(name, password)).await;
-        let late = |_| Err(LdapError(format!("no response within {LOGIN_TIMEOUT:?}")));
-        let outcome = outcome.unwrap_or_else(late);
+        let outcome = within(LOGIN_TIMEOUT, self.check(name, password)).await;
         match outcome {
             Ok(Some(_)) => self.accepted.add(1),
             Ok(None) => self.refused.add(1),
@@ -236,6 +275,14 @@ impl Directory {
             text.one(&table::LDAP_FAILURES, [], self.failed_reloads.get());
         }
     }
+}
+
+async fn within<T>(
+    limit: Duration,
+    request: impl Future<Output = Result<T, LdapError>>,
+) -> Result<T, LdapError> {
+    let late = |_| Err(LdapError(format!("no response within {limit:?}")));
+    tokio::time::timeout(limit, request).await.unwrap_or_else(late)
 }
 
 fn warn_of_ambiguity(old: Option<&Memberships>, new: &Memberships) {

@@ -41,6 +41,10 @@ pub struct Memberships {
     pub users: BTreeMap<String, UserGroups>,
     /// The other users that were read, in lower case.
     pub without_groups: BTreeSet<String>,
+    /// Whether the users were read, and not only the members of groups.
+    pub has_all_users: bool,
+    /// The names of all groups.
+    pub groups: BTreeSet<String>,
     /// The DNs of the groups that share a name, by that name in lower case.
     pub ambiguous: BTreeMap<String, BTreeSet<String>>,
 }
@@ -83,7 +87,9 @@ impl Graph {
         }
         let without_groups =
             self.users.keys().filter(|it| !users.contains_key(*it)).cloned().collect();
-        Memberships { users, without_groups, ambiguous: shared }
+        let has_all_users = self.users.values().any(|user| user.entries > 0);
+        let groups = self.names(self.groups.keys());
+        Memberships { users, without_groups, has_all_users, groups, ambiguous: shared }
     }
 
     /// Visits each group once, so cycles end.

@@ -9,6 +9,7 @@ mod client;
 mod directory;
 mod dn;
 mod graph;
+mod lookups;
 mod memberships;
 mod ranges;
 mod servers;

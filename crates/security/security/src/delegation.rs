@@ -110,6 +110,7 @@ mod tests {
     fn image(ids: &[&'static str]) -> Arc<DelegationTokensImage> {
         let token = |id: &&'static str| {
             let token = DelegationToken {
+                owner_source: None,
                 owner: Str::from_static("User:a"),
                 requester: Str::from_static("User:a"),
                 renewers: Vec::new(),

@@ -27,6 +27,8 @@ pub struct QueuePlan {
     pub(crate) ttl_ms: Option<i64>,
     /// The dead letter topic refuses records until the run stops, so failovers find some owed.
     pub(crate) holds_dead_letters_back: bool,
+    /// A window so small that the queue needs checkpoints, and pages for its many timers.
+    pub(crate) small_window: Option<u32>,
 }
 
 impl QueuePlan {
@@ -88,5 +90,6 @@ fn draw(random: &Random) -> QueuePlan {
         delay_ms: one_of(random, &[0, 0, 1_500]),
         ttl_ms: (workers == 0 || random.chance(1, 3)).then(|| one_of(random, &[4_000, 15_000])),
         holds_dead_letters_back: has_dead_letters && random.chance(1, 3),
+        small_window: one_of(random, &[None, None, None, Some(2), Some(3), Some(10)]),
     }
 }

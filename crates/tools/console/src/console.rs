@@ -13,7 +13,7 @@ use web::url::{self, Query};
 use web::{Answering, Authorization, Handler, Request, Response};
 
 use crate::alerts::Shared;
-use crate::api::other;
+use crate::api::{amqp, other};
 use crate::call::{Call, Context, JSON};
 use crate::chat::{ChatEndpoint, Chats};
 use crate::connectors::{Connector, Connectors};
@@ -72,6 +72,7 @@ struct Inner {
     settings: Settings,
     is_of_tenant: bool,
     shared: OnceLock<SharedWithTenants>,
+    amqp: OnceLock<Option<Arc<dyn Handler>>>,
 }
 
 /// Which of the other servers keep tenants apart, so that a tenant's console may use them.
@@ -129,7 +130,7 @@ impl Console {
         }
         settings.connect_login = Some(login);
         let own = self::cluster(cluster.env(), &settings);
-        match cluster.known_tenant() {
+        let console = match cluster.known_tenant() {
             Some(tenant) => {
                 let console = Self::of_tenant(own, settings, tenant);
                 console.share_with_tenants(self.0.shared.get().copied().unwrap_or_default());
@@ -140,7 +141,9 @@ impl Console {
                 let operations = Arc::clone(&self.0.operations);
                 Self::with_keeper(own, settings, keeper, (chats, operations), false)
             }
-        }
+        };
+        console.use_amqp(self.amqp());
+        console
     }
 
     /// A console that shares nothing with others, and uses neither the node's files nor its chat
@@ -162,6 +165,15 @@ impl Console {
     /// effect.
     pub fn use_backups(&self, location: BackupLocation) {
         _ = self.0.operations.location.set(location);
+    }
+
+    /// Shows what the management API of the node's AMQP server has. Only the first call has an effect.
+    pub fn use_amqp(&self, api: Option<Arc<dyn Handler>>) {
+        _ = self.0.amqp.set(api);
+    }
+
+    pub(crate) fn amqp(&self) -> Option<Arc<dyn Handler>> {
+        self.0.amqp.get()?.clone()
     }
 
     /// The servers that this console's user may get to.
@@ -210,6 +222,7 @@ impl Console {
             settings,
             is_of_tenant,
             shared: OnceLock::new(),
+            amqp: OnceLock::new(),
         }))
     }
 
@@ -285,6 +298,11 @@ impl Console {
         // The APIs of other servers have paths of any length.
         if let Some(server) = path.get(1).and_then(|name| other::Server::named(name)) {
             return other::pass_on(&self, server, &path, request).await;
+        }
+        if let [_, server, rest @ ..] = &*path
+            && server == "amqp"
+        {
+            return amqp::pass_on(&self, rest, request).await;
         }
         let query = Query::read(&request.query).ok_or_else(cannot_decode)?;
         match find(&ROUTES, &request.method, &path) {

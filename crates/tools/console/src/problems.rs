@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     Broker,
     /// Partitions have no leader.
     Leader,
-    /// Partitions lack copies.
+    /// Partitions lack replicas, or the balancer cannot place them well.
     Replica,
     Disk,
     Connector,
@@ -156,6 +156,7 @@ pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<P
     let mut problems = Vec::new();
     replicas(picture, &mut problems);
     disks(picture, FREE_RATIO_MIN, &mut problems);
+    balancer(picture, &mut problems);
     storage(picture, &mut problems);
     mirrors(picture, &mut problems);
     pushes(picture, &mut problems);
@@ -239,6 +240,22 @@ pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec
                 problems.push(Problem::new(subject, Level::Warning, title, advice, link));
             }
         }
+    }
+}
+
+/// What self-balancing cannot solve: the first problem of each kind.
+pub(crate) fn balancer(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let mut kinds = BTreeSet::new();
+    let all = picture.balancer.iter().flat_map(|status| &status.problems);
+    for it in all.filter(|it| kinds.insert(&it.kind)) {
+        let subject = (Kind::Replica, format!("balancer/{}", it.kind));
+        problems.push(Problem::new(
+            subject,
+            Level::Warning,
+            it.title.clone(),
+            &it.advice,
+            "/brokers",
+        ));
     }
 }
 
@@ -333,7 +350,8 @@ pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 
 /// Whether a group's lag is a problem.
 pub(crate) fn is_lagging(group: &Group) -> bool {
-    group.lag() >= LAG_MIN && (!group.has_members() || group.is_falling_behind())
+    let is_not_due = group.id.ends_with(system_topics::AMQP_DELAYED);
+    group.lag() >= LAG_MIN && !is_not_due && (group.is_unattended() || group.is_falling_behind())
 }
 
 fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<Problem>) {
@@ -347,7 +365,12 @@ fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<
         let about = if group.uncommitted() > 0 { "~" } else { "" };
         let (id, lag) = (&group.id, format!("{about}{}", grouped(group.lag())));
         let link = groups::link(id);
-        let (title, advice) = if group.has_members() {
+        let (title, advice) = if group.is_of_amqp() {
+            (
+                format!("AMQP queue {id} is growing ({lag} messages)"),
+                "Start more consumers, or speed up processing.",
+            )
+        } else if group.has_members() {
             let advice = "Records are produced faster than the group consumes them. Add members, up to one \
                  per partition, or speed up processing.";
             (format!("Consumer group {id} is falling behind (lag {lag})"), advice)

@@ -260,6 +260,13 @@ const RESOURCES: &[Route<Action>] = &[
         |call| Box::pin(queues::list(call)),
         "List queues with their depth, records in flight, oldest age and dead letters",
     ),
+    change(
+        ("POST", "/api/queues"),
+        |call| Box::pin(queues::create(call)),
+        "Create a queue with its topic and its dead letter topic",
+        Some("NewQueue"),
+        "",
+    ),
     get(
         "/api/queues/{queue}",
         |call| Box::pin(queues::show(call)),
@@ -578,6 +585,7 @@ fn resource_schemas() -> Value {
             "type": "array", "items": {"type": "array", "items": integer},
         }})),
         "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
+        "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
         "QueueChange": object(&[], json!({
             "preview": {"type": "boolean"}, "dead_letters": {"type": "boolean"},
         })),

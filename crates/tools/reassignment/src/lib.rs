@@ -2,14 +2,18 @@
 //!
 //! [`Survey`] asks a cluster what it holds. From its [`Layout`], [`raise`], [`resize`], [`drain`] and
 //! [`balance`] compute [`Move`]s without asking anybody. [`throttle`] limits their copies.
+//! [`goals`] plans for the balancer, which also knows traffic and disk space.
 
 mod advance;
 mod balance;
 mod cordon;
+pub mod goals;
 mod layout;
 mod leaders;
+pub mod pace;
 mod replicas;
 mod restart;
+pub mod status;
 mod survey;
 #[cfg(test)]
 mod testing;

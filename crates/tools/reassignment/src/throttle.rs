@@ -2,7 +2,8 @@
 //!
 //! An operator uses the same settings, and a command can be killed at any time. So the cluster itself
 //! has to tell whose a limit is: every number that is set here begins with a zero, which changes
-//! nothing for the brokers. What begins otherwise is left alone.
+//! nothing for the brokers. What begins otherwise is left alone. The balancer's numbers begin with two
+//! zeros. A command replaces its rate, and leaves its replicas alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,12 +14,12 @@ use wire::Str;
 use crate::layout::Move;
 use crate::survey::{is_unknown_topic, names, topic_settings};
 
-const BROKER: i8 = 4;
+pub const BROKER: i8 = 4;
 /// The name of the settings that all brokers share. One that is down is then no obstacle.
-const ALL_BROKERS: Str = Str::from_static("");
-const RATES: [&str; 2] =
+pub const ALL_BROKERS: Str = Str::from_static("");
+pub const RATES: [&str; 2] =
     ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-const REPLICAS: [&str; 2] = [LEADER_THROTTLED_REPLICAS, FOLLOWER_THROTTLED_REPLICAS];
+pub const REPLICAS: [&str; 2] = [LEADER_THROTTLED_REPLICAS, FOLLOWER_THROTTLED_REPLICAS];
 
 /// A throttled replica, as it stands in the setting of its topic.
 fn entry(index: i32, broker: i32) -> String {
@@ -28,7 +29,7 @@ fn entry(index: i32, broker: i32) -> String {
 /// Returns the partition of a throttled replica that was set here.
 fn own_entry(entry: &str) -> Option<i32> {
     let (index, broker) = entry.split_once(':')?;
-    (broker.len() > 1 && broker.starts_with('0')).then(|| index.parse().ok())?
+    is_own(broker).then(|| index.parse().ok())?
 }
 
 /// Limits what each broker may send and receive for moves, in bytes per second. A rate that an
@@ -38,12 +39,22 @@ fn own_entry(entry: &str) -> Option<i32> {
 /// The cluster refuses or does not answer.
 pub async fn limit(admin: &Admin, rate: u64) -> Result<(), Error> {
     let rate = Str::from(format!("0{rate}"));
-    change_rates(admin, |old| old.is_none_or(is_own_rate).then(|| ConfigChange::Set(rate.clone())))
+    let may_replace = |old: &str| is_own(old) || is_of_balancer(old);
+    change_rates(admin, |old| old.is_none_or(may_replace).then(|| ConfigChange::Set(rate.clone())))
         .await
 }
 
-fn is_own_rate(rate: &str) -> bool {
-    rate.len() > 1 && rate.starts_with('0')
+fn is_own(number: &str) -> bool {
+    number.len() > 1 && number.starts_with('0') && !is_of_balancer(number)
+}
+
+/// Marks a rate, or the broker of a throttled replica, as the balancer's.
+pub fn of_balancer(number: impl std::fmt::Display) -> String {
+    format!("00{number}")
+}
+
+pub fn is_of_balancer(number: &str) -> bool {
+    number.len() > 2 && number.starts_with("00")
 }
 
 async fn change_rates(
@@ -94,7 +105,10 @@ pub async fn cover(admin: &Admin, moves: &[Move]) -> Result<(), Error> {
 }
 
 /// Changes settings of a topic, if it still exists.
-async fn alter_topic(
+///
+/// # Errors
+/// The cluster refuses or does not answer.
+pub async fn alter_topic(
     admin: &Admin,
     topic: &Str,
     changes: Vec<(Str, ConfigChange)>,
@@ -117,8 +131,7 @@ pub async fn lift(admin: &Admin) -> Result<usize, Error> {
     let moving = admin.list_reassignments().await?;
     let topics = names(&admin.list_topics().await?);
     if !uncover(admin, &topics, &moving).await? {
-        let delete =
-            |old: Option<&str>| old.is_some_and(is_own_rate).then_some(ConfigChange::Delete);
+        let delete = |old: Option<&str>| old.is_some_and(is_own).then_some(ConfigChange::Delete);
         change_rates(admin, delete).await?;
     }
     Ok(moving.len())
@@ -165,6 +178,6 @@ mod tests {
         for operators in ["12:3", "0:0", "*", "", "1:10"] {
             assert_eq!(own_entry(operators), None, "{operators}");
         }
-        assert!(is_own_rate("01000") && !is_own_rate("1000") && !is_own_rate("0"));
+        assert!(is_own("01000") && !is_own("1000") && !is_own("0"));
     }
 }

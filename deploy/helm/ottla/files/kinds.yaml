@@ -152,3 +152,39 @@ ottla.io:
       columns:
         - *cluster
         - [Completed, date, .status.completionTime]
+    KafkaMirrorLink:
+      plural: kafkamirrorlinks
+      description: A mirror link, which replicates another cluster into this one with the same offsets.
+      required: [source]
+      spec:
+        name: *text
+        source: *open
+        state: {type: string, enum: [mirroring, paused, promoted, failedOver]}
+        fence: *flag
+        deletionPolicy: &policy {type: string, enum: [Retain, Delete]}
+      columns:
+        - *cluster
+        - [Phase, string, .status.phase]
+        - [Lag, integer, .status.lagRecords]
+    KafkaQueue:
+      plural: kafkaqueues
+      description: A queue with its topic, dead letter topic and push subscription.
+      spec:
+        name: *text
+        tenant: *text
+        topic: *text
+        partitions: *positive
+        config: *open
+        configFrom: *open
+        deletionPolicy: *policy
+      columns:
+        - *cluster
+        - &standby [Standby, string, '.status.conditions[?(@.type=="Standby")].status']
+    KafkaTenant:
+      plural: kafkatenants
+      description: A virtual cluster with its own names, users, ACLs and limits.
+      spec: {name: *text, admin: *open, config: *open, suspended: *flag, adopt: *flag, deletionPolicy: *policy}
+      columns:
+        - *cluster
+        - [State, string, .status.state]
+        - *standby

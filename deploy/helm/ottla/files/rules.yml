@@ -75,6 +75,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "The newest backup could not read topic {{ $labels.topic }}"}
+      - alert: BalancerProblem
+        expr: max by (kind) (ottla_balancer_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Self-balancing cannot solve a problem ({{ $labels.kind }}); run ottla cluster balancer"}
       - alert: MirrorBehind
         expr: max by (link) (ottla_mirror_lag_seconds) > 300
         for: 1m

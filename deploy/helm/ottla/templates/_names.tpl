@@ -26,5 +26,5 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 
 {{/* The resources on which the operator sets finalizers. */}}
 {{- define "ottla.finalized" -}}
-[kafkarebalances, kafkatopics, kafkausers]
+[kafkamirrorlinks, kafkaqueues, kafkarebalances, kafkatenants, kafkatopics, kafkausers]
 {{- end }}

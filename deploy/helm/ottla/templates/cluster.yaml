@@ -21,7 +21,11 @@ meta.helm.sh/release-namespace: {{ quote .root.Release.Namespace }}
 {{- $version := ternary "v1beta2" "v1" (and $hasV1beta2 (not $hasV1)) }}
 {{- $annotations := include "ottla.clusterAnnotations" (dict "root" $ "isFirst" (not (or $hasV1 $hasV1beta2))) }}
 {{- $labels := dict "app.kubernetes.io/managed-by" $.Release.Service "app.kubernetes.io/instance" $.Release.Name "ottla.io/managed" "true" }}
-{{- $spec := dict "kafka" (dict "listeners" .listeners "config" .config) "entityOperator" (dict "topicOperator" dict "userOperator" dict) }}
+{{- $config := deepCopy (.config | default dict) }}
+{{- if and (eq .plan "ha") (not (hasKey $config "balancer.enable")) (not (hasKey $config "confluent.balancer.enable")) }}
+  {{- $_ := set $config "balancer.enable" true }}
+{{- end }}
+{{- $spec := dict "kafka" (dict "listeners" .listeners "config" $config) "entityOperator" (dict "topicOperator" dict "userOperator" dict) }}
 {{- range $service, $isOn := .services }}
   {{- if $isOn }}{{ $_ := set $spec "ottla" (set ($spec.ottla | default dict) $service dict) }}{{ end }}
 {{- end }}

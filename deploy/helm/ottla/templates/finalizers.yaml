@@ -14,7 +14,7 @@ metadata:
 spec:
   matchConstraints:
     resourceRules:
-      - {apiGroups: [kafka.strimzi.io], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: {{ $resources }}}
+      - {apiGroups: [kafka.strimzi.io, ottla.io], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: {{ $resources }}}
   matchConditions:
     - name: operator
       expression: {{ printf "request.userInfo.username == %q" $user | quote }}
@@ -31,5 +31,5 @@ metadata:
 spec:
   policyName: {{ quote $name }}
   validationActions: [Deny]
-{{ include "ottla.grant" (dict "root" . "name" $name "rules" (printf "- {apiGroups: [kafka.strimzi.io], resources: %s, verbs: [patch]}" $resources)) }}
+{{ include "ottla.grant" (dict "root" . "name" $name "rules" (printf "- {apiGroups: [kafka.strimzi.io, ottla.io], resources: %s, verbs: [patch]}" $resources)) }}
 {{- end }}

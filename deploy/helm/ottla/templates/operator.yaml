@@ -34,9 +34,11 @@ spec:
           startupProbe:
             httpGet: {path: /ready, port: http}
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 300
           readinessProbe:
             httpGet: {path: /ready, port: http}
+            timeoutSeconds: 5
           livenessProbe:
             httpGet: {path: /live, port: http}
             timeoutSeconds: 5

@@ -32,6 +32,14 @@
   resources: {{ toJson $resources }}
   verbs: [get, list, watch, create, patch, delete]
 {{- end }}
+{{- if .Capabilities.APIVersions.Has "route.openshift.io/v1" }}
+- apiGroups: [route.openshift.io]
+  resources: [routes]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [route.openshift.io]
+  resources: [routes/custom-host]
+  verbs: [create, update]
+{{- end }}
 - apiGroups: [""]
   resources: [events]
   verbs: [create]

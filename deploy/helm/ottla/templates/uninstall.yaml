@@ -2,7 +2,7 @@
 {{- if .Values.rbac.create }}
 {{- $name := print (include "ottla.operator" .) "-end" }}
 {{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-{{- $rules := printf "- {apiGroups: [kafka.strimzi.io], resources: %s, verbs: [list, patch]}" (include "ottla.finalized" .) }}
+{{- $rules := printf "- {apiGroups: [kafka.strimzi.io, ottla.io], resources: %s, verbs: [list, patch]}" (include "ottla.finalized" .) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -51,6 +51,7 @@ typed! {
         /// 0: no limit.
         amqp_consumer_timeout_ms: i64 = "amqp.consumer.timeout.ms",
         amqp_definitions_file: String = "amqp.definitions.file",
+        amqp_management_listeners: Vec<String> = "amqp.management.listeners",
         amqp_max_connections: i32 = "amqp.max.connections",
         amqp_message_max_bytes: i32 = "amqp.message.max.bytes",
         amqp_temporary_max_bytes: i64 = "amqp.temporary.max.bytes",

@@ -225,7 +225,8 @@ fn effective(
     for row in table::rows(table::BROKER) {
         let dynamic = broker.get(row.name).or_else(|| cluster.get(row.name)).map(String::as_str);
         let is_hidden = hidden.contains(&row.name);
-        let fixed = || statics.value_or_synonym(row.name).filter(|_| !is_hidden);
+        let is_used = |text: &&str| !is_hidden && !table::balancer::is_ignored(row.name, text);
+        let fixed = || statics.value_or_synonym(row.name).filter(is_used);
         let value = match dynamic.or_else(fixed) {
             Some(text) => Some(row.parse(text)?),
             None => Value::default_of(row),

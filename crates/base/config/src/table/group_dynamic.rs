@@ -56,6 +56,10 @@ pub(super) const ROWS: &[Setting] = &[
         "Honor the record headers `ottla.delay.ms`, `ottla.deliver.at`, `ottla.ttl.ms` and \
          `ottla.expires.at`.",
     ),
+    int("queue.max.record.locks", -1).between(-1, 200_000).own().works().doc(
+        "Maximum number of records per partition that consumers hold; -1 or 0 for \
+         `share.partition.max.record.locks`.",
+    ),
     string("queue.order", "none").one_of(&["none", "key"]).own().works().doc(
         "With `key`, a record is delivered only after all earlier records with its key in its \
          partition are finished.",
@@ -72,11 +76,14 @@ pub(super) const ROWS: &[Setting] = &[
         "Delete records from `queue.topics` once the share group has finished them. Other readers \
          of these topics may miss records.",
     ),
-    long("queue.ttl.ms", -1)
-        .at_least(-1)
-        .own()
-        .works()
-        .doc("Time from a record's timestamp to its expiry; -1 for never."),
+    long("queue.ttl.ms", -1).at_least(-1).own().works().doc(
+        "Time from the end of a record's delay, or else from its timestamp, to its expiry; -1 for \
+         never.",
+    ),
+    int("queue.window.records", 10_000).between(2, 50_000).own().works().doc(
+        "Maximum number of records per partition that the leader reads ahead. Held, delayed and \
+         backed-off records do not count.",
+    ),
     int("share.assignment.interval.ms", 1000)
         .at_least(0)
         .works()

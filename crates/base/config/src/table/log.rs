@@ -39,7 +39,8 @@ pub(super) const ROWS: &[Setting] = &[
         .works()
         .doc("Time the log cleaner sleeps when there is nothing to compact."),
     long("log.cleaner.dedupe.buffer.size", 134_217_728).cluster_wide().works().doc(
-        "Total memory for key deduplication across all cleaner threads; at least 1 MiB per thread.",
+        "Total memory for key deduplication across all cleaner threads; at least 1 MiB per thread. \
+         With less than 2 GiB of memory, the default shrinks in proportion.",
     ),
     long("log.cleaner.delete.retention.ms", 86_400_000).at_least(0).cluster_wide().works().doc(
         "Default of `delete.retention.ms`: retention of tombstones and transaction markers in \

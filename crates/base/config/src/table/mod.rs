@@ -3,6 +3,7 @@
 //! Everything else follows from these rows: what is accepted, the typed structs of
 //! [`crate::ServerConfig`], the answers of `DescribeConfigs`, and `docs/reference/config.md`.
 
+pub(crate) mod balancer;
 mod broker;
 mod client_metrics;
 pub(crate) mod encryption;
@@ -46,6 +47,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "Listeners and connections", rows: network::ROWS },
     Area { title: "Logs and topic defaults", rows: log::ROWS },
     Area { title: "Replication", rows: replication::ROWS },
+    Area { title: "Self-balancing", rows: balancer::ROWS },
     Area { title: "Controller quorum", rows: quorum::ROWS },
     Area { title: "Groups and offsets", rows: group::ROWS },
     Area { title: "Share groups", rows: share::ROWS },

@@ -62,7 +62,8 @@ pub(super) const ROWS: &[Setting] = &[
     long("queued.max.request.bytes", -1).works().doc(
         "Memory limit for in-flight requests, including their processing overhead; 0 or less \
          means 256 MiB. At the limit no more requests are read, and a connection that holds \
-         memory and stalls for ten seconds is closed.",
+         memory and stalls for ten seconds is closed. \
+         With less than 2 GiB of memory, the default shrinks in proportion.",
     ),
     int("queued.max.requests", 500)
         .at_least(1)

@@ -17,6 +17,11 @@ pub(super) const ROWS: &[Setting] = &[
         "Listeners of the AMQP 0-9-1 server for RabbitMQ's clients, as `amqp://host:port,...`. \
          `amqps://` uses the certificate from `ssl.*`. If empty, the server is off.",
     ),
+    list("amqp.management.listeners", "auto").items(Items::ANY).own().works().doc(
+        "Listeners of the RabbitMQ management API, as `http://host:port,...` or `https://`. `auto` \
+         serves port 15672 beside an AMQP listener on port 5672, and 15671 beside one on 5671, if \
+         the port is free. If empty, the API is off.",
+    ),
     int("amqp.max.connections", 10_000)
         .at_least(1)
         .own()
@@ -27,8 +32,20 @@ pub(super) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("Maximum size of the body of an AMQP message."),
+    string("amqp.ssl.client.auth", "").one_of(&["", "none", "requested", "required"]).own().works().doc(
+        "Replaces `ssl.client.auth` for `amqps://` listeners. With `requested` or `required`, a \
+         client can log in with its certificate (SASL EXTERNAL).",
+    ),
+    string("amqp.ssl.principal.mapping.rules", "")
+        .own()
+        .works()
+        .doc("Replaces `ssl.principal.mapping.rules` for `amqps://` listeners."),
+    string("amqp.ssl.truststore.location", "").own().works().doc(
+        "PEM file with the CAs of AMQP clients' certificates. If empty, the node's truststore is used.",
+    ),
     long("amqp.temporary.max.bytes", 268_435_456).at_least(0).own().works().doc(
-        "Memory for the messages in the exclusive queues of a node. Messages beyond it are refused.",
+        "Memory for the messages in the exclusive queues of a node. Messages beyond it are refused. \
+         With less than 2 GiB of memory, the default shrinks in proportion.",
     ),
     list("amqp.virtual.hosts", "/")
         .items(Items::ANY)

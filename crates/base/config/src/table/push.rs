@@ -9,6 +9,10 @@ pub(super) const ROWS: &[Setting] = &[
         "The service account whose permissions a push subscription has. Set it together with \
          `push.url` and `push.topic`.",
     ),
+    password("push.authorization").valid(Valid::PushAuthorization).own().works().doc(
+        "The value of `push.url`, a space, and the `Authorization` header of push requests. The \
+         subscription is blocked while the two URLs differ.",
+    ),
     string("push.format", "pubsub").one_of(&["pubsub", "raw"]).own().works().doc(
         "Body of a push request: `pubsub` for the JSON envelope of Google Cloud Pub/Sub, `raw` for \
          the record's value.",

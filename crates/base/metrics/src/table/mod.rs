@@ -5,6 +5,7 @@
 
 pub mod amqp;
 pub mod backup;
+pub mod balancer;
 pub mod cluster;
 pub mod connect;
 pub mod console;
@@ -54,6 +55,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Metadata quorum", rows: quorum::ROWS },
     Area { title: "Encryption at rest", rows: encryption::ROWS },
     Area { title: "Backups", rows: backup::ROWS },
+    Area { title: "Self-balancing", rows: balancer::ROWS },
     Area { title: "Mirror links", rows: mirror::ROWS },
     Area { title: "Process", rows: process::ROWS },
     Area { title: "Kafka Connect (at /metrics of its REST API)", rows: connect::ROWS },

@@ -9,6 +9,6 @@ metrics! {
     REQUEST_SECONDS: Counter "ottla_push_request_seconds_total" in "seconds" ["group"];
     /// Requests that wait for their response.
     IN_FLIGHT: Gauge "ottla_push_requests_in_flight" in "requests" ["group"];
-    /// 1 if the subscription cannot run, or its last requests all failed.
+    /// 1 if the subscription cannot run, or its target is unhealthy.
     FAILING: Gauge "ottla_push_failing" in "subscriptions" ["group"];
 }

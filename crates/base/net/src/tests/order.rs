@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 
 use super::rig::{
-    CLOSE, ECHO, EXCLUSIVE, MUTE, NOTHING, PARK, PARK_CLOSE, on_both, replies, request,
+    CLOSE, ECHO, EXCLUSIVE, MUTE, NOTHING, PARK, PARK_CLOSE, UNORDERED, on_both, replies, request,
 };
 use crate::Limits;
 
@@ -43,6 +43,24 @@ fn a_waiting_request_holds_back_later_replies_but_not_later_requests() {
         assert_eq!(replies(&mut client, 2).await, ["0", "1"]);
         rig.open_gate(1);
         assert_eq!(replies(&mut client, 2).await, ["3", "4"]);
+    });
+}
+
+#[test]
+fn unordered_requests_hold_back_nothing() {
+    on_both(|rig| async move {
+        let server = rig.serve(Limits { requests_memory_bytes: 1_024, ..Limits::default() }).await;
+        let mut client = rig.connect(&server).await;
+        let bodies: Vec<String> = (100..600).map(|i| i.to_string()).collect();
+        for body in &bodies {
+            client.send(request(UNORDERED, body.as_str())).await;
+        }
+        client.send(request(ECHO, "first")).await;
+        assert_eq!(replies(&mut client, 1).await, ["first"]);
+        rig.open_gate(500);
+        let mut later = replies(&mut client, 500).await;
+        later.sort();
+        assert_eq!(later, bodies);
     });
 }
 

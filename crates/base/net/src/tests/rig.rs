@@ -47,6 +47,9 @@ pub(crate) const SHORT: i16 = 12;
 /// Like PARK, and the next request waits as well.
 pub(crate) const EXCLUSIVE: i16 = 11;
 
+/// Like PARK, and later replies do not wait.
+pub(crate) const UNORDERED: i16 = 15;
+
 /// The environment, data threads and handler of one run.
 #[derive(Clone)]
 pub(crate) struct Rig {
@@ -85,6 +88,10 @@ impl Handler for TestHandler {
                 gate.acquire().await.unwrap().forget();
                 Reply::frame(framed(&[Piece::Bytes(body)]))
             }),
+            UNORDERED => Call::Unordered(Box::pin(async move {
+                gate.acquire().await.unwrap().forget();
+                Reply::frame(framed(&[Piece::Bytes(body)]))
+            })),
             PARK_LARGE => {
                 let extra = connection.charge_more(5_000);
                 Call::pending(async move {

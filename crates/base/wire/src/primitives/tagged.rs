@@ -32,6 +32,10 @@ impl TaggedFields {
         self.0.as_ref().map_or(&[], |unknown| &unknown.fields)
     }
 
+    pub fn has(&self, tag: u32) -> bool {
+        self.as_slice().iter().any(|(present, _)| *present == tag)
+    }
+
     /// Adds a field at the end. Its tag must be higher than the previous ones.
     pub fn push(&mut self, tag: u32, value: Bytes) {
         let unknown = self.0.get_or_insert_with(|| Box::new(Unknown { fields: Vec::new() }));

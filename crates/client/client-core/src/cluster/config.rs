@@ -70,6 +70,12 @@ impl ClientConfig {
     pub fn acting_as(&self, owner: &Owner) -> Self {
         Self { security: self.security.clone().acting_as(Some(owner.clone())), ..self.clone() }
     }
+
+    /// The same for a user with an identity, to whom the ACLs for `address` apply.
+    #[must_use]
+    pub fn acting_from(&self, user: &Owner, address: std::net::IpAddr) -> Self {
+        Self { security: self.security.clone().acting_from(user.clone(), address), ..self.clone() }
+    }
 }
 
 fn parse_address(text: &str) -> Result<(String, u16), Error> {

@@ -2,6 +2,7 @@
 
 mod config;
 mod lookups;
+mod multiplexer;
 mod servers;
 mod watchdog;
 
@@ -19,6 +20,8 @@ use wire::{ApiKey, ApiRequest, Bytes, ErrorCode, Str};
 use config::NODE_SUFFIX;
 pub use config::{ClientConfig, node_of_member};
 use lookups::CoordinatorKey;
+pub(crate) use multiplexer::Carrier;
+use multiplexer::Multiplexer;
 use servers::{Address, Ask, Pool, Servers, Via};
 use watchdog::Watchdog;
 pub(crate) use watchdog::{Role, Watch};
@@ -51,6 +54,7 @@ struct Inner {
     servers: Arc<Servers>,
     watchdog: Arc<Watchdog>,
     connections: Pool,
+    multiplexer: Multiplexer,
     sender: OnceLock<Sender>,
 }
 
@@ -88,6 +92,7 @@ impl Cluster {
             watchdog: Arc::new(Watchdog::new(Arc::clone(&servers))),
             servers,
             connections: Pool::default(),
+            multiplexer: Multiplexer::default(),
             sender: OnceLock::new(),
         }))
     }
@@ -103,6 +108,7 @@ impl Cluster {
             servers: Arc::clone(&self.0.servers),
             watchdog: Arc::clone(&self.0.watchdog),
             connections: self.0.connections.separate(),
+            multiplexer: Multiplexer::default(),
             sender: OnceLock::new(),
         }))
     }

@@ -1,6 +1,7 @@
 //! One connection to a server. Requests are sent in order, and the responses arrive in the same
-//! order.
+//! order unless the connection is [`Multiplexed`].
 
+mod multiplexed;
 mod transport;
 
 use std::collections::HashMap;
@@ -21,6 +22,7 @@ use wire::{
     ApiKey, ApiRequest, Encode, ErrorCode, Message, Reader, Request, Response, Str, request_frame,
 };
 
+pub(crate) use multiplexed::Multiplexed;
 pub(crate) use transport::Outgoing;
 use transport::Transport;
 
@@ -374,6 +376,12 @@ impl<R: ApiRequest> Answer<R> {
         Self { times: Times::new(self.times.began, self.times.timeout + hold, hold), ..self }
     }
 
+    /// Waits without a timer. Only for a [`Multiplexed`] connection, which ends if its broker fails.
+    pub(crate) async fn wait_unlimited(self) -> Result<R::Response, Error> {
+        let body = self.body.await.map_err(|_| self.connection.shared.closed(false))?;
+        decode(R::API, self.version, body)
+    }
+
     /// Waits for the response. The future can be dropped while it waits. After the response has
     /// come, this must not be called again.
     ///
@@ -388,11 +396,7 @@ impl<R: ApiRequest> Answer<R> {
 
 impl Shared {
     async fn ask_versions(&self) -> Result<ApiVersionsResponse, Error> {
-        let request = ApiVersionsRequest {
-            client_software_name: Str::from("ottla"),
-            client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
-            ..ApiVersionsRequest::default()
-        };
+        let request = versions_request();
         let mut version = API_VERSIONS_FIRST;
         loop {
             let encoded = self.encode(ApiKey::ApiVersions, &request, version)?;
@@ -507,6 +511,14 @@ impl Shared {
         }
         let source = io::Error::new(io::ErrorKind::ConnectionReset, "closed by the server");
         Error::Connection { address, source: Arc::new(source) }
+    }
+}
+
+fn versions_request() -> ApiVersionsRequest {
+    ApiVersionsRequest {
+        client_software_name: Str::from("ottla"),
+        client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
+        ..ApiVersionsRequest::default()
     }
 }
 

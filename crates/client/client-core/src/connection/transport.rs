@@ -1,6 +1,6 @@
 //! The task of a connection: it writes requests and distributes responses.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::sync::{Arc, OnceLock};
 
@@ -18,6 +18,9 @@ const RESPONSE_BYTES_MAX: usize = 256 << 20;
 /// The bounds of the buffer for a response whose length is not known yet.
 const FIRST_READ_MIN: usize = 4 << 10;
 const FIRST_READ_MAX: usize = 512 << 10;
+
+/// A multiplexed connection joins the requests that are ready into writes of about this size.
+const JOINED_BYTES: usize = 16 << 10;
 
 /// An encoded request.
 #[derive(Debug)]
@@ -40,9 +43,36 @@ pub(super) struct Transport {
 #[derive(Debug)]
 struct InFlight {
     requests: VecDeque<(ApiKey, i32, oneshot::Sender<Bytes>)>,
+    /// Takes the place of `requests` once the connection is multiplexed. By correlation ID.
+    unordered: Option<BTreeMap<i32, oneshot::Sender<Bytes>>>,
     last_response: Instant,
     /// When a request was last sent with none in flight.
     busy_since: Instant,
+}
+
+impl InFlight {
+    /// Returns the correlation ID to send: another one if a request that still waits has `id`.
+    fn add(&mut self, api: ApiKey, mut id: i32, answer: oneshot::Sender<Bytes>) -> i32 {
+        match &mut self.unordered {
+            None => self.requests.push_back((api, id, answer)),
+            Some(unordered) => {
+                while unordered.contains_key(&id) {
+                    id = id.wrapping_add(1);
+                }
+                unordered.insert(id, answer);
+            }
+        }
+        id
+    }
+
+    /// Removes the request that a response belongs to.
+    fn take(&mut self, response: &[u8]) -> Option<oneshot::Sender<Bytes>> {
+        let id = i32::from_be_bytes(*response.first_chunk()?);
+        match &mut self.unordered {
+            None => self.requests.pop_front().filter(|it| it.1 == id).map(|it| it.2),
+            Some(unordered) => unordered.remove(&id),
+        }
+    }
 }
 
 /// Ends the wait of all requests in flight, also when the task is aborted.
@@ -50,19 +80,31 @@ struct Running(Arc<Transport>);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        let requests = std::mem::take(&mut self.0.in_flight().requests);
+        let mut in_flight = self.0.in_flight();
+        let requests = (std::mem::take(&mut in_flight.requests), in_flight.unordered.take());
+        drop(in_flight);
         drop(requests);
     }
 }
 
 impl Transport {
     pub(super) fn new(now: Instant) -> Self {
-        let in_flight = InFlight { requests: VecDeque::new(), last_response: now, busy_since: now };
+        let in_flight = InFlight {
+            requests: VecDeque::new(),
+            unordered: None,
+            last_response: now,
+            busy_since: now,
+        };
         Self { in_flight: Mutex::new(in_flight), foreign: OnceLock::new() }
     }
 
     fn in_flight(&self) -> MutexGuard<'_, InFlight> {
         self.in_flight.lock()
+    }
+
+    /// Accepts responses in any order from now on. No request may be in flight at the first call.
+    pub(super) fn multiplex(&self) {
+        self.in_flight().unordered.get_or_insert_default();
     }
 
     pub(super) fn last_response(&self) -> Instant {
@@ -89,25 +131,45 @@ impl Transport {
         let _running = Running(Arc::clone(&self));
         // Dropped first, so that a caller whose request has failed finds the connection closed.
         let mut outgoing = outgoing;
-        let write = async {
-            while let Some(request) = outgoing.recv().await {
-                if let Some(answer) = request.answer {
-                    let mut in_flight = self.in_flight();
-                    if in_flight.requests.is_empty() {
-                        in_flight.busy_since = clock.now();
-                    }
-                    in_flight.requests.push_back((request.api, request.correlation_id, answer));
-                }
-                if write_frame(&mut writer, request.frame).await.is_err() {
-                    return;
-                }
-            }
-        };
         tokio::select! {
             biased;
-            () = write => {}
+            _ = self.write(&clock, &mut writer, &mut outgoing) => {}
             () = self.read(&clock, &mut reader) => {}
         }
+    }
+
+    async fn write(
+        &self,
+        clock: &Clock,
+        writer: &mut SocketWriter,
+        outgoing: &mut mpsc::Receiver<Outgoing>,
+    ) -> io::Result<()> {
+        while let Some(request) = outgoing.recv().await {
+            let mut bytes = self.register(clock, request)?;
+            if !outgoing.is_empty() && self.in_flight().unordered.is_some() {
+                let mut joined = BytesMut::from(bytes);
+                while joined.len() < JOINED_BYTES
+                    && let Ok(request) = outgoing.try_recv()
+                {
+                    joined.extend_from_slice(&self.register(clock, request)?);
+                }
+                bytes = joined.freeze();
+            }
+            write_all(writer, bytes).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts a request as in flight, and returns its bytes.
+    fn register(&self, clock: &Clock, request: Outgoing) -> io::Result<Bytes> {
+        let frame = request.frame.flatten()?;
+        let Some(answer) = request.answer else { return Ok(frame) };
+        let mut in_flight = self.in_flight();
+        if in_flight.requests.is_empty() {
+            in_flight.busy_since = clock.now();
+        }
+        let id = in_flight.add(request.api, request.correlation_id, answer);
+        Ok(if id == request.correlation_id { frame } else { with_correlation_id(&frame, id) })
     }
 
     async fn read(&self, clock: &Clock, reader: &mut SocketReader) {
@@ -127,23 +189,26 @@ impl Transport {
             let next = {
                 let mut in_flight = self.in_flight();
                 in_flight.last_response = clock.now();
-                in_flight.requests.pop_front()
+                in_flight.take(&frame)
             };
-            let Some((_, expected, answer)) = next else { return };
-            if frame.get(..4) != Some(&expected.to_be_bytes()) {
+            let Some(answer) = next else {
                 tracing::warn!(
                     "a response has an unexpected correlation ID; closing the connection"
                 );
                 return;
-            }
+            };
             // The caller may have stopped waiting.
             let _ = answer.send(frame);
         }
     }
 }
 
-async fn write_frame(writer: &mut SocketWriter, frame: Frame) -> io::Result<()> {
-    let mut rest = frame.flatten()?;
+/// The correlation ID of a request follows its length, API key and version.
+fn with_correlation_id(frame: &[u8], id: i32) -> Bytes {
+    [&frame[..8], &id.to_be_bytes(), &frame[12..]].concat().into()
+}
+
+async fn write_all(writer: &mut SocketWriter, mut rest: Bytes) -> io::Result<()> {
     while !rest.is_empty() {
         let slices = [io::IoSlice::new(&rest)];
         let sent =
@@ -185,5 +250,29 @@ async fn read_frame(
         if std::future::poll_fn(|cx| reader.poll_read_rest(cx, buffer, missing)).await? == 0 {
             return Ok(None);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::messages::ApiVersionsRequest;
+
+    use super::*;
+
+    #[test]
+    fn a_correlation_id_that_is_in_flight_is_replaced() {
+        let sim = env::Sim::new(1);
+        let node = sim.node("client");
+        let transport = sim.block_on(async { Transport::new(node.start().now()) });
+        transport.multiplex();
+        let api = ApiKey::ApiVersions;
+        let add = || transport.in_flight().add(api, 7, oneshot::channel().0);
+        assert_eq!([add(), add()], [7, 8]);
+        let take = |id: i32| transport.in_flight().take(&id.to_be_bytes()).is_some();
+        assert_eq!([take(8), take(8), take(7)], [true, false, true]);
+        let request = ApiVersionsRequest::default();
+        let frame =
+            |id| wire::request_frame(api, 0, id, None, &request).unwrap().flatten().unwrap();
+        assert_eq!(with_correlation_id(&frame(7), 8), frame(8));
     }
 }

@@ -9,7 +9,7 @@ use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use crate::request::Request;
 use crate::share::record_states;
-use crate::{Entries, storage, traffic};
+use crate::{Entries, load, storage, traffic};
 
 struct Report {
     /// A key that ends with `:` takes an argument.
@@ -60,6 +60,18 @@ const REPORTS: &[Report] = &[
         },
     },
     Report {
+        key: report::LOAD,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: false,
+        entries: |request, _, _| Some(load::report(&request.broker, &|it| visible(request, it))),
+    },
+    Report {
+        key: report::BALANCER,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: false,
+        entries: |_, _, _| Some(Entries::new()),
+    },
+    Report {
         key: report::PUSH,
         resource: ResourceType::Group,
         // Subscriptions are the operator's, and their errors have stored names.
@@ -90,6 +102,10 @@ pub(crate) fn report(request: &Request, resource: &DescribeConfigsResource) -> O
     }
     let mut entries = (row.entries)(request, &resource.resource_name, argument)?;
     entries.extend(request.broker.services.report(key, &resource.resource_name));
+    if key == report::BALANCER {
+        let is_visible = |(_, topic): (&str, &str)| visible(request, topic).is_some();
+        entries.retain(|(name, _)| name.split_once('@').is_none_or(is_visible));
+    }
     Some(entries)
 }
 

@@ -1,8 +1,9 @@
 //! ApiVersions: the APIs and features that this broker supports (kafka-apis 17–25).
 
 use requests::advertised;
+use wire::extension::tag::MULTIPLEX;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use wire::{ApiKey, ErrorCode, ErrorResponse};
+use wire::{ApiKey, Bytes, ErrorCode, ErrorResponse};
 
 use crate::dispatch::SERVED;
 use crate::request::Request;
@@ -18,7 +19,7 @@ pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> Api
     let served = served.map(|api| advertised(*api, unstable)).collect();
     let kraft_version = (request.broker.kraft_version.0)();
     let image = &request.image;
-    let response = requests::api_versions(&request, &message, served, image, kraft_version);
+    let mut response = requests::api_versions(&request, &message, served, image, kraft_version);
     // Before SASL authentication the tenant is unknown, and so is its cluster ID. As with Apache
     // Kafka, the check applies to the request that Java clients send afterwards.
     if response.error_code == 0
@@ -35,6 +36,9 @@ pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> Api
     if response.error_code == 0 && !message.client_software_name.is_empty() {
         let (name, version) = (&message.client_software_name, &message.client_software_version);
         request.session().set_software(name, version);
+    }
+    if message.unknown_tagged_fields.has(MULTIPLEX) && request.multiplex() {
+        response.unknown_tagged_fields.push(MULTIPLEX, Bytes::new());
     }
     response
 }

@@ -48,6 +48,8 @@ pub(super) fn add(
         write(response, &asked)?;
     } else if let Some(asked) = read::<ActAs>(message)? {
         client.act_as(request, &asked).map_err(denied)?;
+        // A job retries after this error, and logs its reason.
+        client.check_acting().map_err(|why| (ErrorCode::NetworkException, why))?;
         write(response, &asked)?;
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! ReadShareGroupState: a new leader reads the state of share partitions.
 
+use share::Checkpoint;
 use share::coordinator::{Read, ReadState};
 use wire::messages::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse,
@@ -17,6 +18,7 @@ super::share_group_state::share_group_state_handler! {
         state_epoch: state.state_epoch,
         start_offset: state.start_offset,
         state_batches: state.batches.into_iter().map(batch).collect(),
+        unknown_tagged_fields: Checkpoint::to_tags(state.checkpoint.as_ref()),
         ..result
     },
 }

@@ -3,8 +3,10 @@
 
 use std::collections::HashMap;
 
+use requests::{Operation, RequestContext, Resource};
 use share::partition::Acknowledgement;
 use share::session::{FINAL_EPOCH, SessionError, SessionKey, TopicIdPartition};
+use wire::extension::tag::{DISCONNECT_SESSION, KEEP_FETCH};
 use wire::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse,
     share_acknowledge_response::{LeaderIdAndEpoch, PartitionData, ShareAcknowledgeTopicResponse},
@@ -18,6 +20,20 @@ use crate::share::{self as shares, AckResult, PartitionAcks, PendingAcks};
 /// The maximum length of a member ID, in characters: that of a UUID.
 const MEMBER_ID_MAX: usize = 36;
 
+/// About the memory of a small request that waits for a state write.
+const WAITING_BYTES: usize = 4 << 10;
+
+/// A client that has lost its permission can still end its own session.
+pub(crate) fn authorize(
+    message: &ShareAcknowledgeRequest,
+    by: &RequestContext,
+) -> Result<(), ShareAcknowledgeResponse> {
+    if message.unknown_tagged_fields.has(DISCONNECT_SESSION) {
+        return Ok(());
+    }
+    by.needs(Operation::Read, Resource::Group(message.group_id.as_deref().unwrap_or_default()))
+}
+
 /// Acknowledges records, and closes the session on the final epoch.
 pub(crate) async fn handle(
     request: Request,
@@ -28,11 +44,17 @@ pub(crate) async fn handle(
         Ok(key) => key,
         Err(error) => return failed(error),
     };
+    if message.unknown_tagged_fields.has(DISCONNECT_SESSION) {
+        request.broker.disconnect_share_session(&key, request.connection.id());
+        return ShareAcknowledgeResponse::default();
+    }
     let epoch = *epoch;
     if let Err(error) = request.broker.shares.sessions().acknowledge(&key, epoch) {
         return failed(session_error(error));
     }
-    request.broker.shares.interrupt(&key);
+    if epoch == FINAL_EPOCH || !message.unknown_tagged_fields.has(KEEP_FETCH) {
+        request.broker.shares.waiting.interrupt(&key);
+    }
     let renews = message.is_renew_ack;
     let mut acknowledged = Vec::new();
     for topic in message.topics {
@@ -55,11 +77,18 @@ pub(crate) async fn handle(
         }));
     }
     let acks = PendingAcks::begin(&request, &key.group_id, &key.member_id, acknowledged, renews);
-    let results = acks.finish().await;
+    let results = finish(&request, acks).await;
     if epoch == FINAL_EPOCH {
         request.broker.close_share_session(&key);
     }
     respond(&request, &key.group_id, results)
+}
+
+/// Waits for the state writes. An unordered request has returned its memory permit, and a stalled
+/// share coordinator would let any number of them wait, so it is charged again.
+pub(super) async fn finish(request: &Request, acks: PendingAcks) -> Vec<AckResult> {
+    let _memory = request.is_multiplexed().then(|| request.connection.charge_more(WAITING_BYTES));
+    acks.finish().await
 }
 
 fn respond(request: &Request, group_id: &Str, results: Vec<AckResult>) -> ShareAcknowledgeResponse {

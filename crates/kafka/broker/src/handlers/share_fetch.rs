@@ -7,9 +7,9 @@ use std::time::Duration;
 use requests::Reply;
 use share::partition::Acknowledgement;
 use share::session::{
-    Answer, FINAL_EPOCH, INITIAL_EPOCH, SessionError, SessionKey, TopicIdPartition,
+    Answer, FINAL_EPOCH, INITIAL_EPOCH, MULTIPLEXED_MAX, SessionError, SessionKey, TopicIdPartition,
 };
-use wire::extension::Extension;
+use wire::extension::{Extension, WAIT_UNLIMITED_MS, tag};
 use wire::extensions::QueueProbe;
 use wire::messages::{
     ShareFetchRequest, ShareFetchResponse,
@@ -19,7 +19,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records, Uuid};
 
-use super::share_acknowledge::{session_error, session_key};
+use super::share_acknowledge::{finish, session_error, session_key};
 use crate::leader_hint::LeaderHints;
 use crate::request::Request;
 use crate::share::{AckResult, FetchAsk, Found, PartitionAcks, PendingAcks};
@@ -45,7 +45,7 @@ pub(crate) async fn handle(
     Reply::Throttled(response, wait)
 }
 
-async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchResponse {
+async fn answer(mut request: Request, message: ShareFetchRequest) -> ShareFetchResponse {
     let (group_id, member_id) = (message.group_id.as_ref(), message.member_id.as_ref());
     let key = match session_key(&request, group_id, member_id) {
         Ok(key) => key,
@@ -62,6 +62,9 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
     let wait = Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or(0));
     let partitions = match session(&request, &key, &message) {
         Ok(partitions) => partitions,
+        Err(ErrorCode::ShareSessionLimitReached) if request.is_multiplexed() => {
+            return limit_reached(&request);
+        }
         Err(error) => {
             if error == ErrorCode::ShareSessionLimitReached {
                 // Without a delay, the member would retry immediately.
@@ -70,8 +73,10 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
             return failed(error);
         }
     };
-    request.broker.shares.interrupt(&key);
-    let is_probed = QueueProbe::from_tags(&message.unknown_tagged_fields).is_some();
+    if !message.unknown_tagged_fields.has(tag::CHAINED_FETCH) {
+        request.broker.shares.waiting.interrupt(&key);
+    }
+    let is_probed = message.unknown_tagged_fields.has(QueueProbe::TAG);
     let mut ask = ask(&request, &key, &message, wait);
     ask.partitions = if renews { Vec::new() } else { rotated(partitions, epoch) };
     let acknowledged = acknowledged(message);
@@ -80,10 +85,11 @@ async fn answer(request: Request, message: ShareFetchRequest) -> ShareFetchRespo
     } else {
         PendingAcks::begin(&request, &key.group_id, &key.member_id, acknowledged, renews)
     };
-    let found = if ask.partitions.is_empty() { Vec::new() } else { ask.fetch(&request).await };
-    let results = acks.finish().await;
+    let found = if ask.partitions.is_empty() { Vec::new() } else { ask.fetch(&mut request).await };
+    let results = finish(&request, acks).await;
     let mut response = respond(&request, &key, epoch, found, results);
-    if is_probed && request.broker.share_settings(&key.group_id).is_queue {
+    response.acquisition_lock_timeout_ms = ask.settings.lock_timeout_ms();
+    if is_probed && ask.settings.is_queue {
         response.unknown_tagged_fields = QueueProbe::default().to_tags().unwrap_or_default();
     }
     if epoch == FINAL_EPOCH {
@@ -171,7 +177,9 @@ fn ask(
         batch_size: message.batch_size,
         min_bytes: i64::from(message.min_bytes.min(max_bytes)),
         max_bytes: max_bytes.unsigned_abs().into(),
-        max_wait,
+        max_wait: (message.max_wait_ms != WAIT_UNLIMITED_MS || !request.is_multiplexed())
+            .then_some(max_wait),
+        settings: request.broker.share_settings(&key.group_id),
     }
 }
 
@@ -244,7 +252,6 @@ fn respond(
         });
     }
     ShareFetchResponse {
-        acquisition_lock_timeout_ms: request.broker.share_settings(&key.group_id).lock_timeout_ms(),
         node_endpoints: builder.hints.share_fetch_endpoints(request),
         responses: builder.topics,
         ..ShareFetchResponse::default()
@@ -315,6 +322,18 @@ impl Builder<'_> {
                 }
             }
         }
+    }
+}
+
+fn limit_reached(request: &Request) -> ShareFetchResponse {
+    let (id, max) = (request.broker.node_id, request.broker.config().share.max_share_sessions);
+    let text = format!(
+        "broker {id} has reached group.share.max.share.sessions ({max}), or {MULTIPLEXED_MAX} \
+         multiplexed share sessions"
+    );
+    ShareFetchResponse {
+        error_message: Some(text.into()),
+        ..failed(ErrorCode::ShareSessionLimitReached)
     }
 }
 

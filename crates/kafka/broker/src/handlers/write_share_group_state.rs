@@ -1,5 +1,6 @@
 //! WriteShareGroupState: stores changes of share partitions (kafka-semantics 168).
 
+use share::Checkpoint;
 use share::coordinator::Write;
 use wire::messages::{
     WriteShareGroupStateRequest, WriteShareGroupStateResponse,
@@ -17,6 +18,7 @@ super::share_group_state::share_group_state_handler! {
         start_offset: asked.start_offset,
         delivery_complete_count: asked.delivery_complete_count,
         batches: asked.state_batches.into_iter().map(batch).collect(),
+        checkpoint: Checkpoint::from_tags(&asked.unknown_tagged_fields),
         exists,
     },
     result: |result, ()| result,

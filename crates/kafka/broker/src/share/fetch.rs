@@ -1,13 +1,13 @@
 //! Fetching for a share group: waits until there are records to acquire (kafka-semantics 166).
 
 use std::cmp::Reverse;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use metadata::Image;
 use replication::{Parked, Partition, ReadAsk, ReadError, ReadOutcome, Visibility};
 use share::partition::{AbortedTransaction, Acquire, AcquireMode, AcquiredRange, Fetched};
 use share::session::{SessionKey, TopicIdPartition};
-use tokio::sync::Notify;
 use wire::{ErrorCode, FileRange, Records, Str};
 
 use super::partition::{Access, Kind, SharedPartition};
@@ -22,6 +22,9 @@ use crate::request::Request;
 /// response means that there are no records.
 const PENDING_WAIT: Duration = Duration::from_secs(3);
 
+/// The wait of a fetch without a timeout that may have missed a change of metadata.
+const OUTDATED_WAIT: Duration = Duration::from_millis(100);
+
 /// The request of a member.
 pub(crate) struct FetchAsk {
     pub(crate) group_id: Str,
@@ -35,7 +38,9 @@ pub(crate) struct FetchAsk {
     pub(crate) batch_size: i32,
     pub(crate) min_bytes: i64,
     pub(crate) max_bytes: u64,
-    pub(crate) max_wait: Duration,
+    /// Without one, a change of metadata or the failure of any partition ends the wait.
+    pub(crate) max_wait: Option<Duration>,
+    pub(crate) settings: GroupSettings,
 }
 
 /// The result for a partition.
@@ -57,7 +62,7 @@ impl Found {
 pub(super) struct Fetch<'a> {
     request: &'a Request,
     ask: &'a FetchAsk,
-    settings: GroupSettings,
+    settings: &'a GroupSettings,
     targets: Vec<Target>,
 }
 
@@ -68,50 +73,73 @@ struct Target {
 
 impl FetchAsk {
     /// Acquires records, and waits if there are none.
-    pub(crate) async fn fetch(&self, request: &Request) -> Vec<(TopicIdPartition, Found)> {
-        let fetch = Fetch::new(request, self);
-        let found = fetch.run().await;
-        fetch.targets.iter().map(|target| target.partition).zip(found).collect()
+    pub(crate) async fn fetch(&self, request: &mut Request) -> Vec<(TopicIdPartition, Found)> {
+        static NO_IMAGE: LazyLock<Arc<Image>> = LazyLock::new(Arc::default);
+        let targets = self.targets(request);
+        // Thousands of idle fetches would each keep an old image in memory.
+        let image = self
+            .max_wait
+            .is_none()
+            .then(|| std::mem::replace(&mut request.image, Arc::clone(&NO_IMAGE)));
+        let fetch = Fetch { request, ask: self, settings: &self.settings, targets };
+        let found = fetch.run(image).await;
+        let found = fetch.targets.into_iter().map(|target| target.partition).zip(found).collect();
+        if self.max_wait.is_none() {
+            request.image = request.broker.image();
+        }
+        found
     }
-}
 
-impl<'a> Fetch<'a> {
-    fn new(request: &'a Request, ask: &'a FetchAsk) -> Self {
-        let broker = &request.broker;
-        let settings = broker.share_settings(&ask.group_id);
+    fn targets(&self, request: &Request) -> Vec<Target> {
+        let (broker, settings) = (&request.broker, &self.settings);
         let kind = if settings.is_queue { Kind::Queue } else { Kind::Plain };
         let target = |partition: &TopicIdPartition| Target {
             partition: *partition,
             shared: if may_read(request, partition.topic_id) {
-                broker.share_partition(&request.image, &ask.group_id, *partition, kind)
+                broker.share_partition(&request.image, &self.group_id, *partition, kind)
             } else {
                 Err(ErrorCode::TopicAuthorizationFailed)
             },
         };
-        let mut targets: Vec<Target> = ask.partitions.iter().map(target).collect();
+        let mut targets: Vec<Target> = self.partitions.iter().map(target).collect();
         if settings.has_partition_priority {
             targets.sort_by_key(|target| Reverse(target.partition.partition));
         }
-        let fetch = Self { request, ask, settings, targets };
-        fetch.shared().filter(|shared| shared.is_queue).for_each(|shared| shared.attend());
-        fetch
+        targets
     }
+}
 
-    async fn run(&self) -> Vec<Found> {
-        let (found, is_pending) = self.attempt(true);
-        let is_nothing_wanted = self.ask.max_records <= 0 || self.ask.max_bytes == 0;
-        let is_immediate = self.ask.max_wait.is_zero();
-        if is_nothing_wanted || is_enough(&found) || (is_immediate && !is_pending) {
-            return found;
+impl Fetch<'_> {
+    /// `image` is the metadata that a fetch without a timeout began with.
+    async fn run(&self, image: Option<Arc<Image>>) -> Vec<Found> {
+        let (broker, ask) = (&self.request.broker, self.ask);
+        self.shared().filter(|shared| shared.is_queue).for_each(|shared| shared.attend());
+        if ask.max_records <= 0 || ask.max_bytes == 0 {
+            return self.attempt(true).0;
         }
-        let env = &self.request.broker.env;
-        let deadline = env.now() + if is_immediate { PENDING_WAIT } else { self.ask.max_wait };
-        let interruption = Interruption::new(self);
+        let key = SessionKey { group_id: ask.group_id.clone(), member_id: ask.member.clone() };
+        let waiting = broker.shares.waiting.add(key, ask.max_wait.is_none());
+        // Later changes interrupt the fetch.
+        let is_outdated = image.is_some_and(|image| !Arc::ptr_eq(&image, &broker.image()));
+        let is_immediate = ask.max_wait == Some(Duration::ZERO);
+        let wait = if is_immediate {
+            Some(PENDING_WAIT)
+        } else {
+            ask.max_wait.or_else(|| is_outdated.then_some(OUTDATED_WAIT))
+        };
+        let deadline = wait.map(|wait| broker.env.now() + wait);
+        let timeout = || async {
+            broker.env.sleep_until(deadline?).await;
+            Some(())
+        };
+        let Some(_turn) = waiting.turn().await else {
+            return self.targets.iter().map(|_| Found::Nothing).collect();
+        };
         loop {
+            // Before the attempt, so that no wakeup is lost.
             let parked = Registered::new(self);
-            // Tries again, because records may have arrived before the registration.
             let (found, is_pending) = self.attempt(true);
-            if is_enough(&found) || (is_immediate && !is_pending) {
+            if self.is_enough(&found) || (is_immediate && !is_pending) {
                 return found;
             }
             if is_pending {
@@ -120,11 +148,18 @@ impl<'a> Fetch<'a> {
             }
             tokio::select! {
                 biased;
-                () = interruption.notify.notified() => return found,
-                () = env.sleep_until(deadline) => return self.attempt(false).0,
+                () = waiting.interrupted() => return found,
+                Some(()) = timeout() => return self.attempt(false).0,
                 () = parked.parked.woken() => {}
             }
         }
+    }
+
+    fn is_enough(&self, found: &[Found]) -> bool {
+        let failed = found.iter().filter(|found| matches!(found, Found::Failed(_))).count();
+        found.iter().any(Found::has_records)
+            || failed == found.len()
+            || (failed > 0 && self.ask.max_wait.is_none())
     }
 
     /// Tries to acquire records. The flag is set if a queue may have more that are not ready yet.
@@ -370,39 +405,6 @@ pub(super) fn is_out_of_range(error: &ReadError) -> bool {
 /// Maps a read error. A share partition starting past the log end is not an error: the log grows.
 fn failed(error: &ReadError) -> Found {
     if is_out_of_range(error) { Found::Nothing } else { Found::Failed(error_map::read(error)) }
-}
-
-fn is_enough(found: &[Found]) -> bool {
-    let is_failed = |found: &Found| matches!(found, Found::Failed(_));
-    found.iter().any(Found::has_records) || found.iter().all(is_failed)
-}
-
-/// A guard that lets the session's next request interrupt a waiting fetch.
-struct Interruption<'a> {
-    fetch: &'a Fetch<'a>,
-    key: SessionKey,
-    notify: Arc<Notify>,
-}
-
-impl<'a> Interruption<'a> {
-    fn new(fetch: &'a Fetch<'a>) -> Self {
-        let key = SessionKey {
-            group_id: fetch.ask.group_id.clone(),
-            member_id: fetch.ask.member.clone(),
-        };
-        let notify = Arc::new(Notify::new());
-        fetch.request.broker.shares.waiting().insert(key.clone(), Arc::clone(&notify));
-        Self { fetch, key, notify }
-    }
-}
-
-impl Drop for Interruption<'_> {
-    fn drop(&mut self) {
-        let mut waiting = self.fetch.request.broker.shares.waiting();
-        if waiting.get(&self.key).is_some_and(|notify| Arc::ptr_eq(notify, &self.notify)) {
-            waiting.remove(&self.key);
-        }
-    }
 }
 
 /// A wait that is registered with every partition until it is dropped.

@@ -16,6 +16,7 @@ mod settings;
 mod state;
 mod state_request;
 mod table;
+mod waiting;
 mod walk;
 
 pub(crate) use acknowledge::{AckResult, PartitionAcks, PendingAcks};

@@ -342,6 +342,7 @@ impl SharedPartition {
             start_offset,
             delivery_complete_count: complete,
             batches: combine(batches, start_offset),
+            checkpoint: None,
             exists: broker.exists(&self.key),
         };
         let written = self.ask(broker, || call.clone()).await;
@@ -453,6 +454,7 @@ impl SharedPartition {
             start_offset,
             delivery_complete_count: 0,
             batches: Vec::new(),
+            checkpoint: None,
             exists,
         };
         match self.ask(broker, write).await {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use peers::Purpose;
-use share::ShareKey;
 use share::coordinator::{Delete, Initialize, Read, ReadState, ReadSummary, Summary, Write};
+use share::{Checkpoint, ShareKey};
 use wire::messages::{
     DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
     ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
@@ -119,6 +119,7 @@ state_question! {
         state_epoch: result.state_epoch,
         start_offset: result.start_offset,
         batches: result.state_batches.into_iter().map(batch).collect(),
+        checkpoint: Checkpoint::from_tags(&result.unknown_tagged_fields),
     } => ReadState,
 }
 
@@ -132,7 +133,7 @@ state_question! {
         start_offset: question.start_offset,
         delivery_complete_count: question.delivery_complete_count,
         state_batches: question.batches.iter().copied().map(to_wire).collect(),
-        ..Default::default()
+        unknown_tagged_fields: Checkpoint::to_tags(question.checkpoint.as_ref()),
     },
     answer: |_| () => (),
 }

@@ -1,6 +1,6 @@
 //! The share partitions and share sessions of a broker.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -9,13 +9,13 @@ use env::{Env, Instant};
 use metadata::{ConfigResource, Image, ResourceType, Update};
 use parking_lot::{Mutex, MutexGuard};
 use share::ShareKey;
-use share::session::{SessionKey, Sessions, TopicIdPartition};
-use tokio::sync::Notify;
+use share::session::{Disconnected, SessionKey, Sessions, TopicIdPartition};
 use wire::{ErrorCode, Str, Uuid};
 
 use super::partition::{Kind, SharedPartition};
 use super::queue::{Counters, QueueSettings, Unattended};
 use super::settings::{GroupSettings, is_enabled};
+use super::waiting::WaitingFetches;
 use crate::error_map;
 use crate::state::Broker;
 
@@ -23,8 +23,7 @@ use crate::state::Broker;
 pub(crate) struct Shares {
     pub(super) sessions: Mutex<Sessions>,
     partitions: Mutex<BTreeMap<ShareKey, Arc<SharedPartition>>>,
-    /// The fetches that wait for records. The next request of a session ends the wait.
-    waiting: Mutex<HashMap<SessionKey, Arc<Notify>>>,
+    pub(crate) waiting: WaitingFetches,
     pub(super) unattended: Unattended,
     pub(super) counters: Counters,
     began: Instant,
@@ -36,7 +35,7 @@ impl Shares {
         Self {
             sessions: Mutex::new(Sessions::new(sessions_max)),
             partitions: Mutex::default(),
-            waiting: Mutex::default(),
+            waiting: WaitingFetches::default(),
             unattended: Unattended::default(),
             counters: Counters::default(),
             began: env.now(),
@@ -63,23 +62,7 @@ impl Shares {
 
     /// The share partitions of queues, of all groups or of one.
     pub(super) fn queues(&self, group_id: Option<&Str>) -> Vec<Arc<SharedPartition>> {
-        let first = group_id.cloned().unwrap_or_default();
-        let first = ShareKey { group_id: first, topic_id: Uuid::ZERO, partition: i32::MIN };
-        let partitions = self.lock();
-        let all = partitions.range(first..).map(|(_, shared)| shared);
-        let all = all.take_while(|shared| group_id.is_none_or(|id| shared.key.group_id == *id));
-        all.filter(|shared| shared.is_queue).cloned().collect()
-    }
-
-    pub(super) fn waiting(&self) -> MutexGuard<'_, HashMap<SessionKey, Arc<Notify>>> {
-        self.waiting.lock()
-    }
-
-    /// Interrupts a session's waiting fetch when the member sends another request, whose response
-    /// would otherwise queue behind it. Kafka's own clients keep only one request in flight.
-    pub(crate) fn interrupt(&self, key: &SessionKey) {
-        let waiting = self.waiting().remove(key);
-        waiting.inspect(|fetch| fetch.notify_one());
+        of_group(&self.lock(), group_id).filter(|shared| shared.is_queue).cloned().collect()
     }
 
     /// Takes a share partition out of the table, so that the next fetch loads it again.
@@ -110,13 +93,24 @@ impl Shares {
     fn fence(&self, group_id: Option<&Str>, is_gone: impl Fn(&SharedPartition) -> bool) {
         let gone: Vec<_> = {
             let mut partitions = self.lock();
-            let of_group = |key: &ShareKey| group_id.is_none_or(|group| key.group_id == *group);
-            let gone =
-                partitions.extract_if(.., |key, partition| of_group(key) && is_gone(partition));
-            gone.map(|(_, partition)| partition).collect()
+            let of_group = of_group(&partitions, group_id).filter(|partition| is_gone(partition));
+            let gone: Vec<_> = of_group.cloned().collect();
+            gone.iter().for_each(|partition| drop(partitions.remove(&partition.key)));
+            gone
         };
         gone.iter().for_each(|partition| partition.fence());
     }
+}
+
+/// The share partitions of all groups or of one.
+fn of_group<'a>(
+    partitions: &'a BTreeMap<ShareKey, Arc<SharedPartition>>,
+    group_id: Option<&Str>,
+) -> impl Iterator<Item = &'a Arc<SharedPartition>> {
+    let first = group_id.cloned().unwrap_or_default();
+    let first = ShareKey { group_id: first, topic_id: Uuid::ZERO, partition: i32::MIN };
+    let all = partitions.range(first..).map(|(_, shared)| shared);
+    all.take_while(move |shared| group_id.is_none_or(|id| shared.key.group_id == *id))
 }
 
 impl Broker {
@@ -168,6 +162,7 @@ impl Broker {
 
     /// Releases the records of a member whose session has ended.
     pub(crate) fn close_share_session(&self, key: &SessionKey) {
+        self.shares.waiting.interrupt(key);
         let closed = self.shares.sessions().close(key);
         self.release_shares(key, closed.unwrap_or_default());
     }
@@ -179,7 +174,6 @@ impl Broker {
             self.shares.sessions().keys().filter(failed).cloned().collect();
         keys.sort_unstable();
         for key in &keys {
-            self.shares.interrupt(key);
             self.close_share_session(key);
         }
         keys.len()
@@ -201,7 +195,18 @@ impl Broker {
     /// Releases the records of members whose connection was closed (kafka-semantics 164).
     pub(crate) fn share_connection_closed(&self, connection: u64) {
         let gone = self.shares.sessions().disconnected(connection);
+        self.release_disconnected(gone);
+    }
+
+    /// Ends one session of a connection as if that were closed.
+    pub(crate) fn disconnect_share_session(&self, key: &SessionKey, connection: u64) {
+        let gone = self.shares.sessions().disconnect(key, connection);
+        self.release_disconnected(gone);
+    }
+
+    fn release_disconnected(&self, gone: Disconnected) {
         for (key, partitions) in gone.closed {
+            self.shares.waiting.interrupt(&key);
             self.release_shares(&key, partitions);
         }
         // No member of the group is left. The stored state is enough to start again.
@@ -223,6 +228,7 @@ impl Broker {
             self.shares.sessions().clear();
             self.shares.fence(None, |_| true);
         }
+        self.interrupt_outdated_fetches(update);
         let configs = update.changes.configs.iter();
         for group in configs.filter(|resource| resource.resource_type == ResourceType::Group) {
             self.follow_group_settings(&update.after, &group.name);
@@ -246,6 +252,29 @@ impl Broker {
             is_changed(shared.key.topic_id) && !self.still_leads(&update.after, shared)
         });
         self.shares.unattended.wake();
+    }
+
+    /// Makes fetches without a timeout start again with new permissions, settings and partitions.
+    fn interrupt_outdated_fetches(&self, Update { before, after, changes, .. }: &Update) {
+        let waiting = &self.shares.waiting;
+        let is_of_brokers = |it: &ConfigResource| it.resource_type == ResourceType::Broker;
+        if !changes.acls.is_empty()
+            || changes.configs.iter().any(is_of_brokers)
+            || !Arc::ptr_eq(&before.tenants, &after.tenants)
+        {
+            return waiting.interrupt_unlimited(None);
+        }
+        for group in changes.configs.iter().filter(|it| it.resource_type == ResourceType::Group) {
+            waiting.interrupt_unlimited(Some(&group.name));
+        }
+        for id in changes.topics.keys() {
+            let count = |image: &Image| image.topics.by_id(*id).map(|it| it.partition_count());
+            if count(before).is_some() && count(before) != count(after) {
+                for shared in self.shares.queues(None).iter().filter(|it| it.key.topic_id == *id) {
+                    waiting.interrupt_unlimited(Some(&shared.key.group_id));
+                }
+            }
+        }
     }
 
     /// Starts to serve the `queue.topics` of all groups.

@@ -58,6 +58,8 @@ impl Handle {
         };
         let renewer = |name: &Str| Str::from(Principal::user(name.clone()).to_string());
         let asked = CreateDelegationToken {
+            owner_source: (owner == requester && context.source.is_external())
+                .then(|| context.source.name()),
             owner: Str::from(name),
             requester: Str::from(requester.to_string()),
             renewers: request.renewers.iter().map(|it| renewer(&it.principal_name)).collect(),

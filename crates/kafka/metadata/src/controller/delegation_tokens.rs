@@ -11,6 +11,8 @@ use crate::image::DelegationToken;
 #[derive(Clone, Debug)]
 pub struct CreateDelegationToken {
     pub owner: Str,
+    /// The name of the source that the owner has logged in from, if it is the requester.
+    pub owner_source: Option<&'static str>,
     pub requester: Str,
     pub renewers: Vec<Str>,
     /// What is not above 0 stands for the longest that the settings allow.
@@ -34,8 +36,12 @@ impl Controller {
         let lifetime = shorter(longest, asked.lifetime_ms_max);
         let max_timestamp = now_ms.saturating_add(lifetime);
         let renewed = now_ms.saturating_add(self.setting_ms("delegation.token.expiry.time.ms"));
+        let user = Str::copy_from(asked.owner.strip_prefix("User:").unwrap_or_default());
+        // The tokens of a local user end with its deletion.
+        let source = asked.owner_source.filter(|_| self.image.scram.user_id(&user).is_none());
         let token = DelegationToken {
             owner: asked.owner,
+            owner_source: source.map(Into::into),
             requester: asked.requester,
             renewers: asked.renewers,
             issue_timestamp: now_ms,

@@ -5,11 +5,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use wire::extension::USER_ID_PREFIX;
+use wire::extension::tag::TOKEN_OWNER_SOURCE;
 use wire::stored::metadata::{
     AccessControlEntryRecord, ConfigRecord, DelegationTokenRecord, RemoveAccessControlEntryRecord,
     UserScramCredentialRecord,
 };
-use wire::{Bytes, Str, Uuid};
+use wire::{Bytes, Str, TaggedFields, Uuid};
 
 use super::ResourceType;
 use crate::error::{ReplayError, Result};
@@ -172,6 +173,8 @@ fn detach(bytes: &Bytes) -> Bytes {
 pub struct DelegationToken {
     /// The principal that the token authenticates.
     pub owner: Str,
+    /// The name of the source that the owner had logged in from, if it is not a local user.
+    pub owner_source: Option<Bytes>,
     /// The principal that created the token.
     pub requester: Str,
     /// The other principals that may renew the token.
@@ -187,6 +190,10 @@ pub struct DelegationToken {
 impl DelegationToken {
     /// The record that stores the token.
     pub(crate) fn record(&self, id: &Str) -> DelegationTokenRecord {
+        let mut unknown_tagged_fields = TaggedFields::new();
+        if let Some(source) = &self.owner_source {
+            unknown_tagged_fields.push(TOKEN_OWNER_SOURCE, source.clone());
+        }
         DelegationTokenRecord {
             owner: self.owner.clone(),
             requester: self.requester.clone(),
@@ -195,7 +202,7 @@ impl DelegationToken {
             max_timestamp: self.max_timestamp,
             expiration_timestamp: self.expiration_timestamp,
             token_id: id.clone(),
-            ..DelegationTokenRecord::default()
+            unknown_tagged_fields,
         }
     }
 }
@@ -208,8 +215,11 @@ pub struct DelegationTokensImage {
 
 impl DelegationTokensImage {
     pub(crate) fn replay(&mut self, record: &DelegationTokenRecord) {
+        let mut tags = record.unknown_tagged_fields.as_slice().iter();
+        let source = tags.find(|(tag, _)| *tag == TOKEN_OWNER_SOURCE);
         let token = DelegationToken {
             owner: record.owner.detach(),
+            owner_source: source.map(|(_, name)| detach(name)),
             requester: record.requester.detach(),
             renewers: record.renewers.iter().map(Str::detach).collect(),
             issue_timestamp: record.issue_timestamp,

@@ -2,8 +2,10 @@
 
 mod dead_letters;
 mod delivery;
+mod multiplexed;
 mod recovery;
 mod stream;
+mod timers;
 
 use std::time::Duration;
 

@@ -39,6 +39,17 @@ pub struct CleanerSettings {
     pub backoff: Duration,
 }
 
+/// Returns `log.cleaner.dedupe.buffer.size`. Its default follows the memory of the process.
+pub fn dedupe_buffer_bytes(env: &Env, config: &config::ServerConfig) -> usize {
+    const NAME: &str = "log.cleaner.dedupe.buffer.size";
+    let bytes = usize::try_from(config.log_manager.cleaner_dedupe_buffer_size).unwrap_or(0);
+    let is_set = config.static_config().get(NAME).is_some()
+        || config.cluster_settings().contains_key(NAME)
+        || config.broker_settings().contains_key(NAME);
+    let threads = usize::try_from(config.log_manager.cleaner_threads).unwrap_or(0);
+    if is_set { bytes } else { env.memory_budget(bytes).max(threads << 20) }
+}
+
 /// Compacts the logs of a broker, the filthiest first, each by one thread at a time.
 pub struct Cleaner {
     env: Env,

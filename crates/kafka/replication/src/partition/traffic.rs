@@ -125,6 +125,13 @@ impl Traffic {
     }
 }
 
+impl Partition {
+    /// This replica's traffic since it was opened.
+    pub fn traffic_counts(&self) -> TrafficCounts {
+        self.traffic.counts()
+    }
+}
+
 /// The counts of removed replicas, kept so that totals never decrease.
 #[derive(Debug, Default)]
 pub(crate) struct Retired {

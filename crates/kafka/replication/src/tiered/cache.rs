@@ -210,18 +210,18 @@ impl Cache {
         Ok(Arc::clone(&chunks.entry(id).or_insert(slot).chunk))
     }
 
-    fn trim_indexes(&self) {
+    fn trim_indexes(&self, bytes_max: usize) {
         let mut indexes = self.indexes.lock();
         let memory = |index: &OnceCell<Arc<SegmentIndex>>| index.get().map_or(0, |it| it.memory());
         let mut total: usize = indexes.values().map(|(index, _)| memory(index)).sum();
-        if total <= INDEX_BYTES_MAX {
+        if total <= bytes_max {
             return;
         }
         let mut by_age: Vec<_> = indexes.iter().map(|(id, (_, used))| (*used, *id)).collect();
         by_age.sort_unstable();
         by_age.pop();
         for (_, id) in by_age {
-            if total > INDEX_BYTES_MAX / 2 {
+            if total > bytes_max / 2 {
                 total -= indexes.remove(&id).map_or(0, |(index, _)| memory(&index));
             }
         }
@@ -251,7 +251,7 @@ impl Tiering {
         let download = async || self.counted(segment, 0, self.download_index(segment).await);
         let result = cell.get_or_try_init(download).await.cloned();
         match result {
-            Ok(_) => self.cache.trim_indexes(),
+            Ok(_) => self.cache.trim_indexes(self.env.memory_budget(INDEX_BYTES_MAX)),
             Err(_) => drop(self.cache.indexes.lock().remove(&segment.id)),
         }
         result

@@ -104,10 +104,10 @@ impl Tiering {
     }
 
     fn cleaning_options(&self, partition: &Partition) -> CleaningOptions {
-        let config = &self.config.load().log_manager;
+        let config = self.config.load();
         CleaningOptions {
-            map_bytes: config.cleaner_dedupe_buffer_size.clamp(0, i32::MAX.into()) as usize,
-            load_factor: config.cleaner_io_buffer_load_factor,
+            map_bytes: crate::dedupe_buffer_bytes(&self.env, &config).min(i32::MAX as usize),
+            load_factor: config.log_manager.cleaner_io_buffer_load_factor,
             buffer_bytes: 0,
             delete_retention_ms: partition.settings().cleanup.delete_retention_ms,
             now_ms: self.now_ms(),

@@ -13,10 +13,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use ldap::{Directory, UserGroups};
+use ldap::{Directory, LdapError, UserGroups};
 use metadata::{Image, TenantState};
 use metrics::Counter;
-use security::{Groups, Principal, Source};
+use security::{Groups, Principal, Proven, Source};
 use wire::{Str, Uuid};
 
 pub(crate) use session::Session;
@@ -146,13 +146,35 @@ impl Principals {
         listed.map(|name| directory.groups_of(name)).unwrap_or_default()
     }
 
+    /// Whether a group in a token would pass for an LDAP group of super users.
+    pub(crate) fn is_reserved_group(&self, group: &str) -> bool {
+        self.settings.is_unshared_super_group(group)
+            && self.directory.as_ref().is_some_and(|it| it.may_have_group(group))
+    }
+
+    /// The directory, if the names in tokens have to be looked up in it.
+    pub(crate) fn directory_for_lookups(&self) -> Option<&Arc<Directory>> {
+        self.directory
+            .as_ref()
+            .filter(|it| self.settings.has_directory_logins && it.needs_lookups())
+    }
+
+    /// Asks the directory about the name in a token, unless the answer does not matter.
+    pub(crate) async fn look_up(&self, token: &Proven) -> Result<(), LdapError> {
+        let is_free = token.tenant.is_some() || self.settings.is_shared(Source::Token, &token.name);
+        match self.directory_for_lookups() {
+            Some(directory) if !is_free => directory.look_up(&token.name).await,
+            _ => Ok(()),
+        }
+    }
+
     /// Whether a user's groups are unknown because of an outage. Ambiguous names are not one.
     pub(crate) fn awaits_groups(&self, image: &Image, name: &str, source: Source) -> bool {
         let groups = self.directory_groups(image, name, source);
         groups.is_unknown && groups.ambiguous.is_empty()
     }
 
-    /// Only the users that were read with the groups are known without a query.
+    /// Knows the users that were read with the groups, or looked up at a login.
     fn is_in_directory(&self, image: &Image, name: &str) -> bool {
         let groups = self.directory_groups(image, name, Source::Directory);
         !groups.names.is_empty()

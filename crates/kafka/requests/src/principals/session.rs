@@ -10,6 +10,7 @@ use crate::logins::Offer;
 /// What a login relies on.
 pub(crate) struct Session {
     name: Str,
+    /// For a delegation token, that of its owner, if the token has it.
     source: Source,
     secret: Option<Secret>,
     /// The SCRAM user that last had `secret`.
@@ -31,13 +32,8 @@ impl Session {
         source: Source,
         proven: &Proven,
     ) -> Result<Self, String> {
-        let settings = &offer.principals.settings;
-        // Unsigned tokens are for development, and a new SCRAM user must not lock out the nodes.
-        let is_exempt = source == Source::Token
-            && !settings.are_super_users_local
-            && (offer.has_unsigned_tokens()
-                || settings.node_token_listeners.contains(&offer.listener)
-                    && settings.is_super_user(&name));
+        let source = owner_source(&offer.image.load(), proven).unwrap_or(source);
+        let is_exempt = Self::is_exempt(offer, &name, source);
         if !is_exempt {
             offer.principals.check_name(&offer.image.load(), &name, source)?;
         }
@@ -49,12 +45,22 @@ impl Session {
         Ok(session)
     }
 
+    /// Unsigned tokens are for development, and a new user of another source must not lock out the nodes.
+    pub(crate) fn is_exempt(offer: &Offer, name: &str, source: Source) -> bool {
+        let settings = &offer.principals.settings;
+        let is_node =
+            settings.node_token_listeners.contains(&offer.listener) && settings.is_super_user(name);
+        source == Source::Token
+            && !settings.are_super_users_local
+            && (offer.has_unsigned_tokens() || is_node)
+    }
+
     /// # Errors
     /// Why the connection has to be closed.
     pub(crate) fn check(&mut self, offer: &Offer) -> Result<(), String> {
         let (principals, image) = (&offer.principals, offer.image.load());
         let version = Some(principals.version(&image));
-        if self.checked == version || self.is_exempt {
+        if self.checked == version {
             return Ok(());
         }
         match &self.secret {
@@ -75,13 +81,16 @@ impl Session {
                     return Err(format!("the delegation token of {} has expired", self.name));
                 }
             }
-            None if self.checked.is_none() && self.awaits_directory(principals) => {
+            None => {}
+        }
+        if !self.is_exempt {
+            if self.checked.is_none() && self.awaits_directory(principals) {
                 return Err(format!(
                     "cannot check whether {} is an LDAP user: LDAP is unavailable",
                     self.name
                 ));
             }
-            None => principals.check_name(&image, &self.name, self.source)?,
+            principals.check_name(&image, &self.name, self.source)?;
         }
         self.checked = version;
         Ok(())
@@ -107,4 +116,11 @@ impl Session {
             && !settings.is_shared(self.source, &self.name)
             && directory.as_ref().is_some_and(|directory| !directory.is_loaded())
     }
+}
+
+/// The source of the user who created the delegation token of a login.
+fn owner_source(image: &Image, proven: &Proven) -> Option<Source> {
+    let Some(Secret::DelegationToken(id)) = &proven.secret else { return None };
+    let name = image.delegation_tokens.tokens.get(id.as_str())?.owner_source.as_ref()?;
+    Source::from_name(str::from_utf8(name).ok()?)
 }

@@ -13,6 +13,8 @@ pub(crate) struct NameSettings {
     shared: Vec<(Source, String)>,
     /// The user names in `super.users`.
     super_users: Vec<String>,
+    /// The group names in `super.users`.
+    super_groups: Vec<String>,
     /// The PLAIN users of each listener.
     plain: Vec<LoginModule>,
     /// The SCRAM users that nodes log in as.
@@ -37,7 +39,12 @@ impl NameSettings {
             _ => Vec::new(),
         };
         let super_users = config.static_config().get("super.users").unwrap_or_default().split(';');
-        let super_users = super_users.filter_map(|it| it.trim().strip_prefix("User:"));
+        let named = |kind: &str| {
+            super_users
+                .clone()
+                .filter_map(|it| Some(it.trim().strip_prefix(kind)?.to_owned()))
+                .collect()
+        };
         let uses_tokens = |setting| config.text_of(setting) == Mechanism::OAuthBearer.name();
         let mut node_token_listeners = Vec::new();
         if uses_tokens("sasl.mechanism.inter.broker.protocol") {
@@ -48,7 +55,8 @@ impl NameSettings {
         }
         Ok(Self {
             shared,
-            super_users: super_users.map(str::to_owned).collect(),
+            super_users: named("User:"),
+            super_groups: named("Group:"),
             node_token_listeners,
             are_super_users_local: is_on("principal.super.users.local"),
             revokes_on_change: is_on("sasl.scram.revoke.on.password.change"),
@@ -74,6 +82,14 @@ impl NameSettings {
 
     pub(super) fn is_super_user(&self, name: &str) -> bool {
         self.super_users.iter().any(|user| user == name)
+    }
+
+    /// Whether a group is in `super.users`, and not listed as the same in tokens and LDAP.
+    pub(super) fn is_unshared_super_group(&self, group: &str) -> bool {
+        let is_listed = |(source, name): &(Source, String)| {
+            *source == Source::Token && name.strip_prefix("Group:") == Some(group)
+        };
+        self.super_groups.iter().any(|it| it == group) && !self.shared.iter().any(is_listed)
     }
 
     /// Whether `source` may use a name of another source. A wildcard makes nobody a super user.

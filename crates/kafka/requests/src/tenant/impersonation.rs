@@ -47,6 +47,10 @@ impl Impersonated {
             let user = principals.describe(&image, name, &self.identity);
             *known = (version, user.ok_or_else(|| deleted(name))?.groups);
         }
+        // A job fails at a denial, but retries a closed connection.
+        if known.1.is_partial() && principals.awaits_groups(&image, name, self.source) {
+            return Err(format!("the groups of {name} are not known: LDAP is unavailable"));
+        }
         Ok(())
     }
 

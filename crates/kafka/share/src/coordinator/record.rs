@@ -9,6 +9,7 @@ use wire::stored::share::{
 use wire::{Bytes, Reader, Writer};
 
 use crate::batch::StateBatch;
+use crate::checkpoint::Checkpoint;
 use crate::key::ShareKey;
 
 /// A record about a share partition.
@@ -48,6 +49,8 @@ pub struct Snapshot {
     pub write_timestamp_ms: i64,
     /// The states of offsets.
     pub batches: Vec<StateBatch>,
+    /// What a queue stored before these ranges.
+    pub checkpoint: Option<Checkpoint>,
 }
 
 /// What changed since the records before.
@@ -139,6 +142,7 @@ impl From<ShareSnapshotValue> for Snapshot {
             delivery_complete_count: value.delivery_complete_count,
             create_timestamp_ms: value.create_timestamp,
             write_timestamp_ms: value.write_timestamp,
+            checkpoint: Checkpoint::from_tags(&value.unknown_tagged_fields),
             batches: batches
                 .map(|batch| StateBatch {
                     first_offset: batch.first_offset,
@@ -171,7 +175,7 @@ impl From<&Snapshot> for ShareSnapshotValue {
                     ..share_snapshot_value::StateBatch::default()
                 })
                 .collect(),
-            ..Self::default()
+            unknown_tagged_fields: Checkpoint::to_tags(snapshot.checkpoint.as_ref()),
         }
     }
 }
@@ -233,6 +237,7 @@ mod tests {
     fn records_are_read_as_they_are_written() {
         let key = ShareKey { group_id: Str::from("g"), topic_id: Uuid::ZERO, partition: 3 };
         let snapshot = Snapshot {
+            checkpoint: None,
             snapshot_epoch: 1,
             state_epoch: 2,
             leader_epoch: 3,

@@ -7,6 +7,7 @@ use wire::Uuid;
 use super::error::Error;
 use super::shard::Shard;
 use crate::batch::StateBatch;
+use crate::checkpoint::Checkpoint;
 use crate::key::ShareKey;
 
 coordinator::requests! {
@@ -49,6 +50,8 @@ pub struct ReadState {
     pub start_offset: i64,
     /// The states of offsets from there on, in order.
     pub batches: Vec<StateBatch>,
+    /// What a queue stored before these ranges.
+    pub checkpoint: Option<Checkpoint>,
 }
 
 /// WriteShareGroupState.
@@ -65,6 +68,8 @@ pub struct Write {
     pub delivery_complete_count: i32,
     /// What changed.
     pub batches: Vec<StateBatch>,
+    /// Replaces all ranges, those of this write included.
+    pub checkpoint: Option<Checkpoint>,
     pub exists: bool,
 }
 

@@ -14,6 +14,7 @@ use super::request::{
 use super::settings::Settings;
 use super::state::{PartitionState, State};
 use crate::batch::{NO_OFFSET, StateBatch, combine};
+use crate::checkpoint::Checkpoint;
 use crate::key::ShareKey;
 
 /// The most ranges in the state of a share partition. There are up to 10,000 records in flight
@@ -154,6 +155,7 @@ impl Shard {
             create_timestamp_ms: now_ms,
             write_timestamp_ms: now_ms,
             batches: Vec::new(),
+            checkpoint: None,
         };
         Ok((vec![record(&request.key, snapshot)], ()))
     }
@@ -164,7 +166,8 @@ impl Shard {
         exists(request.exists)?;
         let Snapshot { state_epoch, start_offset, delivery_complete_count, .. } = state.snapshot;
         let batches = state.snapshot.batches.clone();
-        let answer = ReadState { state_epoch, start_offset, batches };
+        let checkpoint = state.snapshot.checkpoint.clone();
+        let answer = ReadState { state_epoch, start_offset, batches, checkpoint };
         if request.leader_epoch == NONE || request.leader_epoch == state.leader_epoch_max {
             return Ok((Vec::new(), answer));
         }
@@ -173,6 +176,7 @@ impl Shard {
             start_offset,
             delivery_complete_count,
             batches: Vec::new(),
+            checkpoint: None,
         };
         Ok((vec![self.changed(&request.key, state, changed, now_ms)], answer))
     }
@@ -182,7 +186,13 @@ impl Shard {
         fence_leader(state, request.leader_epoch)?;
         fence_state(Some(state), request.state_epoch)?;
         exists(request.exists)?;
-        if state.snapshot.batches.len() + request.batches.len() > BATCHES_MAX {
+        let generation = state.snapshot.checkpoint.as_ref().map(|it| it.generation);
+        let checkpoint = request.checkpoint.filter(|it| {
+            Some(it.generation) > generation && it.end_offset > state.snapshot.start_offset
+        });
+        if checkpoint.is_none()
+            && state.snapshot.batches.len() + request.batches.len() > BATCHES_MAX
+        {
             return Err(Error::TooManyBatches);
         }
         // A leader's writes may overtake each other, so progress never goes back.
@@ -196,11 +206,12 @@ impl Shard {
             start_offset,
             delivery_complete_count,
             batches: request.batches,
+            checkpoint,
         };
         Ok((vec![self.changed(&request.key, state, changed, now_ms)], ()))
     }
 
-    /// The record of a change: an update, or a snapshot after many of them.
+    /// The record of a change: an update, or a snapshot after many of them and for a checkpoint.
     fn changed(
         &self,
         key: &ShareKey,
@@ -208,9 +219,10 @@ impl Shard {
         changed: Changed,
         now_ms: i64,
     ) -> Record {
-        let Changed { leader_epoch, start_offset, delivery_complete_count, batches } = changed;
+        let Changed { leader_epoch, start_offset, delivery_complete_count, batches, checkpoint } =
+            changed;
         let before = &state.snapshot;
-        if state.updates < self.settings.updates_per_snapshot {
+        if checkpoint.is_none() && state.updates < self.settings.updates_per_snapshot {
             let update = Update {
                 snapshot_epoch: before.snapshot_epoch,
                 leader_epoch,
@@ -220,7 +232,8 @@ impl Shard {
             };
             return Record { key: key.clone(), stored: Stored::Update(update) };
         }
-        let batches = before.batches.iter().copied().chain(batches);
+        let batches =
+            before.batches.iter().copied().chain(batches).filter(|_| checkpoint.is_none());
         let snapshot = Snapshot {
             snapshot_epoch: before.snapshot_epoch.wrapping_add(1),
             state_epoch: before.state_epoch,
@@ -230,6 +243,10 @@ impl Shard {
             create_timestamp_ms: now_ms,
             write_timestamp_ms: now_ms,
             batches: combine(batches, start_offset),
+            checkpoint: checkpoint
+                .as_ref()
+                .or(before.checkpoint.as_ref())
+                .and_then(|it| it.above(start_offset)),
         };
         record(key, snapshot)
     }
@@ -286,6 +303,7 @@ struct Changed {
     start_offset: i64,
     delivery_complete_count: i32,
     batches: Vec<StateBatch>,
+    checkpoint: Option<Checkpoint>,
 }
 
 fn now(response: Response) -> Outcome<Shard> {

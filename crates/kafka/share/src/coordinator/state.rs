@@ -145,6 +145,7 @@ fn merge(state: &PartitionState, update: &Update) -> PartitionState {
             leader_epoch,
             delivery_complete_count: update.delivery_complete_count,
             batches: combine(batches, start_offset),
+            checkpoint: before.checkpoint.as_ref().and_then(|it| it.above(start_offset)),
             ..*before
         },
         leader_epoch_max: state.leader_epoch_max.max(update.leader_epoch),
@@ -165,6 +166,7 @@ fn without_snapshot(update: &Update, record_offset: i64) -> PartitionState {
             create_timestamp_ms: 0,
             write_timestamp_ms: 0,
             batches: update.batches.clone(),
+            checkpoint: None,
         },
         leader_epoch_max: update.leader_epoch,
         state_epoch_max: i32::MIN,

@@ -27,6 +27,7 @@ impl Queue {
         {
             self.place(offset);
         }
+        self.fire_timers();
     }
 
     /// The time from the last tick until the next one has something to do.
@@ -41,7 +42,7 @@ impl Queue {
         let left = timers.into_iter().filter_map(|(timers, now_ms)| {
             timers.first().map(|(at, _)| at.saturating_sub(now_ms).max(0))
         });
-        left.min()
+        left.chain(self.next_indexed_ms()).min()
     }
 
     /// The number of records that members can still acquire.
@@ -52,12 +53,13 @@ impl Queue {
 
     /// Whether a member could acquire a scanned record.
     pub fn can_deliver(&self) -> bool {
-        !self.index.ready.is_empty() && self.free_locks() > 0
+        !self.index.ready.is_empty() && self.free_locks() > 0 && !self.awaits_keys()
     }
 
     /// The offsets of the next delivery in ascending order, at most `count`.
     pub fn select(&self, count: usize) -> Vec<i64> {
         let mut offsets = Vec::new();
+        let count = if self.awaits_keys() { 0 } else { count };
         for (_, offset) in self.index.ready.iter().take(count.min(self.free_locks())) {
             let is_alone = self.is_alone(*offset);
             if !is_alone || offsets.is_empty() {

@@ -18,6 +18,16 @@ pub struct Record {
     pub has_invalid_priority: bool,
 }
 
+impl Record {
+    /// When a record with a delay of its own has to leave the timer index. Stored checkpoints rely on
+    /// this rule, so it cannot change or depend on settings.
+    pub fn timer_ms(&self) -> Option<i64> {
+        let due_ms =
+            self.due_ms.filter(|_| !self.has_invalid_time && !self.has_invalid_priority)?;
+        Some(due_ms.min(self.expires_ms.unwrap_or(i64::MAX)))
+    }
+}
+
 /// Why a record is given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {

@@ -8,8 +8,9 @@
 //!
 //! [`SharePartition`](crate::partition::SharePartition) knows a span of batches, as Kafka's does.
 //! A [`Queue`] knows single records (`x`), with their keys and times, and forgets each one when it
-//! is finished. So a record that waits takes one place in the window, however far the others get.
-//! Both store the same state, and a group can change from one to the other.
+//! is finished. Held, delayed and backed-off records take no place in the window (`limits`), and
+//! most delayed ones are on disk (`timers`). Both machines store the same ranges, so a group can
+//! change from one to the other; a queue replaces many ranges by a `checkpoint`.
 //!
 //! ```text
 //!  scanned -> Blocked -> Delayed -> Ready -> Acquired -> Saving -> finished
@@ -21,14 +22,24 @@
 //! attempt, the next record of the key, the dead letter. No failover takes it back.
 
 mod acknowledge;
+mod checkpoint;
+mod delay;
 mod deliver;
 mod entry;
+mod limits;
 mod scan;
 mod settings;
+mod stats;
+mod timers;
+mod unscanned;
 mod window;
 mod write;
 
+pub use checkpoint::CHECKPOINT_BYTES_MAX;
 pub use entry::{Cause, Record, Status};
+pub use limits::Limit;
 pub use settings::{Now, Settings};
-pub use window::{DeadLetter, Queue, Stats, WINDOW};
+pub use stats::Stats;
+pub use timers::{PAGE_TIMERS_MAX, Page, PageJob};
+pub use window::{DeadLetter, Queue};
 pub use write::QueueWrite;

@@ -1,84 +1,20 @@
 //! Brings records of the log into the window, with the state that was stored for them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::checkpoint::Body;
 use super::entry::{Cause, Entry, Record, State};
 use super::settings::{Now, Settings};
-use super::window::{Index, Queue, WINDOW};
-use super::write::{ARCHIVING, Writes};
-use crate::batch::StateBatch;
+use super::timers::Timers;
+use super::unscanned::{Unscanned, is_finished};
+use super::window::{Index, Queue};
+use super::write::{ARCHIVING, Writes, finished};
+use crate::batch::{StateBatch, combine};
 use crate::coordinator::ReadState;
-use crate::partition::{RecordState, StartError};
+use crate::partition::StartError;
 
-/// One scan may exceed the window by this much, so that a large batch is not read again for each
-/// record that is finished.
-const WINDOW_SLACK: usize = 2_000;
-
-/// The part of the partition that is not scanned yet.
-#[derive(Debug)]
-pub(super) struct Unscanned {
-    offset: i64,
-    /// The stored ranges from `offset` on. The first is not finished, or starts later.
-    stored: VecDeque<StateBatch>,
-    /// The number of finished offsets in them.
-    finished: i64,
-}
-
-fn is_finished(batch: &StateBatch) -> bool {
-    [RecordState::Acknowledged.id(), RecordState::Archived.id()].contains(&batch.delivery_state)
-}
-
-impl Unscanned {
-    fn new(offset: i64, batches: &[StateBatch]) -> Result<Self, StartError> {
-        let (mut last_offset, mut finished) = (offset - 1, 0);
-        for batch in batches {
-            if batch.first_offset <= last_offset {
-                return Err(StartError::Overlap(batch.first_offset));
-            }
-            if batch.last_offset < batch.first_offset || batch.last_offset == i64::MAX {
-                return Err(StartError::Backwards(batch.first_offset));
-            }
-            RecordState::from_stored(batch.delivery_state)
-                .ok_or(StartError::UnknownState(batch.delivery_state))?;
-            last_offset = batch.last_offset;
-            if is_finished(batch) {
-                finished += batch.last_offset - batch.first_offset + 1;
-            }
-        }
-        let mut unscanned = Self { offset, stored: batches.iter().copied().collect(), finished };
-        unscanned.advance(offset);
-        Ok(unscanned)
-    }
-
-    pub(super) fn offset(&self) -> i64 {
-        self.offset
-    }
-
-    pub(super) fn finished(&self) -> i64 {
-        self.finished
-    }
-
-    /// Moves to `offset`, and on over finished ranges.
-    fn advance(&mut self, offset: i64) {
-        self.offset = self.offset.max(offset);
-        while let Some(first) = self.stored.front_mut().filter(|it| it.first_offset <= self.offset)
-        {
-            if is_finished(first) {
-                self.finished -= first.last_offset - first.first_offset + 1;
-                self.offset = self.offset.max(first.last_offset + 1);
-            } else if first.last_offset >= self.offset {
-                first.first_offset = self.offset;
-                return;
-            }
-            self.stored.pop_front();
-        }
-    }
-
-    /// What is stored for the first offset.
-    fn first(&self) -> Option<StateBatch> {
-        self.stored.front().filter(|first| first.first_offset == self.offset).copied()
-    }
-}
+/// How far the previous leader's clock may have been ahead. Beyond that, records can be repeated.
+const CLOCK_SKEW_MS: i64 = 60_000;
 
 impl Queue {
     /// A queue as a stored state says. `start_offset` is that of the state, or where the group
@@ -92,33 +28,47 @@ impl Queue {
         settings: Settings,
         now: Now,
     ) -> Result<Self, StartError> {
+        let mut unscanned = Unscanned::new(start_offset, &state.batches)?;
+        let body = state.checkpoint.as_ref().and_then(|checkpoint| Body::decode(&checkpoint.body));
+        let mut body = body.unwrap_or_default();
+        body.listed = combine(body.listed.iter().chain(&state.batches).copied(), start_offset);
+        let unlisted = body.unlisted(start_offset);
+        let mut timers = Timers::new(&body.timers, &unlisted);
+        // Finished records are not read again. Their timers are unknown, but have passed.
+        let passed_ms = now.wall_ms.saturating_add(CLOCK_SKEW_MS);
+        for batch in body.listed.iter().filter(|batch| is_finished(batch)) {
+            timers.list_finished((passed_ms, batch.first_offset), batch.last_offset);
+        }
+        if state.checkpoint.is_some() {
+            // The scan skips the unlisted records, and the rebuild finds the timers among them.
+            let skipped = unlisted.iter().map(|gap| finished((gap.start, gap.end - 1)));
+            unscanned =
+                Unscanned::new(start_offset, &combine(skipped.chain(body.listed), start_offset))?;
+        }
         Ok(Self {
             settings,
             now,
             entries: BTreeMap::new(),
             index: Index::default(),
             keys: BTreeSet::new(),
-            unscanned: Unscanned::new(start_offset, &state.batches)?,
+            timers,
+            unscanned,
+            checkpoint_offset: body.scan_offset,
             log_start_offset: 0,
-            writes: Writes::default(),
+            writes: Writes::new(state),
             discarded: Default::default(),
         })
     }
 
     /// The offset to read the log from.
     pub fn scan_offset(&self) -> i64 {
-        self.unscanned.offset
+        self.unscanned.offset()
     }
 
-    /// The ranges from the scan offset on that are stored as finished.
+    /// The ranges from the scan offset on that the scan skips: finished records, and timers.
     pub fn finished_ahead(&self) -> impl Iterator<Item = (i64, i64)> + '_ {
         let finished = self.unscanned.stored.iter().filter(|batch| is_finished(batch));
         finished.map(|batch| (batch.first_offset, batch.last_offset))
-    }
-
-    /// Whether the window has room for more records.
-    pub fn has_room(&self) -> bool {
-        self.entries.len() < WINDOW
     }
 
     /// Whether the log should be read on, so that `wanted` records are ready. Any record in the
@@ -131,15 +81,26 @@ impl Queue {
 
     /// Adds the next record of the log; offsets before it have none. Returns whether more fit.
     pub fn scanned(&mut self, offset: i64, record: Record) -> bool {
-        if self.entries.len() >= WINDOW + WINDOW_SLACK {
+        // With some slack, a large batch is not read again for each record that is finished.
+        if self.scan_limit(self.settings.window() / 5).is_some() {
             return false;
         }
         self.unscanned.advance(offset);
-        if self.unscanned.offset != offset {
+        if self.unscanned.offset() != offset {
             return true;
         }
         let stored = self.unscanned.first();
         self.unscanned.advance(offset + 1);
+        let is_new =
+            stored.is_none_or(|it| it.delivery_count == 0 && it.delivery_state != ARCHIVING);
+        if !(is_new && self.schedule(offset, record)) {
+            self.admit(offset, record, stored);
+        }
+        true
+    }
+
+    /// Makes a record an entry.
+    pub(super) fn admit(&mut self, offset: i64, record: Record, stored: Option<StateBatch>) {
         let delivery_count = stored.map_or(0, |stored| stored.delivery_count);
         // The end of a back-off is not stored. Starting it again is never too early.
         let backoff_ms = (delivery_count > 0).then(|| self.settings.backoff_after(delivery_count));
@@ -152,7 +113,6 @@ impl Queue {
         } else {
             self.place(offset)
         }
-        true
     }
 
     /// There are no more records below `offset`.
@@ -160,15 +120,19 @@ impl Queue {
         self.unscanned.advance(offset);
     }
 
-    /// Finishes the records that were deleted. Acquired ones stay with their members.
-    pub fn log_start_moved(&mut self, log_start_offset: i64) {
+    /// Finishes the records that were deleted. Acquired ones stay with their members. Returns how
+    /// many were known to wait for a delay.
+    pub fn log_start_moved(&mut self, log_start_offset: i64) -> usize {
         if log_start_offset <= self.log_start_offset {
-            return;
+            return 0;
         }
+        let delayed = self.timers.len() + self.index.delays.len();
         self.log_start_offset = log_start_offset;
         self.unscanned.advance(log_start_offset);
+        self.timers.remove_below(log_start_offset);
         let deleted: Vec<i64> = self.entries.range(..log_start_offset).map(|(at, _)| *at).collect();
         deleted.into_iter().for_each(|offset| self.vanished(offset));
+        delayed - self.timers.len() - self.index.delays.len()
     }
 
     /// Finishes a waiting or dead record that is not in the log any more.

@@ -3,6 +3,8 @@
 use super::entry::Record;
 use crate::partition;
 
+const WINDOW_DEFAULT: usize = 10_000;
+
 /// The two clocks, in ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
@@ -17,6 +19,8 @@ pub struct Now {
 pub struct Settings {
     /// A `delivery_count_limit` of 0 means no limit. Only acquired records count as locks.
     pub share: partition::Settings,
+    /// `queue.window.records`; `None` for the default.
+    pub window: Option<usize>,
     /// The group has a dead letter topic.
     pub has_dead_letters: bool,
     /// `queue.backoff.ms`.
@@ -31,11 +35,15 @@ pub struct Settings {
     pub has_header_times: bool,
     /// `queue.order=key`.
     pub has_key_order: bool,
-    /// `queue.priority=header`.
+    /// The header `ottla.priority` counts.
     pub has_header_priority: bool,
 }
 
 impl Settings {
+    pub(super) fn window(&self) -> usize {
+        self.window.unwrap_or(WINDOW_DEFAULT).max(1)
+    }
+
     /// Whether a record can expire.
     pub fn can_expire(&self) -> bool {
         self.ttl_ms.is_some() || self.has_header_times
@@ -64,9 +72,10 @@ impl Settings {
         record.due_ms.filter(|_| self.has_header_times).or(of_queue)
     }
 
-    /// The earlier of the record's and the queue's time counts.
+    /// The earlier of the record's and the queue's time counts. The queue's starts after the delay.
     pub(super) fn expires_ms(&self, record: &Record) -> Option<i64> {
-        let of_queue = self.ttl_ms.map(|ttl_ms| record.timestamp.saturating_add(ttl_ms));
+        let enqueued_ms = record.timestamp.max(self.due_ms(record).unwrap_or(i64::MIN));
+        let of_queue = self.ttl_ms.map(|ttl_ms| enqueued_ms.saturating_add(ttl_ms));
         record.expires_ms.filter(|_| self.has_header_times).into_iter().chain(of_queue).min()
     }
 

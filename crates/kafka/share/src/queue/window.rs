@@ -2,20 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::entry::{Cause, Entry, Outcome, State, Status};
-use super::scan::Unscanned;
+use super::entry::{Cause, Entry, Outcome, State};
 use super::settings::{Now, Settings};
+use super::timers::Timers;
+use super::unscanned::Unscanned;
 use super::write::Writes;
-
-/// With this many unfinished records, no more are scanned. It bounds the memory, and the stored
-/// state, which has to fit into one record.
-pub const WINDOW: usize = 10_000;
 
 /// The records of one partition that a queue has not finished, on the leader of the partition.
 ///
 /// Whoever calls it reads the log, from [`scan_offset`](Self::scan_offset) on, stores what
 /// [`take_write`](Self::take_write) returns, and writes the [`dead_letters`](Self::dead_letters).
-/// Each change of a record takes logarithmic time.
+/// It also runs the jobs of [`take_page_job`](Self::take_page_job), and reads the log from
+/// [`rebuild_offset`](Self::rebuild_offset) on. Each change of a record takes logarithmic time.
 #[derive(Debug)]
 pub struct Queue {
     pub(super) settings: Settings,
@@ -24,7 +22,10 @@ pub struct Queue {
     pub(super) index: Index,
     /// The entries by key hash, with key order.
     pub(super) keys: BTreeSet<(u64, i64)>,
+    pub(super) timers: Timers,
     pub(super) unscanned: Unscanned,
+    /// The scan offset of the checkpoint that was loaded.
+    pub(super) checkpoint_offset: i64,
     pub(super) log_start_offset: i64,
     pub(super) writes: Writes,
     /// Records that were given up since they were last counted, by cause.
@@ -79,19 +80,6 @@ pub struct DeadLetter {
     pub offset: i64,
     pub delivery_count: i16,
     pub cause: Cause,
-}
-
-/// Numbers of unfinished records.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stats {
-    /// All of them, up to the end of the log.
-    pub depth: i64,
-    pub acquired: usize,
-    /// Those that wait for a delay or a back-off.
-    pub delayed: usize,
-    pub dead_letters: usize,
-    /// The timestamp of the first one, if it is scanned.
-    pub oldest_timestamp: Option<i64>,
 }
 
 impl Queue {
@@ -166,6 +154,14 @@ impl Queue {
     }
 
     pub(super) fn finish(&mut self, offset: i64) {
+        // A timer that is ignored could stay listed for years.
+        let is_timed = |at_ms: &i64| self.settings.has_header_times || *at_ms <= self.now.wall_ms;
+        let timer_ms = self.entries.get(&offset).and_then(|entry| entry.record.timer_ms());
+        if let Some(at_ms) = timer_ms.filter(is_timed)
+            && offset >= self.log_start_offset
+        {
+            self.timers.list_finished((at_ms, offset), offset);
+        }
         self.set(offset, State::Saving(Outcome::Finished));
     }
 
@@ -185,35 +181,15 @@ impl Queue {
 
     /// All records below are finished, or being stored as finished.
     pub fn start_offset(&self) -> i64 {
-        self.first_unfinished().map_or_else(|| self.unscanned.offset(), |(offset, _)| *offset)
-    }
-
-    fn first_unfinished(&self) -> Option<(&i64, &Entry)> {
-        self.entries.iter().find(|(_, entry)| !entry.state.is_finished())
+        let entry = self.entries.iter().find(|(_, entry)| !entry.state.is_finished());
+        let first = entry.map_or_else(|| self.unscanned.offset(), |(offset, _)| *offset);
+        self.timers.first_from(0).map_or(first, |timer| timer.min(first))
     }
 
     /// The number of unfinished offsets below `end_offset`, which is the scan offset or above.
     pub(super) fn unfinished_below(&self, end_offset: i64) -> i64 {
-        let scanned = (self.entries.len() - self.index.finished) as i64;
-        scanned + (end_offset - self.unscanned.offset())
-    }
-
-    /// `end_offset` is the end of the log.
-    pub fn stats(&self, end_offset: i64) -> Stats {
-        let end_offset = end_offset.max(self.unscanned.offset());
-        Stats {
-            depth: (self.unfinished_below(end_offset) - self.unscanned.finished()).max(0),
-            acquired: self.index.locks.len(),
-            delayed: self.index.delays.len() + self.index.backoffs.len(),
-            dead_letters: self.index.dead.len(),
-            oldest_timestamp: self.first_unfinished().map(|(_, entry)| entry.record.timestamp),
-        }
-    }
-
-    /// The unfinished records below the scan offset, with their delivery counts.
-    pub fn records(&self) -> impl Iterator<Item = (i64, Status, i16)> + '_ {
-        let entries = self.entries.iter();
-        entries.filter_map(|(at, entry)| Some((*at, entry.state.status()?, entry.delivery_count)))
+        let scanned = (self.entries.len() - self.index.finished + self.timers.len()) as i64;
+        scanned.saturating_add(end_offset - self.unscanned.offset())
     }
 
     /// The records from `offset` on that wait for the dead letter topic.
@@ -237,11 +213,12 @@ impl Queue {
         std::mem::take(&mut self.discarded)
     }
 
-    /// Whether the stored state is enough to go on later. A back-off would start again.
+    /// Whether the stored state is enough to go on later. A back-off would start again, and a
+    /// large timer index would be rebuilt.
     pub fn can_unload(&self) -> bool {
         let is_at_rest = |entry: &Entry| {
             entry.state.is_waiting() && (entry.delivery_count == 0 || self.settings.backoff_ms == 0)
         };
-        !self.has_write() && self.entries.values().all(is_at_rest)
+        !self.has_write() && !self.has_pages() && self.entries.values().all(is_at_rest)
     }
 }

@@ -71,6 +71,13 @@ impl World {
                 start_offset: number(words, "start", -1),
                 delivery_complete_count: number(words, "complete", -1),
                 batches: words.iter().filter(|word| word.contains(':')).map(|w| batch(w)).collect(),
+                checkpoint: Some(number(words, "checkpoint", 0)).filter(|it| *it > 0).map(
+                    |generation| share::Checkpoint {
+                        generation,
+                        end_offset: number(words, "end", 0),
+                        body: "body".into(),
+                    },
+                ),
                 exists,
             }
             .into(),
@@ -184,11 +191,13 @@ fn show_record(record: &Record) -> String {
                 **snapshot;
             let complete = snapshot.delivery_complete_count;
             let (created, written) = (snapshot.create_timestamp_ms, snapshot.write_timestamp_ms);
+            let checkpoint =
+                snapshot.checkpoint.as_ref().map(|it| format!(" checkpoint {}", it.generation));
             line(
                 format!(
                     "snapshot {partition} snapshot {snapshot_epoch} state {state_epoch} leader \
                      {leader_epoch} start {start_offset} complete {complete} at {created}/{written}"
-                ),
+                ) + &checkpoint.unwrap_or_default(),
                 &snapshot.batches,
             )
         }

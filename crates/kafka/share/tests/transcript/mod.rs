@@ -9,6 +9,7 @@ pub(crate) mod coordinator;
 pub(crate) mod partition;
 pub(crate) mod queue;
 mod queue_histories;
+mod timer_histories;
 
 use share::StateBatch;
 

@@ -44,7 +44,7 @@ impl World {
         let batches = words.iter().filter(|word| word.contains(':'));
         let start_offset = words[0].parse().expect("an offset");
         let batches = batches.map(|word| batch(word)).collect();
-        let state = ReadState { state_epoch: 1, start_offset, batches };
+        let state = ReadState { state_epoch: 1, start_offset, batches, checkpoint: None };
         match SharePartition::new(5, &state, start_offset) {
             Ok(partition) => {
                 self.partition = Some(partition);

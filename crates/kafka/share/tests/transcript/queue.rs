@@ -6,6 +6,7 @@
 //! load [START BATCH...] (or from the stored state)      advance MS      skew MS (the wall clock alone)
 //! acquire M [max=500] [until=OFFSET]      ack M 0-4:1 5-6:2,3      release M
 //! write (begins and succeeds)      begin      done      fail      letters (are written)
+//! set window=2      disk slow|fast      io [fail] (one job of a slow disk)      downgrade (drops the checkpoint)
 //! ```
 //!
 //! Each command shows the unfinished records, as `OFFSETS:STATUS*COUNT`.
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 use share::combine;
 use share::coordinator::ReadState;
 use share::partition::Acknowledgement;
-use share::queue::{Now, Queue, QueueWrite, Record, Settings};
+use share::queue::{Now, Page, PageJob, Queue, QueueWrite, Record, Settings};
 use wire::Str;
 
 use super::{Subject, batch, number, offsets, show_batches, value};
@@ -26,12 +27,15 @@ pub(crate) struct World {
     pub(super) settings: Settings,
     pub(super) queue: Option<Queue>,
     pub(super) stored: Option<ReadState>,
-    running: Option<QueueWrite>,
+    pub(super) running: Option<QueueWrite>,
     pub(super) now: Now,
+    pub(super) pages: BTreeMap<u32, Page>,
+    pub(super) page_writes: usize,
+    is_disk_slow: bool,
 }
 
 impl World {
-    fn queue(&mut self) -> &mut Queue {
+    pub(super) fn queue(&mut self) -> &mut Queue {
         self.queue.as_mut().expect("loaded")
     }
 
@@ -58,6 +62,7 @@ impl World {
         let it = &mut self.settings;
         it.share.delivery_count_limit = number(words, "limit", it.share.delivery_count_limit);
         it.share.max_record_locks = number(words, "locks", it.share.max_record_locks);
+        it.window = value(words, "window").map(|it| it.parse().expect("a size")).or(it.window);
         it.has_dead_letters = number(words, "letters", it.has_dead_letters);
         it.backoff_ms = number(words, "backoff", it.backoff_ms);
         it.backoff_max_ms = number(words, "max", it.backoff_max_ms);
@@ -75,7 +80,8 @@ impl World {
         if let Some((start, batches)) = words.split_first() {
             let batches = batches.iter().map(|word| batch(word)).collect();
             let start_offset = start.parse().expect("an offset");
-            self.stored = Some(ReadState { state_epoch: 1, start_offset, batches });
+            self.stored =
+                Some(ReadState { state_epoch: 1, start_offset, batches, checkpoint: None });
         }
         let state = self.stored.as_ref().expect("a stored state");
         let loaded = Queue::new(state, state.start_offset, self.settings, self.now);
@@ -85,14 +91,41 @@ impl World {
     }
 
     /// As a driver that always wants more.
-    fn scan(&mut self) {
-        let Some(queue) = &mut self.queue else { return };
-        queue.tick(self.now);
-        if queue.wants_scan(usize::MAX) {
-            self.log
-                .range(queue.scan_offset()..)
-                .all(|(offset, record)| queue.scanned(*offset, *record));
+    pub(super) fn scan(&mut self) {
+        while let Some(queue) = &mut self.queue {
+            queue.tick(self.now);
+            if queue.wants_scan(usize::MAX) {
+                self.log
+                    .range(queue.scan_offset()..)
+                    .all(|(offset, record)| queue.scanned(*offset, *record));
+            }
+            if self.is_disk_slow || !self.io(true) {
+                return;
+            }
         }
+    }
+
+    /// Runs a page job, or rebuilds a part of the timer index. Returns whether there was work.
+    fn io(&mut self, can_write: bool) -> bool {
+        let queue = self.queue.as_mut().expect("loaded");
+        match queue.take_page_job(true) {
+            Some(PageJob::Write(pages)) if can_write => {
+                self.page_writes += pages.len();
+                self.pages.extend(pages.into_iter().map(|page| (page.slot, page)));
+            }
+            Some(PageJob::Write(pages)) => queue.restore_pages(&pages),
+            Some(PageJob::Read(slots)) => {
+                let pages: Vec<_> = slots.iter().map(|slot| self.pages[slot].clone()).collect();
+                queue.restore_pages(&pages);
+            }
+            None => {
+                let Some(offset) = queue.rebuild_offset() else { return false };
+                let records: Vec<_> =
+                    self.log.range(offset..offset + 8).map(|(at, it)| (*at, *it)).collect();
+                queue.rebuilt(&records, offset + 8);
+            }
+        }
+        true
     }
 
     fn acquire(&mut self, words: &[&str]) -> String {
@@ -123,24 +156,27 @@ impl World {
             .map(|error| error.to_string())
     }
 
-    fn begin(&mut self) -> String {
+    pub(super) fn begin(&mut self) -> String {
         let Some(write) = self.queue().take_write() else { return "nothing to write".to_owned() };
-        let QueueWrite { start_offset, delivery_complete_count, batches } = &write;
+        let QueueWrite { start_offset, delivery_complete_count, batches, checkpoint } = &write;
         let text = format!(
             "write start {start_offset} complete {delivery_complete_count} {}",
-            show_batches(batches)
+            if checkpoint.is_some() { "checkpoint".to_owned() } else { show_batches(batches) }
         );
         self.running = Some(write);
         text.trim_end().to_owned()
     }
 
-    fn end(&mut self, is_written: bool) {
+    pub(super) fn end(&mut self, is_written: bool) {
         if let (Some(write), Some(stored), true) =
             (self.running.take(), &mut self.stored, is_written)
         {
             stored.start_offset = write.start_offset;
             stored.batches =
                 combine(stored.batches.iter().copied().chain(write.batches), write.start_offset);
+            if write.checkpoint.is_some() {
+                (stored.checkpoint, stored.batches) = (write.checkpoint, Vec::new());
+            }
         }
         self.queue().written(is_written);
     }
@@ -194,8 +230,11 @@ impl Subject for World {
                 self.now.monotonic_ms += argument();
                 self.now.wall_ms += argument();
             }
+            "disk" => self.is_disk_slow = words == ["slow"],
+            "io" => _ = self.io(words.is_empty()),
+            "downgrade" => self.stored.iter_mut().for_each(|it| it.checkpoint = None),
             "skew" => self.now.wall_ms += argument(),
-            "log-start" => self.queue().log_start_moved(argument()),
+            "log-start" => _ = self.queue().log_start_moved(argument()),
             "begin" => told = Some(self.begin()),
             "write" => {
                 told = Some(self.begin());

@@ -14,8 +14,9 @@ const RESOURCE: &str = "ottla.io/resource-uid";
 const NAME_MAX: usize = 40;
 const MOUNT: &str = "/backups";
 
-/// Nothing of a resource becomes part of this text: values are arguments and variables. It prunes after
-/// a failure too, because a backup with one failed topic is stored.
+/// Nothing of a resource becomes part of this text: values are arguments and variables. It prunes
+/// only if a backup was stored, which the command shows on its standard output. A backup with a
+/// failed topic is stored too.
 const SCRIPT: &str = r#"set -o pipefail
 cat >/tmp/client.properties <<END
 security.protocol=SSL
@@ -25,8 +26,9 @@ ssl.keystore.type=PEM
 ssl.keystore.location=/etc/kafka/secrets/keystore.pem
 END
 run() {
-  ottla backup "$@" --config=/tmp/client.properties -- "$BACKUP_URL"
+  ottla backup "$@" --config=/tmp/client.properties -- "$BACKUP_URL" | tee /tmp/stored
   local status=$?
+  [ -s /tmp/stored ] || return $status
   [ -z "$KEEP_LAST$KEEP_WITHIN" ] || ottla backup prune --execute \
     ${KEEP_LAST:+"--keep-last=$KEEP_LAST"} ${KEEP_WITHIN:+"--keep-within=$KEEP_WITHIN"} -- "$BACKUP_URL" || return
   return $status

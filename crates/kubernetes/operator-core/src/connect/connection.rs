@@ -8,9 +8,13 @@ use super::files::{self, Files};
 use crate::clients::{self, SCRAM_MODULE};
 use crate::cluster::Cluster;
 use crate::kinds::SECRET;
+use crate::secret_ref::Secrets;
 use crate::{Field, Pass, Step, Stop, user};
 
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
+const TRUSTED: &str = "ssl.truststore.certificates";
+const KEY: &str = "ssl.keystore.key";
+const CHAIN: &str = "ssl.keystore.certificate.chain";
 pub(super) const JAAS: &str = "sasl.jaas.config";
 
 /// The name of a Secret, and a key or a pattern of keys.
@@ -36,7 +40,7 @@ enum Authentication {
     },
 }
 
-pub(super) struct Connection {
+pub(crate) struct Connection {
     bootstrap_servers: String,
     is_tls: bool,
     /// The trusted certificates, in PEM and in Secrets. Without any, those of the system are.
@@ -46,7 +50,7 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Reads `bootstrapServers`, `tls` and `authentication`.
-    pub(super) fn read(spec: &Field<'_>) -> Self {
+    pub(crate) fn read(spec: &Field<'_>) -> Self {
         let tls = spec.get("tls").strict();
         let certificate = |source: &Field<'_>| {
             let key = source.get("certificate").or(source.get("pattern")).required().string();
@@ -124,35 +128,58 @@ impl Connection {
         files: &mut Files,
     ) -> Step<BTreeMap<String, String>> {
         let read = |(name, key): &Entry| files::entries(files::fetch(pass, SECRET, name)?, key);
+        if let Authentication::Password { password, .. } = &self.authentication {
+            files.hide(&read(password)?);
+        }
+        let mut found = self.resolve(read)?;
+        let keystore = found
+            .remove(KEY)
+            .zip(found.remove(CHAIN))
+            .map(|(key, chain)| format!("{key}\n{chain}"));
+        for (store, content) in [("truststore", found.remove(TRUSTED)), ("keystore", keystore)] {
+            let path = content.map(|content| files.add(&format!("{stem}-{store}.pem"), content));
+            found.extend(path.map(|path| (format!("ssl.{store}.location"), path)));
+        }
+        if let Authentication::Custom { config, .. } = &self.authentication {
+            found.extend(config.clone());
+        }
+        Ok(found)
+    }
+
+    /// Returns client properties that need no files. They lack those of custom authentication.
+    pub(crate) fn inline(
+        &self,
+        pass: &Pass<'_>,
+        secrets: &mut Secrets,
+    ) -> Step<BTreeMap<String, String>> {
+        self.resolve(|entry| secrets.get(pass, entry))
+    }
+
+    fn resolve(
+        &self,
+        mut read: impl FnMut(&Entry) -> Step<String>,
+    ) -> Step<BTreeMap<String, String>> {
         let mut found = vec![("bootstrap.servers", self.bootstrap_servers.clone())];
-        let stored = self.trusted.1.iter().map(read).collect::<Step<Vec<_>>>()?;
+        let stored = self.trusted.1.iter().map(&mut read).collect::<Step<Vec<_>>>()?;
         let certificates = self.trusted.0.clone() + &stored.join("\n");
         if !certificates.is_empty() {
-            let path = files.add(&format!("{stem}-truststore.pem"), certificates);
-            found
-                .extend([("ssl.truststore.type", "PEM".into()), ("ssl.truststore.location", path)]);
+            found.extend([("ssl.truststore.type", "PEM".into()), (TRUSTED, certificates)]);
         }
         let mut is_sasl = false;
         match &self.authentication {
             Authentication::None => {}
             Authentication::Certificate { certificate, key } => {
-                let keystore = format!("{}\n{}", read(key)?, read(certificate)?);
-                let path = files.add(&format!("{stem}-keystore.pem"), keystore);
-                found
-                    .extend([("ssl.keystore.type", "PEM".into()), ("ssl.keystore.location", path)]);
+                found.push(("ssl.keystore.type", "PEM".into()));
+                found.extend([(KEY, read(key)?), (CHAIN, read(certificate)?)]);
             }
             Authentication::Password { mechanism, username, password } => {
                 let password = read(password)?;
-                files.hide(&password);
                 let module = if mechanism == "PLAIN" { PLAIN_MODULE } else { SCRAM_MODULE };
                 found.push(("sasl.mechanism", mechanism.clone()));
                 found.push((JAAS, clients::jaas(module, username, &password)));
                 is_sasl = true;
             }
-            Authentication::Custom { is_sasl: has_sasl, config } => {
-                found.extend(config.iter().map(|(name, value)| (name.as_str(), value.clone())));
-                is_sasl = *has_sasl;
-            }
+            Authentication::Custom { is_sasl: has_sasl, .. } => is_sasl = *has_sasl,
         }
         found.push((
             "security.protocol",

@@ -98,7 +98,8 @@ fn provider_kind(worker: &Value, name: &str) -> Option<Kind> {
     table.iter().find(|(known, _)| *known == key).map(|(_, kind)| *kind)
 }
 
-fn look_up<'a>(pass: &Pass<'a>, kind: Kind, place: &str) -> Step<(&'a Object, String)> {
+/// Reads `[NAMESPACE/]NAME:KEY`, unless a resource must not hand that value to others.
+pub(crate) fn look_up<'a>(pass: &Pass<'a>, kind: Kind, place: &str) -> Step<(&'a Object, String)> {
     let invalid =
         |why: &str| Stop::invalid(format!("the reference to {} {place} {why}", kind.name));
     let (path, key) = place.split_once(':').ok_or_else(|| invalid("has no key"))?;
@@ -121,7 +122,7 @@ fn look_up<'a>(pass: &Pass<'a>, kind: Kind, place: &str) -> Step<(&'a Object, St
     Ok((object, entries(object, key)?))
 }
 
-pub(super) fn fetch<'a>(pass: &Pass<'a>, kind: Kind, name: &str) -> Step<&'a Object> {
+pub(crate) fn fetch<'a>(pass: &Pass<'a>, kind: Kind, name: &str) -> Step<&'a Object> {
     pass.fetch(kind, pass.namespace(), name)?.ok_or_else(|| {
         let kind = kind.name;
         Stop::not_ready(&format!("{kind}NotFound"), format!("{kind} {name} does not exist"))
@@ -129,7 +130,7 @@ pub(super) fn fetch<'a>(pass: &Pass<'a>, kind: Kind, name: &str) -> Step<&'a Obj
 }
 
 /// Returns the entries of a Secret or ConfigMap whose keys match a pattern, one after the other.
-pub(super) fn entries(object: &Object, pattern: &str) -> Step<String> {
+pub(crate) fn entries(object: &Object, pattern: &str) -> Step<String> {
     let data = object.json["data"].as_object().into_iter().flatten();
     let value = |(key, value): (&String, &Value)| {
         if object.kind == SECRET { object.secret_text(key) } else { Some(text(value).to_owned()) }

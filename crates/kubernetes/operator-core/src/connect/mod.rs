@@ -1,9 +1,9 @@
 //! KafkaConnect: a cluster of workers. KafkaConnector and KafkaMirrorMaker2 build on it.
 
 mod commands;
-mod connection;
+pub(crate) mod connection;
 pub mod connector;
-mod files;
+pub(crate) mod files;
 mod lifecycle;
 pub mod mirror;
 mod plugins;

@@ -9,7 +9,7 @@ use super::plan::{Node, Plan};
 use super::spec::{Listener, ListenerKind};
 use super::trust::Trust;
 use crate::json::{items, text};
-use crate::kinds::{NODE, SERVICE};
+use crate::kinds::{NODE, ROUTE, SERVICE};
 use crate::{Object, Step, Stop};
 
 const INGRESS_PORT: u16 = 443;
@@ -48,6 +48,14 @@ fn load_balancer(plan: &Plan<'_>, service: &str) -> Option<String> {
     ingress["hostname"].as_str().or_else(|| ingress["ip"].as_str()).map(str::to_owned)
 }
 
+/// Returns the host of a Route that a router has admitted. It has the name of its Service.
+fn route_host(plan: &Plan<'_>, service: &str) -> Option<String> {
+    let admits = |it: &Value| it["type"] == "Admitted" && it["status"] == "True";
+    let mut routers = items(&plan.pass.get(ROUTE, service)?.status()["ingress"]).iter();
+    let router = routers.find(|router| items(&router["conditions"]).iter().any(admits))?;
+    router["host"].as_str().map(str::to_owned)
+}
+
 fn in_domain(plan: &Plan<'_>, listener: &Listener, host: String) -> String {
     if listener.uses_dns_domain {
         format!("{host}.{}", plan.pass.settings.cluster_domain)
@@ -80,13 +88,17 @@ pub(super) fn advertised(
         }
         ListenerKind::LoadBalancer => (load_balancer(plan, &service), Some(listener.port)),
         ListenerKind::Ingress => (own.exposure.host, Some(INGRESS_PORT)),
+        ListenerKind::Route => {
+            (own.exposure.host.or_else(|| route_host(plan, &service)), Some(INGRESS_PORT))
+        }
     };
     let address = own.advertised_host.or(host).zip(own.advertised_port.or(port));
-    address.ok_or_else(|| no_address(&service))
+    address.ok_or_else(|| no_address(listener, &service))
 }
 
-fn no_address(service: &str) -> Stop {
-    Stop::not_ready("WaitingForAddress", format!("Service {service} has no address yet"))
+fn no_address(listener: &Listener, service: &str) -> Stop {
+    let kind = if listener.kind == ListenerKind::Route { "Route" } else { "Service" };
+    Stop::not_ready("WaitingForAddress", format!("{kind} {service} has no address yet"))
 }
 
 /// Returns the hosts that a node's certificate names.
@@ -115,8 +127,11 @@ pub(super) fn hosts(
         hosts.extend(
             load_balancer(plan, &service).into_iter().chain(listener.bootstrap.host.clone()),
         );
+        hosts.extend(route_host(plan, &service));
         hosts.extend(listener.alternative_names.iter().cloned().chain(forms(service)));
     }
+    let secure = plan.spec.services.iter().filter(|it| it.is_tls() && node.member.roles.broker);
+    hosts.extend(secure.flat_map(|service| forms(service.name(cluster))));
     Ok(hosts)
 }
 
@@ -130,6 +145,9 @@ fn bootstrap(plan: &Plan<'_>, listener: &Listener) -> Step<Vec<Address>> {
         }
         ListenerKind::Ingress => {
             listener.bootstrap.host.iter().map(|host| (host.clone(), INGRESS_PORT)).collect()
+        }
+        ListenerKind::Route => {
+            route_host(plan, &service).into_iter().map(|host| (host, INGRESS_PORT)).collect()
         }
         ListenerKind::LoadBalancer if listener.has_bootstrap_service => {
             load_balancer(plan, &service).into_iter().map(|host| (host, listener.port)).collect()
@@ -147,7 +165,7 @@ fn bootstrap(plan: &Plan<'_>, listener: &Listener) -> Step<Vec<Address>> {
     };
     addresses.sort_unstable();
     addresses.dedup();
-    if addresses.is_empty() { Err(no_address(&service)) } else { Ok(addresses) }
+    if addresses.is_empty() { Err(no_address(listener, &service)) } else { Ok(addresses) }
 }
 
 /// Returns the status of a listener.

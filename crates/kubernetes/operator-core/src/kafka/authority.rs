@@ -150,7 +150,7 @@ impl Secrets<'_> {
         let subject = Subject {
             common_name: format!("{name} v{key_generation}"),
             organization: Some(ORGANIZATION.to_owned()),
-            hosts: Vec::new(),
+            ..Subject::default()
         };
         NewAuthority { subject, key: None, signer: None, days: self.spec.validity_days }
     }

@@ -23,6 +23,7 @@ calls! {
     AddVoter: "kafka.add-voter" => ();
     RemoveVoter: "kafka.remove-voter" => ();
     CheckRestart: "kafka.check-restart" => RestartVerdict;
+    CheckEvictions: "kafka.check-evictions" => EvictionVerdict;
     Reassign: "kafka.reassign" => Progress;
     Release: "kafka.release" => ();
     Handshake: "kafka.handshake" => ();
@@ -47,6 +48,8 @@ pub struct Description {
     pub observers: Vec<Replica>,
     /// Partitions without a leader, as `topic-index`.
     pub offline: Vec<String>,
+    /// The highest replication factor, and a topic that has it.
+    pub widest_topic: Option<(usize, String)>,
 }
 
 /// A replica of the metadata log.
@@ -96,6 +99,24 @@ pub struct RestartVerdict {
     pub only_replica: Option<String>,
 }
 
+/// Asks whether any one of these nodes may stop.
+#[derive(Serialize, Deserialize)]
+pub struct CheckEvictions {
+    pub cluster: ClusterRef,
+    pub nodes: Vec<i32>,
+    /// A hash of their pods' versions, so that no answer is used for a pod that has changed since.
+    pub pods: String,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct EvictionVerdict {
+    /// Why one of them may not stop.
+    pub obstacle: Option<String>,
+    /// A node that lags, and may stop.
+    pub lagging: Option<i32>,
+}
+
 /// Takes the next step towards a goal.
 #[derive(Serialize, Deserialize)]
 pub struct Reassign {
@@ -120,7 +141,11 @@ pub enum Goal {
         except: BTreeSet<String>,
     },
     /// Cordons these brokers and moves all their replicas away.
-    Drain(BTreeSet<i32>),
+    Drain {
+        nodes: BTreeSet<i32>,
+        /// The replication factor that topics may be reduced to, if too few brokers remain.
+        reduce_to: Option<usize>,
+    },
     Balance,
 }
 
@@ -133,6 +158,8 @@ pub struct Progress {
     pub obstacle: Option<String>,
     /// Topics that lose a replica, because too few brokers remain.
     pub reduced: Vec<String>,
+    /// Set if nothing moves, because those topics would be reduced to this factor without consent.
+    pub needs_consent: Option<usize>,
 }
 
 /// Removes the cordon of a broker, and with `unregister` the stopped broker itself.

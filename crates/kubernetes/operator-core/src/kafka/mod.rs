@@ -5,8 +5,10 @@
 
 mod addresses;
 mod authority;
+mod budget;
 pub mod calls;
 mod claims;
+mod consent;
 mod formation;
 mod names;
 mod network;
@@ -15,6 +17,7 @@ mod node_config;
 mod node_pod;
 pub(crate) mod node_pool;
 mod plan;
+mod policy;
 mod quorum;
 mod roll;
 mod scaling;
@@ -35,7 +38,7 @@ use self::state::State;
 use self::trust::Trust;
 use crate::cluster::ClusterRef;
 use crate::kinds::KAFKA;
-use crate::{Controller, Pass, Step, Stop, all};
+use crate::{Controller, Failure, Pass, Step, Stop, all};
 
 pub(crate) const CONTROLLER: Controller = Controller::new(KAFKA, reconcile);
 
@@ -84,10 +87,18 @@ fn defer(step: Step) -> Step<Step> {
 
 fn converge(plan: &Plan<'_>) -> Step {
     let cluster_id = formation::reconcile(plan)?;
-    let (network, trust) = (network::reconcile(plan), Trust::reconcile(plan));
+    let outcome = defer(run_nodes(plan, cluster_id))?;
+    all([outcome, budget::review(plan)])
+}
+
+fn run_nodes(plan: &Plan<'_>, cluster_id: Option<&str>) -> Step {
+    let network = all([budget::guard(plan), network::reconcile(plan)]);
+    let trust = Trust::reconcile(plan);
     let (network, trust) = (defer(network)?, trust?);
+    // The budget may still be open, so the next pass creates the pods.
+    let is_outdated = matches!(&network, Err(Stop::Failed(it)) if it.reason == Failure::OUTDATED);
     // If Strimzi runs a cluster of this name, its Services are in the way, and nothing is started.
-    if cluster_id.is_none() {
+    if cluster_id.is_none() || is_outdated {
         network.clone()?;
     }
     let nodes = plan.nodes();
@@ -161,9 +172,17 @@ fn operate(plan: &Plan<'_>, cluster: &Description) -> Step {
 
 /// Stops unless all nodes that stay are ready.
 fn await_pods(plan: &Plan<'_>) -> Step {
+    const NAMED_MAX: usize = 3;
     let nodes = plan.nodes();
     let late = nodes.iter().filter(|node| !node.member.is_leaving && !node.is_ready());
-    let late: Vec<String> = late.take(3).map(|node| node::describe(plan, node)).collect();
+    let mut late: Vec<&Node<'_>> = late.collect();
+    // The likely cause comes first: running pods wait for the others, and brokers for controllers.
+    late.sort_by_key(|node| {
+        (node.pod.is_some_and(node::is_running), !node.member.roles.controller)
+    });
+    let more = (late.len() > NAMED_MAX).then(|| format!("and {} more", late.len() - NAMED_MAX));
+    let named = late.iter().take(NAMED_MAX).map(|node| node::describe(plan, node));
+    let late: Vec<String> = named.chain(more).collect();
     let reason = if plan.state.founder.is_some() { "Creating" } else { "NodesNotReady" };
     if late.is_empty() && nodes.iter().any(Node::is_ready) {
         return Ok(());

@@ -1,13 +1,14 @@
-//! The objects that a cluster has beside its nodes: Services, Ingresses, policy and budget.
+//! The objects that a cluster has beside its nodes: Services, Ingresses, Routes and the policy.
 
 use serde_json::{Value, json};
 
-use super::names::{BROKER_ROLE, CONTROLLER_PORT, METRICS_PORT, POD_NAME};
+use super::names::{BROKER_ROLE, CONTROLLER_PORT, POD_NAME};
 use super::plan::{Node, Plan};
+use super::policy;
 use super::spec::{Exposure, Listener, ListenerKind, ServiceTemplate};
-use crate::cluster::{INTERNAL_CLIENT, REPLICATION_PORT};
+use crate::cluster::REPLICATION_PORT;
 use crate::json::text;
-use crate::kinds::{DISRUPTION_BUDGET, INGRESS, NETWORK_POLICY, SERVICE, SERVICE_ACCOUNT};
+use crate::kinds::{INGRESS, NETWORK_POLICY, ROUTE, SERVICE, SERVICE_ACCOUNT};
 use crate::pod::Metadata;
 use crate::{Kind, Step, all};
 
@@ -26,19 +27,22 @@ pub(super) fn broker_service(plan: &Plan<'_>, listener: &Listener, node: &Node<'
     }
 }
 
-/// Applies the objects, and deletes the Services and Ingresses that are no longer wanted.
+/// Applies the objects, and deletes the Services, Ingresses and Routes that are no longer wanted.
 pub(super) fn reconcile(plan: &Plan<'_>) -> Step {
     let (cluster, templates) = (&plan.cluster, &plan.spec.templates);
     let mut account = cluster.object(&cluster.component());
     templates.service_account.add_to(&mut account);
-    let mut objects = vec![(SERVICE_ACCOUNT, account), budget(plan), policy(plan)];
+    let mut objects = vec![(SERVICE_ACCOUNT, account), (NETWORK_POLICY, policy::render(plan))];
     objects.extend(internal_services(plan));
     let nodes = plan.nodes();
     for listener in plan.spec.listeners.iter().filter(|listener| listener.has_services()) {
         if listener.has_bootstrap_service {
             let object = cluster.object(&bootstrap_name(plan, listener));
-            let metadata =
-                [&templates.external_bootstrap_service, &templates.external_bootstrap_ingress];
+            let metadata = [
+                &templates.external_bootstrap_service,
+                &templates.external_bootstrap_ingress,
+                &templates.external_bootstrap_route,
+            ];
             objects.extend(expose(listener, &listener.bootstrap, object, &brokers(plan), metadata));
         }
         for node in nodes.iter().filter(|node| node.member.roles.broker || node.running().broker) {
@@ -53,11 +57,11 @@ pub(super) fn reconcile(plan: &Plan<'_>) -> Step {
                 &exposure,
                 object,
                 &selector,
-                [&template.service, &template.ingress],
+                [&template.service, &template.ingress, &template.route],
             ));
         }
     }
-    let mut stale = [SERVICE, INGRESS].map(|kind| plan.owned(kind)).concat();
+    let mut stale = [SERVICE, INGRESS, ROUTE].map(|kind| plan.owned(kind)).concat();
     stale.retain(|old| {
         !objects
             .iter()
@@ -101,27 +105,39 @@ fn internal_services(plan: &Plan<'_>) -> Vec<(Kind, Value)> {
         service(cluster.bootstrap_service(), &templates.bootstrap_service, bootstrap),
         service(cluster.brokers_service(), &templates.brokers_service, headless),
     ];
-    for product in &plan.spec.products {
+    for hosted in &plan.spec.services {
+        let ports: Vec<Value> = hosted.ports().map(|it| port(it.scheme, it.number)).collect();
         // Console sessions and REST consumers live in one broker.
         let spec = json!({
-            "selector": brokers(plan), "ports": [port("http", product.port)], "sessionAffinity": "ClientIP",
+            "selector": brokers(plan), "ports": ports, "sessionAffinity": "ClientIP",
         });
-        let name = format!("{}-{}", cluster.name, product.name);
+        let name = hosted.name(cluster);
         services.push(service(name, &ServiceTemplate::default(), spec));
     }
     services
 }
 
-/// Returns the Service of a listener for these pods, and its Ingress if it has one.
+/// Returns the Service of a listener for these pods, and its Ingress or Route if it has one.
 fn expose(
     listener: &Listener,
     exposure: &Exposure,
     mut service: Value,
     selector: &Value,
-    [service_template, ingress_template]: [&Metadata; 2],
+    [service_template, ingress_template, route_template]: [&Metadata; 3],
 ) -> Vec<(Kind, Value)> {
     let mut objects = Vec::new();
-    if let Some(host) = &exposure.host {
+    if listener.kind == ListenerKind::Route {
+        let mut route = service.clone();
+        exposure.metadata.add_to(&mut route);
+        route_template.add_to(&mut route);
+        route["spec"] = json!({
+            "host": exposure.host,
+            "to": {"kind": "Service", "name": service["metadata"]["name"]},
+            "port": {"targetPort": listener.port},
+            "tls": {"termination": "passthrough"},
+        });
+        objects.push((ROUTE, route));
+    } else if let Some(host) = &exposure.host {
         let mut ingress = service.clone();
         exposure.metadata.add_to(&mut ingress);
         ingress_template.add_to(&mut ingress);
@@ -159,43 +175,4 @@ fn expose(
     listener.service.iter().for_each(|(name, value)| service["spec"][name] = value.clone());
     objects.push((SERVICE, service));
     objects
-}
-
-/// Pods without a workload controller need a budget with an absolute `minAvailable`.
-fn budget(plan: &Plan<'_>) -> (Kind, Value) {
-    let (cluster, templates) = (&plan.cluster, &plan.spec.templates);
-    let mut object = cluster.object(&cluster.component());
-    templates.budget.add_to(&mut object);
-    let nodes = plan.nodes().iter().filter(|node| !node.is_retired()).count();
-    object["spec"] = json!({
-        "minAvailable": nodes.saturating_sub(templates.max_unavailable),
-        "selector": {"matchLabels": cluster.selector()},
-    });
-    (DISRUPTION_BUDGET, object)
-}
-
-fn policy(plan: &Plan<'_>) -> (Kind, Value) {
-    let cluster = &plan.cluster;
-    let rule = |port: u16, from: &[Value]| json!({"ports": [{"port": port, "protocol": "TCP"}], "from": (!from.is_empty()).then_some(from)});
-    let namespace = json!({"kubernetes.io/metadata.name": plan.pass.settings.namespace});
-    let peers = [
-        json!({"podSelector": {"matchLabels": cluster.selector()}}),
-        json!({
-            "namespaceSelector": {"matchLabels": namespace},
-            "podSelector": {"matchLabels": {"app.kubernetes.io/name": crate::labels::OPERATOR}},
-        }),
-        json!({"podSelector": {"matchLabels": {INTERNAL_CLIENT: cluster.name}}}),
-    ];
-    let mut rules = vec![
-        rule(CONTROLLER_PORT, &peers[..2]),
-        rule(REPLICATION_PORT, &peers),
-        rule(METRICS_PORT, &[]),
-    ];
-    rules.extend(plan.spec.listeners.iter().map(|listener| rule(listener.port, &listener.peers)));
-    rules.extend(plan.spec.products.iter().map(|product| rule(product.port, &[])));
-    let mut object = cluster.object(&format!("{}-network-policy-kafka", cluster.name));
-    object["spec"] = json!({
-        "podSelector": {"matchLabels": cluster.selector()}, "policyTypes": ["Ingress"], "ingress": rules,
-    });
-    (NETWORK_POLICY, object)
 }

@@ -7,6 +7,7 @@ use super::plan::{Node, Plan};
 use super::roll::DELETE_WITH_CLAIMS;
 use super::trust::{self, Trust};
 use super::{addresses, authority, claims, node_config};
+use crate::connect::files;
 use crate::json::{self, items, text};
 use crate::kinds::{CONFIG_MAP, POD, SECRET};
 use crate::{Object, Step, Stop, all, properties};
@@ -45,7 +46,7 @@ pub(super) fn reconcile(plan: &Plan<'_>, trust: &Trust, node: &Node<'_>) -> Step
             all([write_secret(plan, trust, node, None), write_config(plan, node, None)])
         };
         all([claims, files])?;
-        return pass.apply(POD, wanted);
+        return pass.apply(POD, node_pod::with_requests(plan, wanted)?);
     };
     claims?;
     let machine = addresses::placement(plan, node)?;
@@ -79,13 +80,22 @@ fn write_config(plan: &Plan<'_>, node: &Node<'_>, machine: Option<&Object>) -> S
 
 fn write_secret(plan: &Plan<'_>, trust: &Trust, node: &Node<'_>, machine: Option<&Object>) -> Step {
     let mut object = plan.cluster.node_object(&node.name, &node.member.pool, node.id);
-    let subject = trust::subject(&plan.cluster.component(), addresses::hosts(plan, node, machine)?);
+    let mut subject =
+        trust::subject(&plan.cluster.component(), addresses::hosts(plan, node, machine)?);
+    subject.has_rsa_key = plan.spec.needs_rsa_key();
     trust.certify(plan, &mut object, &subject)?;
     let mut add = |name: &str, text: &str| {
         json::merge(&mut object["data"], &json::secret_data([(name, text.as_bytes())]));
     };
     add("clients-ca.crt", &trust.clients);
     for listener in plan.spec.listeners.iter().filter(|_| node.member.roles.broker) {
+        if let Some(oauth) = listener.oauth.as_ref().filter(|it| !it.trusted.is_empty()) {
+            let read = |(secret, pattern): &(String, String)| {
+                files::entries(files::fetch(plan.pass, SECRET, secret)?, pattern)
+            };
+            let certificates = oauth.trusted.iter().map(read).collect::<Step<Vec<_>>>()?;
+            add(&oauth.truststore, &certificates.join("\n"));
+        }
         if let Some([secret, chain, key]) = &listener.certificate {
             let (key, chain) =
                 (plan.pass.secret_text(secret, key)?, plan.pass.secret_text(secret, chain)?);

@@ -9,7 +9,7 @@ use super::names::{
     self, CONTROLLER_LISTENER, CONTROLLER_PORT, METRICS_PORT, REPLICATION_LISTENER,
 };
 use super::plan::{Node, Plan};
-use super::spec::{Listener, PRODUCTS, is_dynamic};
+use super::spec::{Listener, is_dynamic, service_settings};
 use crate::cluster::{OPERATOR_NAME, ORGANIZATION, REPLICATION_PORT};
 use crate::{Object, Step, Stop};
 
@@ -57,12 +57,19 @@ pub(super) fn admin(plan: &Plan<'_>) -> Config {
     let settings = [
         ("bootstrap.servers", plan.cluster.internal_bootstrap()),
         ("security.protocol", "SSL".to_owned()),
-        ("ssl.keystore.type", "PEM".to_owned()),
-        ("ssl.keystore.location", format!("{SECRETS}/keystore.pem")),
-        ("ssl.truststore.type", "PEM".to_owned()),
-        ("ssl.truststore.location", format!("{SECRETS}/ca.crt")),
     ];
-    settings.map(|(name, value)| (name.to_owned(), value)).into()
+    let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value));
+    settings.chain(stores("keystore.pem", "ca.crt")).collect()
+}
+
+/// Returns the settings that name two entries of the node's Secret.
+fn stores(keystore: &str, truststore: &str) -> Config {
+    let mut config = Config::new();
+    for (store, file) in [("keystore", keystore), ("truststore", truststore)] {
+        config.insert(format!("ssl.{store}.type"), "PEM".to_owned());
+        config.insert(format!("ssl.{store}.location"), format!("{SECRETS}/{file}"));
+    }
+    config
 }
 
 /// Has the broker's own parser check the settings, so that no pod is restarted with invalid ones.
@@ -124,13 +131,10 @@ fn render(
     }
     set("metrics.listeners", format!("http://:{METRICS_PORT}"));
     set("connect.listeners", String::new());
-    for product in PRODUCTS {
-        let is_on = plan.spec.products.iter().any(|on| on.port == product.port);
-        set(
-            product.setting,
-            if is_on { format!("http://:{}", product.port) } else { String::new() },
-        );
+    if plan.spec.services.iter().any(|service| service.is_tls()) {
+        config.extend(stores("keystore.pem", "ca.crt"));
     }
+    config.extend(service_settings(&plan.spec.services));
     config.extend(listeners(plan, node, advertise)?);
     Ok(config)
 }
@@ -146,7 +150,7 @@ fn listeners(
         config
             .insert(format!("listener.name.{}.{name}", id.to_ascii_lowercase()), value.to_owned());
     };
-    let mut stores = Vec::new();
+    let mut secured = Vec::new();
     let mut open: Vec<(String, u16, Address)> = Vec::new();
     for (id, port, is_open) in [
         (CONTROLLER_LISTENER, CONTROLLER_PORT, roles.controller),
@@ -154,7 +158,14 @@ fn listeners(
     ] {
         protocols.push(format!("{id}:SSL"));
         set(id, "ssl.client.auth", "required");
-        stores.push((id.to_owned(), "keystore.pem".to_owned(), "ca.crt"));
+        // Restrictions for clients must not cut nodes off from each other during a roll.
+        for (name, any) in [("ssl.cipher.suites", ""), ("ssl.enabled.protocols", "TLSv1.2,TLSv1.3")]
+        {
+            if plan.spec.config.contains_key(name) {
+                set(id, name, any);
+            }
+        }
+        secured.push((id.to_owned(), "keystore.pem".to_owned(), "ca.crt"));
         open.extend(is_open.then(|| (id.to_owned(), port, (host.clone(), port))));
     }
     let clients = plan.spec.listeners.iter().filter(|_| roles.broker);
@@ -164,15 +175,12 @@ fn listeners(
         if listener.is_tls {
             let own = listener.certificate.as_ref().map(|_| keystore_of(listener));
             let trusted = if listener.needs_certificate { "clients-ca.crt" } else { "ca.crt" };
-            stores.push((id.clone(), own.unwrap_or_else(|| "keystore.pem".to_owned()), trusted));
+            secured.push((id.clone(), own.unwrap_or_else(|| "keystore.pem".to_owned()), trusted));
         }
         open.push((id, listener.port, advertise(listener)?));
     }
-    for (id, keystore, truststore) in stores {
-        for (store, file) in [("keystore", keystore.as_str()), ("truststore", truststore)] {
-            set(&id, &format!("ssl.{store}.type"), "PEM");
-            set(&id, &format!("ssl.{store}.location"), &format!("{SECRETS}/{file}"));
-        }
+    for (id, keystore, truststore) in secured {
+        stores(&keystore, truststore).iter().for_each(|(name, value)| set(&id, name, value));
     }
     for listener in clients {
         listener.settings.iter().for_each(|(name, value)| set(&listener.id(), name, value));

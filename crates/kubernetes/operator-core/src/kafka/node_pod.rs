@@ -5,10 +5,14 @@ use serde_json::{Map, Value, json};
 use super::names::{BROKER_ROLE, CONTROLLER_PORT, CONTROLLER_ROLE, METRICS_PORT, POD_NAME};
 use super::node_config::{self, SECRETS};
 use super::plan::{Node, Plan};
+use super::spec::Service;
 use crate::cluster::REPLICATION_PORT;
-use crate::{Step, json};
+use crate::kinds::POD;
+use crate::{Step, Stop, json};
 
 const CONFIG: &str = "/mnt/shared/config";
+/// Without requests, a pod is the first to be evicted, and an autoscaler cannot compute its load.
+const REQUESTS: [(&str, &str); 2] = [("cpu", "100m"), ("memory", "256Mi")];
 /// The annotation with the hash of everything that only a new pod can change.
 pub(super) const REVISION: &str = "ottla.io/revision";
 
@@ -19,6 +23,23 @@ pub(super) fn render(plan: &Plan<'_>, node: &Node<'_>) -> Step<Value> {
         json!([pod, node_config::fixed(plan, node)?, plan.spec.rack_key, plan.state.removals]);
     pod["metadata"]["annotations"][REVISION] = json::hash(&inputs).into();
     Ok(pod)
+}
+
+/// Adds the default requests to a pod that is about to be created, unless a LimitRange rejects them.
+pub(super) fn with_requests(plan: &Plan<'_>, pod: Value) -> Step<Value> {
+    let mut completed = pod.clone();
+    let resources = &mut completed["spec"]["containers"][0]["resources"];
+    for (name, amount) in REQUESTS {
+        // Kubernetes takes a limit as the request if there is none.
+        let is_given = |kind: &&str| resources.pointer(&format!("/{kind}/{name}")).is_some();
+        if !["requests", "limits"].iter().any(is_given) {
+            json::merge(resources, &json!({"requests": {name: amount}}));
+        }
+    }
+    match plan.pass.validate(POD, completed.clone()) {
+        Err(Stop::NotReady(_)) => Ok(pod),
+        outcome => outcome.map(|()| completed),
+    }
 }
 
 pub(super) fn unrevised(plan: &Plan<'_>, node: &Node<'_>) -> Value {
@@ -74,7 +95,8 @@ fn container(plan: &Plan<'_>, node: &Node<'_>) -> Value {
     if roles.broker {
         ports.push(port("tcp-replication", REPLICATION_PORT));
         ports.extend(spec.listeners.iter().map(|it| port(&it.port_name(), it.port)));
-        ports.extend(spec.products.iter().map(|product| port(product.name, product.port)));
+        let hosted = spec.services.iter().flat_map(Service::ports);
+        ports.extend(hosted.map(|it| port(it.name, it.number)));
     }
     let mut mounts = vec![
         json!({"name": "config", "mountPath": CONFIG, "readOnly": true}),

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::names::{self, BROKER_ROLE, CONTROLLER_ROLE, NODE_ID, POOL};
-use super::spec::{Factors, KafkaSpec, Pool, Roles};
+use super::spec::{Factors, KafkaSpec, ListenerKind, Pool, Roles};
 use super::state::{Member, State};
-use super::{claims, node_config, node_pod};
+use super::{claims, consent, node_config, node_pod};
 use crate::cluster::ClusterRef;
 use crate::kinds::{CLAIM, NODE_POOL, POD};
 use crate::{Kind, Object, Pass, Reader, Step, Stop, all};
@@ -83,8 +83,9 @@ impl<'a> Plan<'a> {
         saved: &State,
     ) -> Step<Self> {
         let reader = Reader::new(pass.object.spec());
-        KafkaSpec::read(&reader.root());
+        let spec = KafkaSpec::read(&reader.root());
         pass.accept(&reader)?;
+        spec.warnings().into_iter().for_each(|(reason, message)| pass.warn(reason, message));
         let mut state = State { kafka: pass.object.spec().clone(), ..saved.clone() };
         let mut resources = pass.members(NODE_POOL, &cluster.name);
         resources.retain(|pool| !pool.is_deleting());
@@ -103,6 +104,7 @@ impl<'a> Plan<'a> {
         }
         let plan = Self::of_state(pass, cluster, state)?;
         plan.check()?;
+        consent::check(&plan, saved)?;
         // A pod is restarted only for a template that the API server accepts.
         let is_changed = |pool: &String| {
             saved.kafka != plan.state.kafka || saved.pools.get(pool) != plan.state.pools.get(pool)
@@ -139,6 +141,11 @@ impl<'a> Plan<'a> {
 
     /// Checks what only the Kafka and its pools together can tell.
     fn check(&self) -> Step {
+        let route = self.spec.listeners.iter().find(|it| it.kind == ListenerKind::Route);
+        if let Some(listener) = route.filter(|_| !self.pass.settings.is_openshift) {
+            let name = &listener.name;
+            return Err(Stop::invalid(format!("listener {name} of type route needs OpenShift")));
+        }
         let nodes = self.nodes();
         let infixes =
             self.spec.listeners.iter().filter(|it| it.has_services()).map(|it| it.name.len() + 1);

@@ -2,7 +2,7 @@
 
 use super::calls::{CheckRestart, Description};
 use super::plan::{Node, Plan};
-use super::{node, node_pod, poll};
+use super::{budget, node, node_pod, poll};
 use crate::json::{items, text};
 use crate::{Object, Step, Stop, all, timestamp};
 
@@ -101,7 +101,7 @@ pub(super) fn next(
     let quorum = loses_quorum
         .then(|| "with fewer than three controllers, the quorum needs its volume".to_owned());
     match (verdict.obstacle, only_replica.or(quorum)) {
-        (None, None) => restart.begin(plan),
+        (None, None) => budget::close(plan).and_then(|()| restart.begin(plan)),
         (Some(why), _) => Err(poll(
             plan.pass,
             1_000,

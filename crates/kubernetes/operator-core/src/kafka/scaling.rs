@@ -3,20 +3,21 @@
 use std::collections::BTreeSet;
 
 use super::calls::{Description, Goal, Reassign, Release};
+use super::consent::{self, SKIP_DRAIN};
 use super::plan::{Node, Plan};
 use super::{names, node, poll, quorum};
-use crate::{Object, Step, Stop, all, kinds};
-
-/// The annotation of a Kafka that removes brokers without moving their replicas first.
-const SKIP_DRAIN: &str = "strimzi.io/skip-broker-scaledown-check";
+use crate::{Step, Stop, all};
 
 /// Takes a step towards a goal, and stops until it is reached.
 fn reassign(plan: &Plan<'_>, goal: Goal, reason: &str, what: &str) -> Step {
     let (cluster, throttle) = (plan.cluster.clone(), plan.spec.throttle);
     let brokers = plan.wanted(|roles| roles.broker);
     let progress = plan.pass.call(&Reassign { cluster, goal, brokers, throttle })?;
+    let topics = names::listed(&progress.reduced);
+    if let Some(factor) = progress.needs_consent {
+        return Err(consent::ask(plan, &format!("{what}: {topics} would lose a replica"), factor));
+    }
     if !progress.reduced.is_empty() {
-        let topics = names::listed(&progress.reduced);
         let message = format!("too few brokers remain, so these topics lose a replica: {topics}");
         plan.pass.event("ReplicationReduced", message);
     }
@@ -39,16 +40,8 @@ pub(super) fn grow(plan: &Plan<'_>) -> Step {
         Some(plan.factors.of_new_topics()).filter(|factor| plan.state.balanced.len() < *factor);
     let mut except = BTreeSet::new();
     if others.is_some() {
-        let kind = kinds::all().into_iter().find(|kind| kind.name == "KafkaTopic");
-        let topics =
-            kind.map(|kind| plan.pass.members(kind, &plan.cluster.name)).unwrap_or_default();
-        let name = |topic: &Object| {
-            topic.spec()["topicName"].as_str().unwrap_or_else(|| topic.name()).to_owned()
-        };
-        let stated =
-            topics.into_iter().filter_map(|it| Some((name(it), it.spec()["replicas"].as_u64()?)));
         let (mut fewer, factor) = (Vec::new(), plan.factors.of_new_topics() as u64);
-        for (topic, replicas) in stated {
+        for (topic, replicas) in consent::stated_factors(plan) {
             fewer.extend((replicas < factor).then(|| topic.clone()));
             except.insert(topic);
         }
@@ -76,7 +69,8 @@ pub(super) fn hand_over(plan: &Plan<'_>, cluster: &Description) -> Step {
         if !plan.pass.object.is_annotated(SKIP_DRAIN) {
             let ids: Vec<String> = draining.iter().map(i32::to_string).collect();
             let what = format!("draining broker {}", names::listed(&ids));
-            reassign(plan, Goal::Drain(draining), "Draining", &what)?;
+            let goal = Goal::Drain { nodes: draining, reduce_to: consent::reduce_to(plan) };
+            reassign(plan, goal, "Draining", &what)?;
         }
     }
     quorum::remove_voters(plan, cluster)?;

@@ -37,6 +37,7 @@ pub(super) fn subject(common_name: &str, hosts: Vec<String>) -> Subject {
         common_name: common_name.to_owned(),
         organization: Some(ORGANIZATION.to_owned()),
         hosts,
+        has_rsa_key: false,
     }
 }
 

@@ -21,6 +21,7 @@ fn specs() -> Vec<(&'static str, Value)> {
     connect["externalConfiguration"] = json!({"volumes": [{"name": "v", "secret": {}}]});
     let mirror =
         json!({"source": {"alias": "b", "bootstrapServers": "h:2"}, "sourceConnector": {}});
+    let source = json!({"bootstrapServers": "h:1", "tls": {}});
     let phrase = json!({"name": "s", "key": "k"});
     vec![
         ("KafkaTopic", json!({"topicName": "t", "partitions": 1, "config": {"a": ["b"]}})),
@@ -40,6 +41,12 @@ fn specs() -> Vec<(&'static str, Value)> {
             json!({"url": "s3://b", "schedule": "@daily", "passphraseSecret": phrase,
             "retention": {"keepWithin": "1d"}}),
         ),
+        (
+            "KafkaMirrorLink",
+            json!({"source": source, "topics": {"include": ["a"]}, "state": "mirroring"}),
+        ),
+        ("KafkaQueue", json!({"local": true, "partitions": 1, "config": {"queue.order": "key"}})),
+        ("KafkaTenant", json!({"local": true, "admin": {"name": "a"}, "deletionPolicy": "Delete"})),
         ("KafkaRestore", json!({"url": "s3://b", "at": "2026-01-01", "topics": [{"name": "t"}]})),
     ]
 }
@@ -52,6 +59,13 @@ fn world_of(specs: &[(&str, Value)]) -> World {
         reply topic.create "id"
         reply user.describe [{"has_password": true}, {}]
         reply user.alter null
+        reply link.describe {"phase": "Mirroring", "servers": "h:1", "options": {}}
+        reply link.update null
+        reply link.claim null
+        reply queue.describe null
+        reply queue.create null
+        reply tenant.describe null
+        reply tenant.create null
         reply rebalance.propose {"brokers": [0], "moves": [], "blocked": []}
         reply rebalance.advance 0"#;
     setup.lines().for_each(|line| drop(world.command(line.trim())));

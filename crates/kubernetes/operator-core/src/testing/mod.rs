@@ -13,6 +13,7 @@
 //! | `fail CALL [PATTERN =>] "MESSAGE"` | Fails them; also `dry-run`, and `write` by `{"name":..}`. |
 //! | `advance SECONDS` | Moves the clock. |
 //! | `strimzi` | Installs Strimzi. |
+//! | `openshift` | Makes it OpenShift. |
 //! | `ready` | Makes all pods ready. |
 //! | `reconcile KIND NAME` | Runs a pass, and prints its effects and changes of the status. |
 //! | `quietly KIND NAME` | The same, and prints only the changed conditions. |

@@ -91,6 +91,7 @@ impl World {
                 self.replies.push((name.to_owned(), parse(pattern), reply));
             }
             "advance" => self.now_ms += rest.parse::<i64>().unwrap() * 1_000,
+            "openshift" => self.settings.is_openshift = true,
             "strimzi" => self.settings.is_strimzi_installed = true,
             "ready" => {
                 let pods = self.store.select(&Dependency::Kind(kinds::POD));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use system_topics::settings::{RESTORE_MARK, is_owned};
+use system_topics::settings::{MIRROR_LINK, RESTORE_MARK, is_owned};
 
 use self::calls::{AddPartitions, ChangeReplicas, Configure, Create, Delete, Describe, Topic};
 use crate::cluster::ClusterRef;
@@ -25,6 +25,8 @@ const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 const MANAGED: &str = "strimzi.io/managed";
 const NAME_MAX: usize = 249;
 const POLL: Duration = Duration::from_secs(2);
+/// No watch reports the promotion of a mirror topic.
+const MIRROR_POLL: Duration = Duration::from_secs(60);
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 struct Spec {
@@ -60,7 +62,7 @@ impl Spec {
 }
 
 /// The topic that a resource manages or asks for.
-fn topic_name(object: &Object) -> &str {
+pub(crate) fn topic_name(object: &Object) -> &str {
     let name = object.status()["topicName"].as_str();
     name.or_else(|| object.spec()["topicName"].as_str()).unwrap_or_else(|| object.name())
 }
@@ -70,7 +72,7 @@ fn index(object: &Object) -> String {
     format!("{}/{cluster}/{}", object.namespace(), topic_name(object))
 }
 
-fn is_managed(object: &Object) -> bool {
+pub(crate) fn is_managed(object: &Object) -> bool {
     !object.annotation(MANAGED).is_some_and(|value| value.eq_ignore_ascii_case("false"))
 }
 
@@ -106,6 +108,7 @@ fn reconcile(pass: &Pass<'_>) -> Step {
         let message = format!("topic {name} is managed by KafkaTopic {}", other.name());
         return Err(Stop::not_ready("ResourceConflict", message));
     }
+    crate::job_queue::check_not_owned(pass, name)?;
     pass.set_finalizer(FINALIZER, true)?;
     let describe = Describe { cluster: cluster.clone(), name: spec.name.clone() };
     let Some(found) = outage::describe(pass, &describe)? else { return Ok(()) };
@@ -119,6 +122,15 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     };
     pass.status("topicName", name);
     pass.status("topicId", topic.id.as_str());
+    if let Some(link) = mirror_link(&topic) {
+        let message = format!(
+            "the topic follows mirror link {link}; spec.config and spec.partitions apply after its \
+             promotion"
+        );
+        pass.warn("Mirrored", message);
+        pass.wake_after(MIRROR_POLL);
+        return change_replicas(pass, &cluster, &spec, &topic);
+    }
     configure(pass, &cluster, &spec, &topic)?;
     let partitions = add_partitions(pass, &cluster, &spec, &topic);
     if partitions != Err(Stop::Pending) {
@@ -127,11 +139,18 @@ fn reconcile(pass: &Pass<'_>) -> Step {
     partitions
 }
 
+fn mirror_link(topic: &Topic) -> Option<&String> {
+    topic.config.get(MIRROR_LINK).filter(|link| !link.is_empty())
+}
+
 fn delete(pass: &Pass<'_>, cluster: ClusterRef) -> Step {
     let name = topic_name(pass.object);
-    // Kafka's internal topics outlive their resources.
+    // Kafka's internal topics and mirror topics outlive their resources.
     if manager(pass).is_none() && !system_topics::is_of_coordinator(name) {
-        pass.call(&Delete { cluster, name: name.to_owned() })?;
+        let topic = pass.call(&Describe { cluster: cluster.clone(), name: name.to_owned() })?;
+        if topic.as_ref().and_then(mirror_link).is_none() {
+            pass.call(&Delete { cluster, name: name.to_owned() })?;
+        }
     }
     pass.set_finalizer(FINALIZER, false)
 }

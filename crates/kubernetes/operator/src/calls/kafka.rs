@@ -1,12 +1,13 @@
 //! Asks a cluster for its state, and changes its settings and its quorum.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::{Admin, ConfigChange, Error, ErrorCode, Str};
 use operator_core::Failure;
 use operator_core::kafka::calls::{
-    AddVoter, CheckRestart, Configure, Describe, Description, Handshake, Release, RemoveVoter,
-    Replica, RestartVerdict,
+    AddVoter, CheckEvictions, CheckRestart, Configure, Describe, Description, EvictionVerdict,
+    Handshake, Release, RemoveVoter, Replica, RestartVerdict,
 };
 use reassignment::{RestartSurvey, Voter};
 use wire::Uuid;
@@ -39,9 +40,12 @@ async fn description(admin: &Admin) -> Result<Description, Error> {
         };
         replicas.iter().map(replica).collect()
     };
-    let mut offline = Vec::new();
+    let (mut offline, mut widest_topic) = (Vec::new(), None);
     for topic in admin.list_topics().await? {
         let name = topic.name.unwrap_or_default();
+        // A partition that is being moved has more replicas for a while.
+        let factor = topic.partitions.iter().map(|it| it.replica_nodes.len()).min();
+        widest_topic = widest_topic.max(factor.map(|factor| (factor, name.to_string())));
         let leaderless = topic.partitions.iter().filter(|partition| partition.leader_id < 0);
         offline.extend(leaderless.map(|partition| format!("{name}-{}", partition.partition_index)));
     }
@@ -55,6 +59,7 @@ async fn description(admin: &Admin) -> Result<Description, Error> {
         voters: replicas(&quorum.current_voters),
         observers: replicas(&quorum.observers),
         offline,
+        widest_topic,
     })
 }
 
@@ -99,6 +104,31 @@ pub(super) async fn check_restart(io: &Io, call: CheckRestart) -> Result<Restart
         Some(format!("{}-{}", topic.name.as_ref()?, partition.partition_index))
     });
     Ok(RestartVerdict { obstacle: survey.check(call.node).obstacle(), only_replica })
+}
+
+pub(super) async fn check_evictions(
+    io: &Io,
+    call: CheckEvictions,
+) -> Result<EvictionVerdict, Failure> {
+    let survey = RestartSurvey::of(&io.admin(&call.cluster)?).await.map_err(kafka_error)?;
+    let voters = survey.voters.iter().filter(|voter| !voter.is_caught_up);
+    let mut lagging: BTreeSet<i32> = voters.map(|voter| voter.id).collect();
+    for partition in survey.topics.iter().flat_map(|topic| &topic.partitions) {
+        lagging
+            .extend(partition.replica_nodes.iter().filter(|id| !partition.isr_nodes.contains(id)));
+    }
+    if lagging.is_empty() {
+        return Ok(EvictionVerdict::default());
+    }
+    let obstacle = |id: &i32| Some(format!("without node {id}, {}", survey.check(*id).obstacle()?));
+    Ok(EvictionVerdict {
+        obstacle: call.nodes.iter().find_map(obstacle),
+        lagging: call
+            .nodes
+            .iter()
+            .copied()
+            .find(|id| lagging.contains(id) && obstacle(id).is_none()),
+    })
 }
 
 pub(super) async fn release(io: &Io, call: Release) -> Result<(), Failure> {

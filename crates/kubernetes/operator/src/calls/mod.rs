@@ -2,9 +2,12 @@
 
 mod connect;
 mod kafka;
+mod links;
 mod pki;
+mod queues;
 mod reassign;
 mod rebalance;
+mod tenants;
 mod topics;
 mod users;
 
@@ -62,6 +65,7 @@ static HANDLERS: &[Handler] = &[
     handler!(each, operator_core::kafka::calls::AddVoter, kafka::add_voter),
     handler!(each, operator_core::kafka::calls::RemoveVoter, kafka::remove_voter),
     handler!(each, operator_core::kafka::calls::CheckRestart, kafka::check_restart),
+    handler!(each, operator_core::kafka::calls::CheckEvictions, kafka::check_evictions),
     handler!(each, operator_core::kafka::calls::Release, kafka::release),
     handler!(each, operator_core::kafka::calls::Handshake, kafka::handshake),
     handler!(each, operator_core::kafka::calls::Reassign, reassign::step),
@@ -81,6 +85,20 @@ static HANDLERS: &[Handler] = &[
     handler!(each, operator_core::rebalance::calls::Propose, rebalance::propose),
     handler!(each, operator_core::rebalance::calls::Advance, rebalance::advance),
     handler!(each, operator_core::connect::rest::Request, connect::send),
+    handler!(each, operator_core::link::calls::Describe, links::describe),
+    handler!(each, operator_core::link::calls::Create, links::create),
+    handler!(each, operator_core::link::calls::Update, links::update),
+    handler!(each, operator_core::link::calls::Switch, links::switch),
+    handler!(each, operator_core::link::calls::Delete, links::delete),
+    handler!(batch, operator_core::link::calls::FindClaim, links::find_claims),
+    handler!(each, operator_core::job_queue::calls::Describe, queues::describe),
+    handler!(each, operator_core::job_queue::calls::Create, queues::create),
+    handler!(each, operator_core::job_queue::calls::Update, queues::update),
+    handler!(each, operator_core::job_queue::calls::Delete, queues::delete),
+    handler!(batch, operator_core::tenant::calls::Describe, tenants::describe),
+    handler!(each, operator_core::tenant::calls::Create, tenants::create),
+    handler!(each, operator_core::tenant::calls::Alter, tenants::alter),
+    handler!(each, operator_core::tenant::calls::Delete, tenants::delete),
 ];
 
 fn internal(error: impl std::fmt::Display) -> Failure {

@@ -1,4 +1,4 @@
-//! Makes keys, certificates and passwords. Keys are ECDSA P-256.
+//! Makes keys, certificates and passwords. Keys are ECDSA P-256, or RSA of 2,048 bits on request.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,11 +12,13 @@ use operator_core::{Failure, Random};
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SerialNumber, date_time_ymd,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_RSA_SHA256, SerialNumber,
+    date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use x509_parser::prelude::{GeneralName, X509Certificate};
+use x509_parser::public_key::PublicKey;
 
 use super::Io;
 
@@ -97,14 +99,15 @@ pub(super) async fn new_authority(io: &Io, call: NewAuthority) -> Result<Identit
 
 pub(super) async fn issue(io: &Io, call: Issue) -> Result<Identity, Failure> {
     let chain = read_chain(&call.authority.certificate)?;
-
+    let algorithm =
+        if call.subject.has_rsa_key { &PKCS_RSA_SHA256 } else { &PKCS_ECDSA_P256_SHA256 };
     let mut params = params(io, call.subject, call.days)?;
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let key = KeyPair::generate().map_err(invalid)?;
+    let key = KeyPair::generate_for(algorithm).map_err(invalid)?;
     let signed = params.signed_by(&key, &issuer(&call.authority)?).map_err(invalid)?;
     if !is_signed_by(&parse(signed.der())?, &parse(&chain[0])?) {
         return Err(invalid("the CA's private key does not belong to its first certificate"));
@@ -140,6 +143,7 @@ pub(super) async fn inspect(_: &Io, call: Inspect) -> Result<Inspection, Failure
             common_name: common_name.unwrap_or_default().to_owned(),
             organization: organization.map(str::to_owned),
             hosts: names.iter().flat_map(|it| &it.value.general_names).filter_map(host).collect(),
+            has_rsa_key: matches!(certificate.public_key().parsed(), Ok(PublicKey::RSA(_))),
         },
         not_after_ms: certificate.validity().not_after.timestamp().saturating_mul(1_000),
         is_signed_by_authority: is_signed_by(&certificate, &parse(&authority[0])?),

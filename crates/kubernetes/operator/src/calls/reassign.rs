@@ -29,14 +29,27 @@ async fn advance(admin: &Admin, call: &Reassign) -> Result<Progress, Error> {
     let layout = Layout::new(brokers, survey.layout.partitions().to_vec());
     let moves = match &call.goal {
         Goal::Grow { internal, others, except } => grow(&layout, internal, *others, except),
-        Goal::Drain(nodes) => drain(admin, &survey, &layout, nodes, &mut progress).await?,
+        Goal::Drain { nodes, reduce_to } => {
+            let moves = drain(admin, &survey, &layout, nodes, &mut progress).await?;
+            let factors =
+                moves.iter().filter(|it| it.to.len() < it.from.len()).map(|it| it.to.len());
+            match factors.min().filter(|factor| reduce_to.is_none_or(|least| *factor < least)) {
+                None => moves,
+                factor if survey.under_way.is_empty() => {
+                    progress.needs_consent = factor;
+                    Vec::new()
+                }
+                Some(_) => Vec::new(),
+            }
+        }
         Goal::Balance => reassignment::balance(&layout),
     };
     progress.remaining = reassignment::advance(admin, &survey, &moves, call.throttle).await?;
     match &call.goal {
         _ if progress.remaining > 0 => progress.obstacle = None,
         Goal::Grow { internal, .. } => set_minimums(admin, internal).await?,
-        Goal::Drain(_) | Goal::Balance => drop(admin.elect_leaders(false, None).await?),
+        Goal::Drain { .. } if progress.needs_consent.is_some() => {}
+        Goal::Drain { .. } | Goal::Balance => drop(admin.elect_leaders(false, None).await?),
     }
     Ok(progress)
 }

@@ -5,6 +5,7 @@
 pub(super) const CRATES: &[&str] = &[
     "amqp_server",
     "backup",
+    "balancer",
     "broker",
     "cli",
     "client",
@@ -59,6 +60,7 @@ pub(super) const CRATES: &[&str] = &[
     "sql_client",
     "sql_server",
     "sql_shell",
+    "tenant_admin",
     "tier_admin",
     "tls",
     "web",

@@ -1,4 +1,4 @@
-//! The memory that the exclusive queues of a node share.
+//! A memory limit that the queues of a node share.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -77,6 +77,11 @@ impl<S: Sink> Consumers<S> {
         self.active = self.active.and(Some(id));
     }
 
+    /// Whether a consumer has unacknowledged deliveries.
+    pub fn is_busy(&self, id: ConsumerId) -> bool {
+        self.entries.iter().any(|entry| entry.consumer.id == id && entry.unacked > 0)
+    }
+
     fn is_active(&self, entry: &Entry<S>) -> bool {
         self.active.is_none_or(|active| active == Some(entry.consumer.id))
     }

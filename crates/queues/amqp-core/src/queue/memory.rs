@@ -51,6 +51,11 @@ impl<S: Sink> MemoryQueue<S> {
         }
     }
 
+    /// Applies a changed policy. As in RabbitMQ, waiting messages keep their expiry.
+    pub fn reconfigure(&mut self, settings: Settings) {
+        self.settings = settings;
+    }
+
     /// The number of messages that wait for a consumer.
     pub fn ready(&self) -> usize {
         self.ready.len()
@@ -75,7 +80,8 @@ impl<S: Sink> MemoryQueue<S> {
             message: message.detach(),
             deliveries: 0,
             expires_ms: ttl_ms.map_or(i64::MAX, |ttl_ms| due_ms + ttl_ms),
-            _charge: charge,
+            urgency: 0,
+            charge,
         };
         if schedule.delay_ms > 0 {
             self.delayed.insert((due_ms, item.position.offset), item);

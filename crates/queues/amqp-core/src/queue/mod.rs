@@ -18,6 +18,7 @@ pub use tail::Tail;
 pub use window::{Acknowledgement, Window};
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use crate::Message;
 
@@ -36,15 +37,27 @@ pub struct Item {
     pub message: Message,
     /// The number of earlier deliveries.
     pub deliveries: u32,
+    /// See [`Settings::urgency`](crate::arguments::Settings::urgency).
+    pub urgency: u8,
     /// When it expires in a [`MemoryQueue`].
     expires_ms: i64,
-    _charge: Option<Charge>,
+    charge: Option<Charge>,
 }
 
 impl Item {
     /// A message that was acquired from a share group.
     pub fn acquired(position: Position, message: Message, deliveries: u32) -> Self {
-        Self { position, message, deliveries, expires_ms: i64::MAX, _charge: None }
+        Self { position, message, deliveries, urgency: 0, expires_ms: i64::MAX, charge: None }
+    }
+
+    /// Forgets the message of a delivered record, unless `budget` has room for it.
+    pub fn keep_within(&mut self, budget: Option<&Arc<Budget>>) {
+        self.charge = budget.and_then(|budget| budget.charge(self.message.size(), 0));
+        self.message = if self.is_kept() { self.message.detach() } else { Message::default() };
+    }
+
+    pub fn is_kept(&self) -> bool {
+        self.charge.is_some()
     }
 }
 

@@ -171,6 +171,16 @@ fn a_failover_does_not_deliver_again_what_this_node_has_seen() {
 }
 
 #[test]
+fn a_rejection_during_a_failover_still_gives_a_dead_letter() {
+    let mut window = Window::<Recorder>::new(&Settings::default());
+    window.hold(at(0));
+    window.lost_all();
+    window.settle(at(0), Verdict::Reject);
+    arrive(&mut window, 0..1);
+    assert_eq!(sent(&mut window, 0), [(0, Acknowledgement::Reject)]);
+}
+
+#[test]
 fn only_the_active_consumer_gets_messages() {
     let settings = Settings { single_active_consumer: true, ..Settings::default() };
     let (mut window, log) = (Window::new(&settings), Log::default());

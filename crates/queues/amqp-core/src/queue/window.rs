@@ -3,6 +3,7 @@
 //! The group owns the queue. This only decides how many records to hold, who gets them, and how
 //! each is acknowledged.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ConsumerId, Consumers, Item, Position, Sink, Verdict};
@@ -18,7 +19,7 @@ const READ_AHEAD_MAX: usize = 512;
 /// The most records that the consumers' credit asks for at a time.
 const DEMAND_MAX: usize = 2_048;
 /// The most acknowledgements that are remembered for records whose lock was lost.
-const LATE_MAX: usize = 10_000;
+const LATE_MAX: usize = 1 << 20;
 
 /// What the share group is told about a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,15 +37,16 @@ pub struct Window<S> {
     pub consumers: Consumers<S>,
     /// Reading ahead would let low priorities overtake, and hide messages from a length limit.
     may_read_ahead: bool,
-    ready: BTreeMap<Position, Item>,
+    /// By urgency first.
+    ready: BTreeMap<(Reverse<u8>, Position), Item>,
     ready_since_ms: i64,
     /// The delivered messages that the node still has the lock of.
     locked: BTreeSet<Position>,
     /// Those whose lock was lost, as in a failover. If the group delivers one here again, it stays
     /// with its consumer.
     unlocked: BTreeSet<Position>,
-    /// Those that were accepted without a lock. They are accepted again when they return.
-    late: BTreeSet<Position>,
+    /// Those that were accepted or rejected without a lock. That is repeated when they return.
+    late: BTreeMap<Position, Acknowledgement>,
     /// While a requeue is being stored nothing is delivered, so that no later message overtakes.
     requeues: Requeues,
     rate: Rate,
@@ -74,21 +76,29 @@ impl Rate {
     }
 }
 
+fn may_read_ahead(settings: &Settings) -> bool {
+    settings.max_priority == 0 && !settings.has_length_limit()
+}
+
 impl<S: Sink> Window<S> {
     pub fn new(settings: &Settings) -> Self {
-        let is_limited = settings.max_length.is_some() || settings.max_length_bytes.is_some();
         Self {
             consumers: Consumers::new(settings.single_active_consumer),
-            may_read_ahead: settings.max_priority == 0 && !is_limited,
+            may_read_ahead: may_read_ahead(settings),
             ready: BTreeMap::new(),
             ready_since_ms: 0,
             locked: BTreeSet::new(),
             unlocked: BTreeSet::new(),
-            late: BTreeSet::new(),
+            late: BTreeMap::new(),
             requeues: Requeues::default(),
             rate: Rate::default(),
             acknowledgements: Vec::new(),
         }
+    }
+
+    /// Applies a changed policy.
+    pub fn reconfigure(&mut self, settings: &Settings) {
+        self.may_read_ahead = may_read_ahead(settings);
     }
 
     /// Whether it has neither consumers nor messages.
@@ -108,7 +118,7 @@ impl<S: Sink> Window<S> {
             if self.ready.is_empty() {
                 self.ready_since_ms = now_ms;
             }
-            self.ready.insert(item.position, item);
+            self.ready.insert((Reverse(item.urgency), item.position), item);
         }
     }
 
@@ -118,9 +128,17 @@ impl<S: Sink> Window<S> {
         self.is_new(position) && self.locked.insert(position)
     }
 
+    /// Undoes [`hold`](Self::hold) for a record that no consumer has seen.
+    pub fn give_back(&mut self, position: Position) {
+        self.unlocked.remove(&position);
+        if self.locked.remove(&position) {
+            self.acknowledgements.push((position, Acknowledgement::PutBack));
+        }
+    }
+
     fn is_new(&mut self, position: Position) -> bool {
-        if self.late.remove(&position) {
-            self.acknowledgements.push((position, Acknowledgement::Accept));
+        if let Some(acknowledgement) = self.late.remove(&position) {
+            self.acknowledgements.push((position, acknowledgement));
             return false;
         }
         if self.unlocked.remove(&position) {
@@ -131,9 +149,10 @@ impl<S: Sink> Window<S> {
 
     /// The group has taken a record back.
     pub fn lost(&mut self, position: Position) {
-        self.ready.remove(&position);
         if self.locked.remove(&position) {
             self.unlocked.insert(position);
+        } else if self.ready.remove(&(Reverse(0), position)).is_none() {
+            self.ready.retain(|(_, at), _| *at != position);
         }
     }
 
@@ -151,19 +170,19 @@ impl<S: Sink> Window<S> {
 
     pub fn settle(&mut self, position: Position, verdict: Verdict) {
         self.rate.current += 1;
+        let acknowledgement = match verdict {
+            Verdict::Accept => Acknowledgement::Accept,
+            Verdict::Reject => Acknowledgement::Reject,
+            Verdict::Requeue => Acknowledgement::Release,
+        };
         if self.locked.remove(&position) {
-            let acknowledgement = match verdict {
-                Verdict::Accept => Acknowledgement::Accept,
-                Verdict::Reject => Acknowledgement::Reject,
-                Verdict::Requeue => Acknowledgement::Release,
-            };
             self.requeues.begun += u64::from(verdict == Verdict::Requeue);
             self.acknowledgements.push((position, acknowledgement));
         } else if self.unlocked.remove(&position) && verdict != Verdict::Requeue {
             if self.late.len() >= LATE_MAX {
                 self.late.pop_first();
             }
-            self.late.insert(position);
+            self.late.insert(position, acknowledgement);
         }
     }
 
@@ -179,7 +198,7 @@ impl<S: Sink> Window<S> {
     /// Gives the messages that no consumer has back to the group.
     pub fn put_back(&mut self) {
         let positions = std::mem::take(&mut self.ready).into_keys();
-        self.acknowledgements.extend(positions.map(|it| (it, Acknowledgement::PutBack)));
+        self.acknowledgements.extend(positions.map(|(_, it)| (it, Acknowledgement::PutBack)));
         self.rate = Rate::default();
     }
 
@@ -191,7 +210,7 @@ impl<S: Sink> Window<S> {
             && let Some(head) = self.ready.first_entry()
             && let Some(consumer) = self.consumers.choose()
         {
-            let (position, item) = head.remove_entry();
+            let ((_, position), item) = head.remove_entry();
             if consumer.no_ack {
                 self.rate.current += 1;
                 self.acknowledgements.push((position, Acknowledgement::Accept));

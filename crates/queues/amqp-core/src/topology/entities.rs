@@ -1,9 +1,12 @@
 //! Exchanges, queues and bindings.
 
+use std::sync::Arc;
+
 use amqp_codec::{Table, Value};
 use wire::{Str, Uuid};
 
 use crate::arguments::{self, Settings, shown};
+use crate::bridge::{self, Bridge};
 use crate::{Code, Exception};
 
 /// The type of RabbitMQ's delayed message exchange.
@@ -23,6 +26,16 @@ pub enum Routing {
     Fanout,
     Topic,
     Headers,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HostSettings {
+    pub description: String,
+    pub tags: Vec<String>,
+    /// `None` is `classic`.
+    pub default_queue_type: Option<Str>,
+    /// A tenant has set them, which does not open its virtual host to other users.
+    pub is_private: bool,
 }
 
 /// What a client says when it declares an exchange or a queue.
@@ -57,7 +70,7 @@ impl Declaration {
         )))
     }
 
-    fn invalid(&self, what: &str, argument: &str, reason: &str) -> Exception {
+    pub fn invalid(&self, what: &str, argument: &str, reason: &str) -> Exception {
         let label = self.label(what);
         Code::PreconditionFailed.because(format!("invalid arg '{argument}' for {label}: {reason}"))
     }
@@ -77,13 +90,15 @@ pub struct Exchange {
     pub kind: Str,
     /// Clients cannot publish to it.
     pub internal: bool,
-    /// The arguments of the policy that matched when it was declared.
+    /// The arguments of the policy that matches it.
     pub policy: Table,
     pub routing: Routing,
     /// It applies the header `x-delay`.
     pub is_delayed: bool,
     /// It gets the messages that match no binding.
     pub alternate: Option<Str>,
+    /// Its link to a Kafka topic.
+    pub bridge: Option<Arc<Bridge>>,
 }
 
 impl std::ops::Deref for Exchange {
@@ -124,7 +139,16 @@ impl Exchange {
             }
         };
         let (alternate, kind) = (text(ALTERNATE)?.map(Str::copy_from), Str::copy_from(kind));
-        Ok(Self { declaration, kind, internal, policy, routing, is_delayed, alternate })
+        Ok(Self {
+            declaration,
+            kind,
+            internal,
+            policy,
+            routing,
+            is_delayed,
+            alternate,
+            bridge: None,
+        })
     }
 
     /// # Errors
@@ -137,6 +161,7 @@ impl Exchange {
         let other = (differs("type", &self.kind, &current.kind))
             .or_else(|| differs("internal", &self.internal, &current.internal))
             .or_else(|| argument(ALTERNATE))
+            .or_else(|| bridge::ARGUMENTS.into_iter().find_map(argument))
             .or_else(|| argument("x-delayed-type").filter(|_| self.is_delayed));
         self.declaration.check_same("exchange", current, other)
     }
@@ -157,8 +182,10 @@ pub struct Queue {
     /// Tells it from earlier and later queues of the same name. With a topic, it is the topic's ID.
     pub id: Uuid,
     pub home: Home,
-    /// The arguments of the policy that matched when it was declared.
+    /// The arguments of the policy that matches it.
     pub policy: Table,
+    /// Those of the policy that matched when it was declared.
+    pub declared_policy: Table,
     pub settings: Settings,
 }
 
@@ -186,7 +213,7 @@ impl Queue {
             let reason = "a quorum queue must be durable, and neither exclusive nor auto-delete";
             return Err(declaration.invalid("queue", "x-queue-type", reason));
         }
-        Ok(Self { declaration, id, home, policy, settings })
+        Ok(Self { declaration, id, home, declared_policy: policy.clone(), policy, settings })
     }
 
     pub fn topic(&self) -> Option<&Str> {
@@ -264,4 +291,6 @@ pub struct Presence {
     pub exclusive: bool,
     /// Orders the nodes by their first consumer.
     pub rank: i64,
+    /// The highest `x-priority` among them.
+    pub priority: i64,
 }

@@ -5,6 +5,8 @@
 //! outlive its queue; it then routes nothing, and [`Topology::orphans`] finds it.
 
 mod entities;
+mod listing;
+mod policies;
 mod record;
 mod removal;
 mod route;
@@ -20,12 +22,13 @@ use bytes::Bytes;
 use wire::{Str, Uuid};
 
 pub use entities::{
-    Binding, Declaration, Destination, Exchange, Home, Incarnation, Presence, Queue, Routing,
+    Binding, Declaration, Destination, Exchange, Home, HostSettings, Incarnation, Presence, Queue,
+    Routing,
 };
 pub use record::{Change, Unreadable};
 pub use route::Route;
 
-use crate::policy::{Policy, Subject};
+use crate::policy::Policy;
 use record::Entry;
 use trie::Trie;
 
@@ -50,11 +53,13 @@ static NO_HOST: LazyLock<VirtualHost> = LazyLock::new(VirtualHost::default);
 
 #[derive(Debug, Default)]
 struct VirtualHost {
-    is_imported: bool,
-    /// The size of the records of its exchanges, queues and bindings.
+    settings: Option<HostSettings>,
+    /// The size of its records, without the consumer counts.
     bytes: usize,
     policies: BTreeMap<Str, Policy>,
     exchanges: BTreeMap<Str, Exchange>,
+    /// Copies of [`PREDECLARED`] under its policies, once it has had one.
+    predeclared: Option<Vec<Exchange>>,
     /// The first of a name counts. Others have lost a race, and are about to be removed.
     queues: BTreeMap<Str, Vec<Arc<Queue>>>,
     by_source: BTreeMap<Str, Trie>,
@@ -67,6 +72,8 @@ pub struct Topology {
     hosts: BTreeMap<Str, VirtualHost>,
     queues: BTreeMap<Uuid, Arc<Queue>>,
     topics: BTreeSet<(Str, Uuid)>,
+    /// See [`take_outdated`](Self::take_outdated).
+    outdated: BTreeSet<Uuid>,
     presences: BTreeMap<Uuid, BTreeMap<Incarnation, Presence>>,
     /// The size of each record in force, by its key.
     sizes: BTreeMap<Bytes, usize>,
@@ -74,11 +81,11 @@ pub struct Topology {
 }
 
 impl Topology {
-    /// Replays a record. Returns the ID of the queue if it is about one, or about its consumers.
+    /// Replays a record. Returns the queues that have changed, or whose consumers have.
     ///
     /// # Errors
     /// The record cannot be read; nothing has changed.
-    pub fn apply(&mut self, change: &Change) -> Result<Option<Uuid>, Unreadable> {
+    pub fn apply(&mut self, change: &Change) -> Result<Vec<Uuid>, Unreadable> {
         let (entry, key) = (change.decode()?, Bytes::copy_from_slice(&change.key));
         let before = self.sizes.remove(&key).unwrap_or(0);
         self.bytes -= before;
@@ -92,18 +99,20 @@ impl Topology {
             host.bytes = (host.bytes + after).saturating_sub(before);
         }
         match entry {
-            Entry::VirtualHost(name, exists) => self.host_mut(&name).is_imported = exists,
+            Entry::VirtualHost(name, settings) => self.host_mut(&name).settings = settings,
             Entry::Policy(vhost, name, policy) => {
-                put(&mut self.host_mut(&vhost).policies, name, policy);
+                return Ok(self.put_policy(&vhost, name, policy.map(|it| *it)));
             }
             Entry::Exchange(vhost, name, exchange) => {
+                let exchange = exchange.map(|it| self.updated_exchange(it));
                 put(&mut self.host_mut(&vhost).exchanges, name, exchange);
             }
             Entry::Binding(binding, true) => self.host_mut(&binding.vhost).bind(key, binding),
             Entry::Binding(binding, false) => self.host_mut(&binding.vhost).unbind(&key, &binding),
             Entry::Queue(id, queue) => {
+                let queue = queue.map(|it| self.updated_queue(&it).unwrap_or(it));
                 self.put_queue(id, queue.map(Arc::new));
-                return Ok(Some(id));
+                return Ok(vec![id]);
             }
             Entry::Presence(id, owner, presence) => {
                 let of_queue = self.presences.entry(id).or_default();
@@ -111,19 +120,21 @@ impl Topology {
                 if of_queue.is_empty() {
                     self.presences.remove(&id);
                 }
-                return Ok(Some(id));
+                return Ok(vec![id]);
             }
         }
-        Ok(None)
+        Ok(Vec::new())
     }
 
     fn vhost_of(&self, entry: &Entry) -> Option<Str> {
         match entry {
-            Entry::Exchange(vhost, ..) => Some(vhost.clone()),
+            Entry::VirtualHost(vhost, _)
+            | Entry::Policy(vhost, ..)
+            | Entry::Exchange(vhost, ..) => Some(vhost.clone()),
             Entry::Binding(binding, _) => Some(binding.vhost.clone()),
             Entry::Queue(_, Some(queue)) => Some(queue.vhost.clone()),
             Entry::Queue(id, None) => self.queues.get(id).map(|queue| queue.vhost.clone()),
-            Entry::VirtualHost(..) | Entry::Policy(..) | Entry::Presence(..) => None,
+            Entry::Presence(..) => None,
         }
     }
 
@@ -174,7 +185,7 @@ impl Topology {
         self.host(vhost).bytes
     }
 
-    /// The virtual hosts that have exchanges or bindings, but no queue.
+    /// The virtual hosts that have records, but no queue.
     pub fn hosts_without_queues(&self) -> impl Iterator<Item = &Str> {
         let hosts = self.hosts.iter();
         hosts.filter(|(_, host)| host.bytes > 0 && host.queues.is_empty()).map(|(name, _)| name)
@@ -185,20 +196,11 @@ impl Topology {
         self.sizes.contains_key(&change.key)
     }
 
-    pub fn is_imported(&self, vhost: &str) -> bool {
-        self.host(vhost).is_imported
-    }
-
-    /// Returns the arguments of the matching policy with the highest priority.
-    pub fn policy(&self, declaration: &Declaration, subject: Subject) -> Table {
-        let policies = self.host(&declaration.vhost).policies.values();
-        let matching = policies.filter(|policy| policy.applies_to(subject, &declaration.name));
-        matching.max_by_key(|it| it.priority).map(|it| it.arguments.clone()).unwrap_or_default()
-    }
-
     pub fn exchange(&self, vhost: &str, name: &str) -> Option<&Exchange> {
-        let declared = self.host(vhost).exchanges.get(name);
-        declared.or_else(|| PREDECLARED.iter().find(|exchange| exchange.name == *name))
+        let host = self.host(vhost);
+        host.exchanges
+            .get(name)
+            .or_else(|| host.predeclared().iter().find(|exchange| exchange.name == *name))
     }
 
     pub fn is_source(&self, vhost: &str, exchange: &str) -> bool {
@@ -245,6 +247,10 @@ fn put<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
 }
 
 impl VirtualHost {
+    fn predeclared(&self) -> &[Exchange] {
+        self.predeclared.as_deref().unwrap_or(&PREDECLARED)
+    }
+
     fn bind(&mut self, key: Bytes, binding: Binding) {
         let binding = Arc::new(binding);
         self.by_source.entry(binding.source.clone()).or_default().insert(key.clone(), &binding);

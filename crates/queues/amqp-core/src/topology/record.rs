@@ -2,13 +2,17 @@
 //!
 //! The topic is compacted, so each record must mean the same whichever others are left.
 
+use std::sync::Arc;
+
 use amqp_codec::{Table, Value};
 use bytes::Bytes;
+use java_compat::Regex;
 use wire::{Str, Uuid};
 
 use super::entities::{
-    Binding, Declaration, Destination, Exchange, Home, Incarnation, Presence, Queue,
+    Binding, Declaration, Destination, Exchange, Home, HostSettings, Incarnation, Presence, Queue,
 };
+use crate::bridge::Bridge;
 use crate::policy::Policy;
 
 /// A record. Without a value it removes what its key names.
@@ -25,8 +29,8 @@ pub struct Unreadable(String);
 
 /// A decoded record.
 pub(super) enum Entry {
-    VirtualHost(Str, bool),
-    Policy(Str, Str, Option<Policy>),
+    VirtualHost(Str, Option<HostSettings>),
+    Policy(Str, Str, Option<Box<Policy>>),
     Exchange(Str, Str, Option<Exchange>),
     Queue(Uuid, Option<Queue>),
     Binding(Binding, bool),
@@ -71,15 +75,22 @@ impl Change {
         Self { value: None, ..self }
     }
 
-    pub fn virtual_host(name: &str) -> Self {
-        Self::new(&named("vhost", name, ""), &[("imported", Value::Bool(true))].into())
+    pub fn virtual_host(name: &str, settings: &HostSettings) -> Self {
+        let value = [
+            ("imported", Value::Bool(!settings.is_private)),
+            ("description", Value::text(&settings.description)),
+            ("tags", Value::text(&settings.tags.join(","))),
+            ("queue_type", settings.default_queue_type.as_deref().map_or(Value::Void, Value::text)),
+        ];
+        Self::new(&named("vhost", name, ""), &value.into())
     }
 
     pub fn policy(policy: &Policy) -> Self {
         let value = [
-            ("pattern", Value::text(&policy.pattern)),
+            ("pattern", Value::text(policy.pattern.as_str())),
             ("apply_to", Value::text(&policy.apply_to)),
             ("priority", Value::I64(policy.priority)),
+            ("live", Value::Bool(policy.is_live)),
             ("arguments", opaque(&policy.arguments)),
         ];
         Self::new(&named("policy", &policy.vhost, &policy.name), &value.into())
@@ -89,6 +100,9 @@ impl Change {
         let mut value = declared(exchange, &exchange.policy);
         value.set("kind", Value::text(&exchange.kind));
         value.set("internal", Value::Bool(exchange.internal));
+        if let Some(bridge) = &exchange.bridge {
+            value.set("bridge", opaque(&bridge.to_table()));
+        }
         Self::new(&named("exchange", &exchange.vhost, &exchange.name), &value)
     }
 
@@ -125,6 +139,7 @@ impl Change {
             ("count", Value::U32(presence.consumers)),
             ("exclusive", Value::Bool(presence.exclusive)),
             ("rank", Value::I64(presence.rank)),
+            ("priority", Value::I64(presence.priority)),
         ];
         let change = Self::new(&key, &value.into());
         if presence.consumers == 0 { change.removal() } else { change }
@@ -134,10 +149,10 @@ impl Change {
         let key = Fields::new(&self.key)?;
         let value = self.value.as_deref().map(Fields::new).transpose()?;
         Ok(match &*key.text("type")? {
-            "vhost" => Entry::VirtualHost(key.text("vhost")?, value.is_some()),
+            "vhost" => Entry::VirtualHost(key.text("vhost")?, value.as_ref().map(host_settings)),
             "policy" => {
                 let policy = value.map(|value| policy(&key, &value)).transpose()?;
-                Entry::Policy(key.text("vhost")?, key.text("name")?, policy)
+                Entry::Policy(key.text("vhost")?, key.text("name")?, policy.map(Box::new))
             }
             "exchange" => {
                 let exchange = value.map(|value| exchange(&key, &value)).transpose()?;
@@ -158,13 +173,25 @@ fn unreadable(error: impl ToString) -> Unreadable {
     Unreadable(error.to_string())
 }
 
+/// Older releases wrote only `imported`.
+fn host_settings(value: &Fields) -> HostSettings {
+    let [description, tags] = ["description", "tags"].map(|it| value.text(it).unwrap_or_default());
+    HostSettings {
+        description: description.to_string(),
+        tags: tags.split_terminator(',').map(str::to_owned).collect(),
+        default_queue_type: value.text("queue_type").ok(),
+        is_private: value.flag("imported") == Ok(false),
+    }
+}
+
 fn policy(key: &Fields, value: &Fields) -> Result<Policy, Unreadable> {
     Ok(Policy {
         vhost: key.text("vhost")?,
         name: key.text("name")?,
-        pattern: value.text("pattern")?.to_string(),
+        pattern: Regex::new(&value.text("pattern")?).map_err(unreadable)?,
         apply_to: value.text("apply_to")?.to_string(),
         priority: value.integer("priority")?,
+        is_live: value.flag("live") == Ok(true),
         arguments: value.table("arguments")?,
     })
 }
@@ -181,8 +208,9 @@ fn declaration(names: &Fields, value: &Fields) -> Result<Declaration, Unreadable
 
 fn exchange(key: &Fields, value: &Fields) -> Result<Exchange, Unreadable> {
     let (kind, internal) = (value.text("kind")?, value.flag("internal")?);
-    Exchange::new(declaration(key, value)?, &kind, internal, value.table("policy")?)
-        .map_err(unreadable)
+    let exchange = Exchange::new(declaration(key, value)?, &kind, internal, value.table("policy")?);
+    let bridge = value.table("bridge").ok().and_then(|it| Bridge::from_table(&it)).map(Arc::new);
+    Ok(Exchange { bridge, ..exchange.map_err(unreadable)? })
 }
 
 fn queue(key: &Fields, value: &Fields) -> Result<Queue, Unreadable> {
@@ -209,7 +237,9 @@ fn binding(key: &Fields) -> Result<Binding, Unreadable> {
 
 fn presence(value: &Fields) -> Result<Presence, Unreadable> {
     let (consumers, rank) = (value.integer("count")?, value.integer("rank")?);
-    Ok(Presence { consumers, exclusive: value.flag("exclusive")?, rank })
+    // Older releases store no priority, and give way to none.
+    let priority = value.integer("priority").unwrap_or(0);
+    Ok(Presence { consumers, exclusive: value.flag("exclusive")?, rank, priority })
 }
 
 struct Fields(Table);

@@ -83,12 +83,14 @@ impl Topology {
         cascade.finish()
     }
 
-    /// Removes all exchanges and bindings of a virtual host.
-    pub fn routing_removal(&self, vhost: &str) -> Vec<Change> {
+    /// Removes a virtual host with its exchanges, bindings and policies.
+    pub fn host_removal(&self, vhost: &str) -> Vec<Change> {
         let host = self.host(vhost);
         let mut cascade = Cascade::new(host);
         host.by_destination.keys().for_each(|destination| cascade.bindings_to(destination));
         host.exchanges.keys().for_each(|name| cascade.exchange(name));
+        let own = host.settings.iter().map(|settings| Change::virtual_host(vhost, settings));
+        host.policies.values().map(Change::policy).chain(own).for_each(|it| _ = cascade.remove(it));
         cascade.finish()
     }
 

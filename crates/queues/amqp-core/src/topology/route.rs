@@ -4,27 +4,37 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use amqp_codec::{Properties, Table, Value};
-use wire::Uuid;
+use wire::{Str, Uuid};
 
 use super::entities::{Binding, Destination, Exchange, Queue, Routing};
 use super::{Topology, VirtualHost};
 use crate::arguments::same_value;
-use crate::{Code, Exception, names};
+use crate::bridge::Bridge;
+use crate::{Code, Exception, message, names};
 
 /// Where a message goes.
 #[derive(Debug, Default)]
 pub struct Route {
     /// Each queue once.
     pub queues: Vec<Arc<Queue>>,
+    /// Those of the queues that the default exchange has found by name, without a binding.
+    pub named: Vec<Uuid>,
+    /// The exchanges that write the message to a Kafka topic.
+    pub topics: Vec<Arc<Bridge>>,
     /// The node and the ID of direct reply-to consumers.
     pub replies: Vec<(i32, Uuid)>,
-    /// The message passed a delayed exchange.
-    pub is_delayed: bool,
+    /// The virtual host and name of the exchanges that route the message only after its delay.
+    pub delayed: Vec<(Str, Str)>,
+    /// One of those has a destination for it already.
+    pub has_later_destination: bool,
 }
 
 impl Route {
     pub fn is_empty(&self) -> bool {
-        self.queues.is_empty() && self.replies.is_empty()
+        !self.has_later_destination
+            && self.queues.is_empty()
+            && self.replies.is_empty()
+            && self.topics.is_empty()
     }
 }
 
@@ -73,21 +83,32 @@ impl Topology {
         let host = self.host(vhost);
         let mut next = Some(exchange);
         while let Some(current) = next {
-            route.is_delayed |= current.is_delayed;
-            let mut is_matched = false;
+            let waits = current.is_delayed && message::delay_ms(properties).is_some();
+            let sink = current.bridge.as_ref().filter(|it| !it.is_source);
+            route.topics.extend(sink.cloned());
+            let mut is_matched = sink.is_some();
             if current.name.is_empty() {
-                route.queues.extend(keys().filter_map(|key| self.queue(vhost, key)).cloned());
+                for queue in keys().filter_map(|key| self.queue(vhost, key)) {
+                    route.named.push(queue.id);
+                    route.queues.push(Arc::clone(queue));
+                }
                 let replies = keys().filter_map(names::parse_reply_address);
                 route.replies.extend(replies.filter(|(_, id)| names::reply_id(vhost, *id) == *id));
             }
             host.matching(current, keys(), properties, &mut |binding| {
                 is_matched = true;
                 match &binding.destination {
+                    _ if waits => {}
                     Destination::Queue(id) => route.queues.extend(self.queue_by_id(*id).cloned()),
                     Destination::Exchange(name) => pending.push(name),
                 }
             });
-            pending.extend(current.alternate.as_ref().filter(|_| !is_matched));
+            if waits {
+                route.delayed.push((current.vhost.clone(), current.name.clone()));
+                route.has_later_destination |= is_matched || current.alternate.is_some();
+            } else {
+                pending.extend(current.alternate.as_ref().filter(|_| !is_matched));
+            }
             next = std::iter::from_fn(|| pending.pop())
                 .filter(|name| **name != exchange.name && passed.insert(*name))
                 .find_map(|name| self.exchange(vhost, name));

@@ -177,3 +177,69 @@ fn damaged_records_are_rejected_or_applied() {
     let orphans = topology.orphans();
     orphans.iter().for_each(|change| _ = topology.apply(change).unwrap());
 }
+
+fn policy(name: &str, priority: i64, definition: &serde_json::Value) -> Change {
+    let json = serde_json::json!({"name": name, "pattern": "^a", "priority": priority, "definition": definition});
+    Change::policy(&crate::definitions::Object::new(&json).policy(&mut Vec::new()).unwrap())
+}
+
+#[test]
+fn a_queue_has_the_policy_in_force_whatever_the_order_of_the_records() {
+    let low =
+        policy("low", 0, &serde_json::json!({"message-ttl": 1, "dead-letter-routing-key": "k"}));
+    let high = policy("high", 1, &serde_json::json!({"message-ttl": 2}));
+    let [a, b] = ["a", "b"].map(|name| queue(name, Table::default()));
+    let mut records = [low.clone(), high.clone(), Change::queue(&a), Change::queue(&b)];
+    let ttl = |topology: &Topology| topology.queue("/", "a").unwrap().settings.message_ttl_ms;
+    for _ in 0..records.len() {
+        let mut topology = Topology::default();
+        records.rotate_left(1);
+        apply(&mut topology, records.clone());
+        assert_eq!((ttl(&topology), topology.take_outdated()), (Some(2), [a.id].into()));
+        for (removed, left) in [(&high, Some(1)), (&low, None)] {
+            assert_eq!(topology.apply(&removed.clone().removal()).unwrap(), [a.id]);
+            assert_eq!(ttl(&topology), left);
+        }
+    }
+}
+
+#[test]
+fn a_policy_of_an_older_release_leaves_older_queues_alone_until_it_is_set_again() {
+    let new = policy("p", 0, &serde_json::json!({"max-length": 1}));
+    let mut fields = Table::from_fields(new.value.as_ref().unwrap()).unwrap();
+    fields.remove("live");
+    let old = Change { value: Some(fields.to_fields().into()), ..new.clone() };
+    let mut topology = Topology::default();
+    apply(&mut topology, [Change::queue(&queue("a", Table::default()))]);
+    for (change, limit) in [(old, None), (new, Some(1))] {
+        apply(&mut topology, [change]);
+        assert_eq!(topology.queue("/", "a").unwrap().settings.max_length, limit);
+    }
+}
+
+#[test]
+fn a_policy_reaches_declared_and_predeclared_exchanges() {
+    let mut topology = Topology::default();
+    bind(&mut topology, "amq.fanout", "q", "", Table::default());
+    let alternate = policy("p", 0, &serde_json::json!({"alternate-exchange": "amq.fanout"}));
+    apply(&mut topology, [exchange("a", "direct", false, Table::default())]);
+    for (change, count) in [(alternate.clone(), 1), (alternate.removal(), 0)] {
+        apply(&mut topology, [change]);
+        assert_eq!(
+            ["a", "amq.topic"].map(|it| routed(&topology, it, "", Table::default()).len()),
+            [count; 2]
+        );
+    }
+}
+
+#[test]
+fn a_virtual_host_of_an_older_release_is_read_and_removed() {
+    let value = Some(Table::from([("imported", Value::Bool(true))]).to_fields().into());
+    let old = Change { value, ..Change::virtual_host("/", &HostSettings::default()) };
+    let mut topology = Topology::default();
+    apply(&mut topology, [old, policy("p", 0, &serde_json::json!({}))]);
+    assert_eq!(topology.host_settings("/"), Some(&HostSettings::default()));
+    let removal = topology.host_removal("/");
+    apply(&mut topology, removal);
+    assert_eq!((topology.bytes(), topology.bytes_of("/")), (0, 0));
+}

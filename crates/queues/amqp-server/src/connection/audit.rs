@@ -1,7 +1,7 @@
 //! Describes changes of the topology for the audit log.
 
-use amqp_codec::Method as M;
-use amqp_core::names;
+use amqp_codec::{Method as M, Value};
+use amqp_core::{bridge, names};
 use web::audit::{self, Outcome};
 
 use crate::error::Result;
@@ -37,6 +37,13 @@ pub(super) fn begin(vhost: &str, last_queue: Option<&str>, method: &M<'_>) {
     };
     audit::begin(action, resource);
     audit::detail("vhost", vhost);
+    if let M::ExchangeDeclare { arguments, .. } = method {
+        for name in bridge::ARGUMENTS {
+            if let Some(value) = arguments.get(name).and_then(Value::as_text) {
+                audit::detail(name, value);
+            }
+        }
+    }
     if let Some((exchange, routing_key)) = binding {
         audit::detail("exchange", exchange);
         audit::detail("routing_key", routing_key);

@@ -61,16 +61,6 @@ impl Channel {
         settlements.into_iter().for_each(|(tag, held, _)| self.unacked.insert(tag, held));
         bytes
     }
-
-    pub(super) fn queue_name(&self, name: &str) -> Result<Str> {
-        match name {
-            "" => self
-                .last_queue
-                .clone()
-                .ok_or_else(|| Code::NotFound.because("no previously declared queue")),
-            _ => Ok(Str::copy_from(name)),
-        }
-    }
 }
 
 pub(super) fn find(channels: &mut BTreeMap<u16, Channel>, number: u16) -> Result<&mut Channel> {

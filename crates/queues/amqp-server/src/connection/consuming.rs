@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use amqp_codec::{Method, Table, Value};
 use amqp_core::queue::{Consumer, ConsumerId, Item, Verdict};
 use amqp_core::topology::{Declaration, Queue};
-use amqp_core::{Code, Message, names};
+use amqp_core::{Code, names};
 use client_core::Str;
 use wire::Uuid;
 
@@ -15,13 +15,17 @@ use super::channel::{Mode, find, unexpected};
 use super::mailbox::{Event, Outlet, SharedPrefetch};
 use crate::account::Operation;
 use crate::error::Result;
-use crate::local::{Local, Source};
+use crate::local::{Local, Member, Source, presented};
+use crate::management::ConsumerReport;
+use crate::node::Node;
 
 const CONSUMERS_PER_CHANNEL_MAX: usize = 10_000;
 
 pub(super) struct Subscription {
     tag: Str,
     no_ack: bool,
+    prefetch: u16,
+    priority: i64,
     local: Local,
     pub(super) source: Source,
 }
@@ -32,13 +36,26 @@ impl Subscription {
     pub(super) fn ends_limited_queue(
         &self,
         channel: &super::channel::Channel,
-        node: &crate::node::Node,
+        node: &Node,
     ) -> bool {
         let queue = self.local.queue();
         let own = channel.consumers.values().filter(|it| it.local.queue().id == queue.id);
         queue.auto_delete
             && queue.settings.drops_head()
             && self.local.consumer_count(node) as usize == own.count()
+    }
+
+    pub(super) fn describe(&self, id: ConsumerId) -> ConsumerReport {
+        let (queue, roster) = (self.local.queue(), self.local.roster());
+        ConsumerReport {
+            tag: self.tag.to_string(),
+            queue: queue.name.to_string(),
+            ack_required: !self.no_ack,
+            exclusive: roster.is_exclusive,
+            prefetch: self.prefetch,
+            priority: self.priority,
+            active: !queue.settings.single_active_consumer || roster.active == Some(id),
+        }
     }
 
     fn is_for_replies(&self) -> bool {
@@ -57,20 +74,9 @@ pub(super) struct Held {
 
 impl Held {
     fn new(source: &Source, consumer: Option<ConsumerId>, mut item: Item, since_ms: i64) -> Self {
-        if !source.needs_message() {
-            item.message = Message::default();
-        }
+        source.delivered(&mut item);
         Self { source: source.clone(), consumer, item, since_ms }
     }
-}
-
-/// Returns the message as a consumer sees it.
-fn presented(source: &Source, item: &Item) -> Option<Message> {
-    (item.deliveries > 0 && source.queue().settings.is_quorum).then(|| {
-        let mut message = item.message.clone();
-        message.change_headers(|it| it.set("x-delivery-count", Value::I64(item.deliveries.into())));
-        message
-    })
 }
 
 impl Connection {
@@ -159,7 +165,7 @@ impl Connection {
         arguments: &Table,
     ) -> Result<()> {
         let priority = arguments.get("x-priority").map_or(Some(0), Value::as_integer);
-        let name = self.channel(number)?.queue_name(queue)?;
+        let name = self.queue_name(number, queue)?;
         let (node, id) = (Arc::clone(&self.client.node), self.client.node.next_id());
         let local = match &*name {
             names::REPLY_TO => None,
@@ -172,19 +178,27 @@ impl Connection {
         })?;
         let local = local.map_or_else(|| self.reply_queue(number, no_ack), Ok)?;
         let source = local.source(&self.client.account)?;
-        node.subscribe(&local, (id, source.clone()), exclusive).await?;
+        node.subscribe(&local, Member { id, priority, source: source.clone() }, exclusive).await?;
         node.statistics.consumers.up();
         let channel = find(&mut self.channels, number)?;
-        let shared = (!no_ack).then(|| Arc::clone(&channel.shared_prefetch));
+        // In RabbitMQ a full channel also stops consumers that do not acknowledge. A client with
+        // standard QoS would not have asked RabbitMQ for a limit on the channel.
+        let is_limited = !(no_ack && self.terms.has_standard_qos);
+        let shared = is_limited.then(|| Arc::clone(&channel.shared_prefetch));
         let sink = Outlet {
             mailbox: Arc::clone(&self.mailbox),
             channel: number,
             consumer: id,
             prefetch: shared,
+            no_ack,
         };
-        source.add(Consumer { id, prefetch: channel.prefetch, no_ack, priority, sink });
+        let prefetch = channel.prefetch;
+        source.add(Consumer { id, prefetch, no_ack, priority, sink });
         source.advance();
-        channel.consumers.insert(id, Subscription { tag: tag.clone(), no_ack, local, source });
+        channel.consumers.insert(
+            id,
+            Subscription { tag: tag.clone(), no_ack, prefetch, priority, local, source },
+        );
         Ok(())
     }
 
@@ -236,7 +250,7 @@ impl Connection {
     }
 
     async fn get(&mut self, number: u16, queue: &str, no_ack: bool) -> Result<()> {
-        let name = self.channel(number)?.queue_name(queue)?;
+        let name = self.queue_name(number, queue)?;
         let local = self.client.find_queue(Operation::Read, &name).await?;
         let (node, source) = (&self.client.node, local.source(&self.client.account)?);
         node.touch(&local).await?;

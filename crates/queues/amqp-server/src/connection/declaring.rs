@@ -1,8 +1,8 @@
 //! The methods of the classes `exchange` and `queue`.
 
 use amqp_codec::{Method, Table};
-use amqp_core::names;
 use amqp_core::topology::Declaration;
+use amqp_core::{Code, names};
 use client_core::Str;
 use wire::Uuid;
 
@@ -18,6 +18,23 @@ fn count(number: u64) -> u32 {
 }
 
 impl Connection {
+    /// Removes line breaks from a name, unless an older release has declared it with them.
+    pub(super) fn stripped(&self, name: &str) -> Str {
+        let (topology, vhost) = (self.client.node.catalog.read(), &self.client.vhost);
+        let exists =
+            topology.queue(vhost, name).is_some() || topology.exchange(vhost, name).is_some();
+        if exists { Str::copy_from(name) } else { names::without_line_breaks(name) }
+    }
+
+    /// An empty name stands for the queue that the channel has declared last.
+    pub(super) fn queue_name(&mut self, number: u16, name: &str) -> Result<Str> {
+        if !name.is_empty() {
+            return Ok(self.stripped(name));
+        }
+        let last = self.channel(number)?.last_queue.clone();
+        last.ok_or_else(|| Code::NotFound.because("no previously declared queue"))
+    }
+
     fn declaration(
         &self,
         name: &str,
@@ -25,7 +42,7 @@ impl Connection {
         auto_delete: bool,
         arguments: Table,
     ) -> Declaration {
-        let (vhost, name) = (self.client.vhost.clone(), Str::copy_from(name));
+        let (vhost, name) = (self.client.vhost.clone(), self.stripped(name));
         Declaration { vhost, name, durable, auto_delete, arguments }
     }
 
@@ -49,7 +66,7 @@ impl Connection {
         let client = &self.client;
         let (reply, no_wait) = match method {
             Method::ExchangeDeclare { exchange, passive: true, no_wait, .. } => {
-                client.find_exchange(exchange).await?;
+                client.find_exchange(&self.stripped(exchange)).await?;
                 (Method::ExchangeDeclareOk, no_wait)
             }
             Method::ExchangeDeclare {
@@ -67,10 +84,11 @@ impl Connection {
                 (Method::ExchangeDeclareOk, no_wait)
             }
             Method::ExchangeDelete { exchange, if_unused, no_wait } => {
-                client.delete_exchange(exchange, if_unused).await?;
+                client.delete_exchange(&self.stripped(exchange), if_unused).await?;
                 (Method::ExchangeDeleteOk, no_wait)
             }
             Method::ExchangeBind { destination, source, routing_key: key, no_wait, arguments } => {
+                let (source, destination) = (&self.stripped(source), &self.stripped(destination));
                 client
                     .bind(Link { source, target: Target::Exchange(destination), key, arguments })
                     .await?;
@@ -83,6 +101,7 @@ impl Connection {
                 no_wait,
                 arguments,
             } => {
+                let (source, destination) = (&self.stripped(source), &self.stripped(destination));
                 client
                     .unbind(Link { source, target: Target::Exchange(destination), key, arguments })
                     .await?;
@@ -101,11 +120,11 @@ impl Connection {
                 (Method::QueueDeclareOk { queue, messages: 0, consumers: 1 }, no_wait)
             }
             Method::QueueDeclare { queue, passive: true, no_wait, .. } => {
-                let name = self.channel(number)?.queue_name(queue)?;
+                let name = self.queue_name(number, queue)?;
                 let local = self.client.find_queue(Operation::Describe, &name).await?;
                 return self.declared(number, (local, false), no_wait).await;
             }
-            Method::QueueDeclare { queue, .. } if names::is_reserved(queue) => {
+            Method::QueueDeclare { queue, .. } if names::is_reserved(&self.stripped(queue)) => {
                 return Err(reserved("queue", queue));
             }
             Method::QueueDeclare {
@@ -118,37 +137,39 @@ impl Connection {
                 ..
             } => {
                 let generated = format!("amq.gen-{}", Uuid(self.client.node.env.random().uuid()));
-                let name = if queue.is_empty() { &generated } else { queue };
+                let name = if self.stripped(queue).is_empty() { &generated } else { queue };
                 let declaration = self.declaration(name, durable, auto_delete, arguments);
                 let declared = self.client.declare_queue(declaration, exclusive).await?;
                 return self.declared(number, declared, no_wait).await;
             }
             Method::QueueBind { queue, exchange: source, routing_key, no_wait, arguments } => {
-                let name = self.channel(number)?.queue_name(queue)?;
+                let name = self.queue_name(number, queue)?;
                 let key =
                     if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                let source = &self.stripped(source);
                 self.client
                     .bind(Link { source, target: Target::Queue(&name), key, arguments })
                     .await?;
                 (Method::QueueBindOk, no_wait)
             }
             Method::QueueUnbind { queue, exchange: source, routing_key, arguments } => {
-                let name = self.channel(number)?.queue_name(queue)?;
+                let name = self.queue_name(number, queue)?;
                 let key =
                     if queue.is_empty() && routing_key.is_empty() { &name } else { routing_key };
+                let source = &self.stripped(source);
                 self.client
                     .unbind(Link { source, target: Target::Queue(&name), key, arguments })
                     .await?;
                 (Method::QueueUnbindOk, false)
             }
             Method::QueuePurge { queue, no_wait } => {
-                let name = self.channel(number)?.queue_name(queue)?;
+                let name = self.queue_name(number, queue)?;
                 let local = self.client.find_queue(Operation::Read, &name).await?;
                 let messages = count(local.purge(&self.client.account).await?);
                 (Method::QueuePurgeOk { messages }, no_wait)
             }
             Method::QueueDelete { queue, if_unused, if_empty, no_wait } => {
-                let name = self.channel(number)?.queue_name(queue)?;
+                let name = self.queue_name(number, queue)?;
                 let messages = count(self.client.delete_queue(&name, if_unused, if_empty).await?);
                 (Method::QueueDeleteOk { messages }, no_wait)
             }

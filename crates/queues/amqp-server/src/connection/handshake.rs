@@ -1,29 +1,26 @@
 //! From the protocol header to `connection.open-ok`.
 
-use std::net::IpAddr;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use amqp_codec::{
     FRAME_BYTES_MIN, FRAME_OVERHEAD, Method, MethodId, PROTOCOL_HEADER, Payload, Table, Value, id,
 };
-use amqp_core::{Code, Exception};
+use amqp_core::Code;
 use bytes::{Buf, Bytes};
-use client_core::LoginError;
-use web::{Authorization, Credentials};
 
 use super::Ending;
+use super::login::Login;
 use super::socket::{Input, Output};
 use crate::account::Account;
 use crate::queues::Client;
-use crate::server::{Accounts, Frontend, Phase};
+use crate::server::Frontend;
 
 /// The proposals of `connection.tune`, which are RabbitMQ's.
 const CHANNEL_MAX: u16 = 2_047;
 pub(super) const FRAME_MAX: usize = 128 << 10;
 const HEARTBEAT_SECONDS: u16 = 60;
-/// How long a connection waits for a starting server. It is less than the handshake may take.
-const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 const CAPABILITIES: [&str; 9] = [
     "publisher_confirms",
@@ -40,7 +37,11 @@ const CAPABILITIES: [&str; 9] = [
 /// What the handshake has settled.
 pub(super) struct Terms {
     pub(super) user: String,
-    pub(super) login: Authorization,
+    pub(super) peer: SocketAddr,
+    pub(super) is_tls: bool,
+    pub(super) mechanism: String,
+    /// What the client says about itself.
+    pub(super) properties: Table,
     pub(super) channel_max: u16,
     pub(super) heartbeat: Option<Duration>,
     /// The client understands a `basic.cancel` from the server.
@@ -52,7 +53,8 @@ pub(super) struct Terms {
 
 pub(super) struct Handshake<'a> {
     pub(super) frontend: &'a Frontend,
-    pub(super) client: IpAddr,
+    pub(super) peer: SocketAddr,
+    pub(super) tls: Option<tls::Peer>,
     pub(super) input: &'a mut Input,
     pub(super) output: &'a mut Output,
 }
@@ -71,33 +73,14 @@ fn server_properties() -> Table {
     ])
 }
 
-/// Returns the user's name and password.
-fn credentials(mechanism: &str, response: &[u8]) -> Option<(String, String)> {
-    match mechanism {
-        "PLAIN" => {
-            let mut parts = str::from_utf8(response).ok()?.splitn(3, '\0');
-            let (identity, user, password) = (parts.next()?, parts.next()?, parts.next()?);
-            (identity.is_empty() || identity == user).then(|| (user.into(), password.into()))
-        }
-        "AMQPLAIN" => {
-            let table = Table::from_fields(response).ok()?;
-            let text = |name| table.get(name)?.as_text().map(str::to_owned);
-            text("LOGIN").zip(text("PASSWORD"))
-        }
-        _ => None,
-    }
-}
-
-fn login_refused(mechanism: &str) -> Exception {
-    Code::AccessRefused
-        .because(format!("Login was refused using authentication mechanism {mechanism}"))
-}
-
 impl Handshake<'_> {
-    pub(super) async fn run(mut self) -> Result<(Client, Terms), Ending> {
+    pub(super) async fn run(mut self) -> Result<(Client, Terms, Login), Ending> {
         self.protocol_header().await?;
-        let (mechanisms, locales) = (b"PLAIN AMQPLAIN", b"en_US");
-        let properties = server_properties();
+        let tls = self.tls.as_ref().filter(|_| self.frontend.node.config.certificate_logins);
+        let certified = tls.and_then(tls::Peer::name);
+        let mechanisms: &[u8] =
+            if certified.is_some() { b"PLAIN AMQPLAIN EXTERNAL" } else { b"PLAIN AMQPLAIN" };
+        let (properties, locales) = (server_properties(), b"en_US");
         let start = Method::ConnectionStart { major: 0, minor: 9, properties, mechanisms, locales };
         let (id, arguments) = self.call(&start).await?;
         let Method::ConnectionStartOk { properties, mechanism, response, .. } =
@@ -105,11 +88,10 @@ impl Handshake<'_> {
         else {
             return Err(unexpected("connection.start-ok"));
         };
-        let (name, password) =
-            credentials(mechanism, response).ok_or_else(|| login_refused(mechanism))?;
-        let (user, login, account) = self.log_in(Credentials { name, password }, mechanism).await?;
+        let login =
+            Login::new(self.frontend, (mechanism, response), (certified, self.peer.ip())).await?;
         let (channel_max, heartbeat) = self.tune().await?;
-        let client = self.open(&account).await?;
+        let client = self.open(&login.account).await?;
         let takes_cancels = match properties.get("capabilities") {
             Some(Value::Table(all)) => {
                 all.get("consumer_cancel_notify") == Some(&Value::Bool(true))
@@ -118,7 +100,18 @@ impl Handshake<'_> {
         };
         let has_standard_qos =
             properties.get("product").and_then(Value::as_text) == Some("py-amqp");
-        Ok((client, Terms { user, login, channel_max, heartbeat, takes_cancels, has_standard_qos }))
+        let terms = Terms {
+            user: login.user.clone(),
+            peer: self.peer,
+            is_tls: self.tls.is_some(),
+            mechanism: mechanism.to_owned(),
+            properties,
+            channel_max,
+            heartbeat,
+            takes_cancels,
+            has_standard_qos,
+        };
+        Ok((client, terms, login))
     }
 
     async fn protocol_header(&mut self) -> Result<(), Ending> {
@@ -157,30 +150,6 @@ impl Handshake<'_> {
         }
     }
 
-    /// Also returns the name that the `user-id` of messages may have.
-    async fn log_in(
-        &self,
-        given: Credentials,
-        mechanism: &str,
-    ) -> Result<(String, Authorization, Arc<Account>), Exception> {
-        let name = given.name.clone();
-        match &self.frontend.accounts {
-            Accounts::Open(account) => Ok((name, given.into(), Arc::clone(account))),
-            Accounts::Users(users) => {
-                let login = users.authorization(given, self.client);
-                let accepted = Box::pin(users.log_in(&login)).await;
-                let named = |(proven, account)| {
-                    (if login.token().is_some() { proven } else { name }, login, account)
-                };
-                accepted.map(named).map_err(|error| match error {
-                    LoginError::Refused => login_refused(mechanism),
-                    LoginError::Brokers(_) => Code::InternalError.because(error),
-                    _ => Code::AccessRefused.because(error),
-                })
-            }
-        }
-    }
-
     /// Returns the highest channel number and the heartbeat timeout.
     async fn tune(&mut self) -> Result<(u16, Option<Duration>), Ending> {
         let (channel_max, frame_max) = (CHANNEL_MAX, FRAME_MAX as u32);
@@ -205,27 +174,20 @@ impl Handshake<'_> {
         Ok((if channel_max == 0 { CHANNEL_MAX } else { channel_max }, heartbeat))
     }
 
-    async fn await_start(&self) -> Result<(), Exception> {
-        let mut phase = self.frontend.phase.subscribe();
-        tokio::select! {
-            biased;
-            _ = phase.wait_for(|phase| *phase != Phase::Starting) => return Ok(()),
-            () = self.frontend.node.env.sleep(START_TIMEOUT) => {}
-        }
-        let reason = self.frontend.start_error.lock().clone();
-        let reason = reason.as_deref().unwrap_or("it is waiting for the brokers");
-        Err(Code::InternalError.because(format!("the server is not ready: {reason}")))
-    }
-
     async fn open(&mut self, account: &Arc<Account>) -> Result<Client, Ending> {
         let (id, arguments) = self.receive().await?;
         let Method::ConnectionOpen { virtual_host } = Method::read(id, &arguments)? else {
             return Err(unexpected("connection.open"));
         };
-        self.await_start().await?;
+        self.frontend.await_start().await?;
         let node = &self.frontend.node;
         node.check_active()?;
-        let vhost = crate::tenants::virtual_host(node, account, virtual_host)?;
+        let find = || crate::tenants::virtual_host(node, account, virtual_host);
+        if find().is_err() {
+            // Another node may just have created it.
+            node.catalog.sync().await?;
+        }
+        let vhost = find()?;
         self.output.method(0, &Method::ConnectionOpenOk);
         Ok(Client::new(node, account, vhost))
     }

@@ -92,8 +92,10 @@ pub(crate) struct Outlet {
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) channel: u16,
     pub(super) consumer: ConsumerId,
-    /// `None` for a consumer that does not acknowledge.
+    /// `None` for a consumer that the limit does not stop.
     pub(super) prefetch: Option<Arc<SharedPrefetch>>,
+    /// Its deliveries do not count towards the limit.
+    pub(super) no_ack: bool,
 }
 
 impl Outlet {
@@ -113,7 +115,7 @@ impl Sink for Outlet {
     }
 
     fn deliver(&self, item: Item) {
-        if let Some(prefetch) = &self.prefetch {
+        if let Some(prefetch) = self.prefetch.as_ref().filter(|_| !self.no_ack) {
             prefetch.unacked.fetch_add(1, Relaxed);
         }
         self.mailbox.deliveries.fetch_add(1, Relaxed);

@@ -8,6 +8,8 @@ mod channel;
 mod consuming;
 mod declaring;
 mod handshake;
+mod inspection;
+mod login;
 mod mailbox;
 mod publishing;
 mod socket;
@@ -19,7 +21,6 @@ use std::time::Duration;
 
 use amqp_codec::{Frame, Malformed, Method, MethodId, Payload, id};
 use amqp_core::{Code, Exception};
-use client_core::BoxFuture;
 use env::{Instant, SocketReader, SocketWriter};
 use wire::Uuid;
 
@@ -27,9 +28,10 @@ pub(crate) use mailbox::Outlet;
 
 use crate::local::Source;
 use crate::queues::Client;
-use crate::server::{Accounts, Frontend, Phase};
+use crate::server::Frontend;
 use channel::Channel;
 use handshake::{FRAME_MAX, Handshake, Terms};
+use login::Guard;
 use mailbox::Mailbox;
 use publishing::Publisher;
 use socket::{Input, Output};
@@ -68,6 +70,7 @@ impl From<Malformed> for Ending {
 struct Connection {
     client: Client,
     terms: Terms,
+    guard: Guard,
     input: Input,
     output: Output,
     mailbox: Arc<Mailbox>,
@@ -91,16 +94,13 @@ pub(crate) async fn serve(
     frontend: Arc<Frontend>,
     halves: (SocketReader, SocketWriter),
     peer: SocketAddr,
+    tls: Option<tls::Peer>,
 ) {
     let (node, mailbox) = (&frontend.node, Arc::<Mailbox>::default());
     let mut input = Input::new(halves.0, FRAME_MAX);
     let mut output = Output::new(&node.env, halves.1, &mailbox, FRAME_MAX);
-    let handshake = Handshake {
-        frontend: &frontend,
-        client: peer.ip(),
-        input: &mut input,
-        output: &mut output,
-    };
+    let handshake =
+        Handshake { frontend: &frontend, peer, tls, input: &mut input, output: &mut output };
     let opened = tokio::select! {
         biased;
         opened = Box::pin(handshake.run()) => opened,
@@ -108,11 +108,11 @@ pub(crate) async fn serve(
     };
     let ending = match opened {
         Err(ending) => ending,
-        Ok((client, terms)) => {
-            let interruption = interruption(Arc::clone(&frontend), &terms);
-            let mut connection = Connection::new(client, terms, (input, output), mailbox);
+        Ok((client, terms, login)) => {
+            let guard = Guard::start(&frontend, login, None);
+            let mut connection = Connection::new(client, (terms, guard), (input, output), mailbox);
             node.statistics.connections.up();
-            let ending = Box::pin(connection.run(interruption)).await;
+            let ending = Box::pin(connection.run()).await;
             Box::pin(connection.release()).await;
             node.statistics.connections.down();
             Connection { input, output, .. } = connection;
@@ -166,35 +166,17 @@ async fn close_ok(input: &mut Input) {
     }
 }
 
-/// Ends when the server stops, or the user's password is no longer valid.
-fn interruption(frontend: Arc<Frontend>, terms: &Terms) -> BoxFuture<'static, Exception> {
-    let (login, mut phase) = (terms.login.clone(), frontend.phase.subscribe());
-    Box::pin(async move {
-        let revoked = async {
-            match &frontend.accounts {
-                Accounts::Users(users) => users.revoked(&login).await,
-                Accounts::Open(_) => std::future::pending().await,
-            }
-        };
-        let reason = tokio::select! {
-            biased;
-            _ = phase.wait_for(|phase| *phase == Phase::Stopping) => "broker forced connection closure with reason 'shutdown'",
-            () = revoked => "the user's credentials are no longer valid",
-        };
-        frontend.node.check_active().err().unwrap_or_else(|| Code::ConnectionForced.because(reason))
-    })
-}
-
 impl Connection {
     fn new(
         client: Client,
-        terms: Terms,
+        (terms, guard): (Terms, Guard),
         (input, output): (Input, Output),
         mailbox: Arc<Mailbox>,
     ) -> Self {
         Self {
             client,
             terms,
+            guard,
             input,
             output,
             mailbox,
@@ -209,19 +191,21 @@ impl Connection {
         }
     }
 
-    async fn run(&mut self, interruption: BoxFuture<'static, Exception>) -> Ending {
+    async fn run(&mut self) -> Ending {
         let env = self.client.node.env.clone();
-        // It is a task of its own, since a login that this task fails to poll would hold up others.
-        let mut interruption = env.spawn("amqp connection guard", interruption);
+        let mut listing = self.list();
         let (mut tick, mut heard) = (Box::pin(env.sleep(TICK)), env.now());
-        let ending = loop {
+        loop {
             if let Err(ending) = self.work().await {
                 break ending;
             }
             let may_read = self.may_read();
             tokio::select! {
                 biased;
-                reason = &mut interruption => break reason.map_or(Ending::Lost, Ending::from),
+                reason = &mut self.guard.task => break reason.map_or(Ending::Lost, Ending::from),
+                inquiry = listing.next() => if let Err(error) = self.answer(inquiry) {
+                    break error.into();
+                },
                 () = &mut tick => {
                     tick.set(env.sleep(TICK));
                     // Silence means nothing while the server itself holds the client back.
@@ -244,9 +228,7 @@ impl Connection {
                     }
                 }
             }
-        };
-        interruption.abort();
-        ending
+        }
     }
 
     /// Whether the socket has failed, or two heartbeats are missing and nothing waits to be read.
@@ -272,7 +254,7 @@ impl Connection {
                 _ => id::BASIC_PUBLISH,
             };
             if channel == 0 {
-                connection_frame(&payload)?;
+                Box::pin(self.connection_frame(&payload)).await?;
             } else if let Err(error) = self.channel_frame(channel, payload).await {
                 Box::pin(self.fail(channel, error, cause)).await?;
             }
@@ -331,23 +313,32 @@ impl Connection {
         for id in std::mem::take(&mut self.exclusive_queues) {
             let Some(local) = node.existing_local(id) else { continue };
             // The janitor repeats what fails here.
-            _ = node.remove_queue(&node.system, local.queue()).await;
+            _ = node.remove_queue(&node.system, &local.queue()).await;
         }
     }
-}
 
-fn connection_frame(payload: &Payload) -> Result<(), Ending> {
-    let (code, reason, cause) = match *payload {
-        Payload::Heartbeat => return Ok(()),
-        Payload::Method(id::CONNECTION_CLOSE, _) => return Err(Ending::Asked),
-        Payload::Method(cause @ id::CONNECTION_UPDATE_SECRET, _) => {
-            (Code::NotImplemented, "connection.update-secret", cause)
-        }
-        Payload::Method(cause, _) if cause.0 == id::CONNECTION_CLOSE.0 => {
-            (Code::CommandInvalid, "unexpected method on channel 0", cause)
-        }
-        Payload::Method(cause, _) => (Code::ChannelError, "a channel's method on channel 0", cause),
-        _ => (Code::UnexpectedFrame, "content on channel 0", (0, 0)),
-    };
-    Err(Ending::Failed(code.because(reason), cause))
+    async fn connection_frame(&mut self, payload: &Payload) -> Result<(), Ending> {
+        let (code, reason, cause) = match *payload {
+            Payload::Heartbeat => return Ok(()),
+            Payload::Method(id::CONNECTION_CLOSE, _) => return Err(Ending::Asked),
+            Payload::Method(cause @ id::CONNECTION_UPDATE_SECRET, ref arguments) => {
+                let Method::ConnectionUpdateSecret { secret, .. } = Method::read(cause, arguments)?
+                else {
+                    return Ok(());
+                };
+                return self
+                    .update_secret(secret)
+                    .await
+                    .map_err(|error| Ending::Failed(error, cause));
+            }
+            Payload::Method(cause, _) if cause.0 == id::CONNECTION_CLOSE.0 => {
+                (Code::CommandInvalid, "unexpected method on channel 0", cause)
+            }
+            Payload::Method(cause, _) => {
+                (Code::ChannelError, "a channel's method on channel 0", cause)
+            }
+            _ => (Code::UnexpectedFrame, "content on channel 0", (0, 0)),
+        };
+        Err(Ending::Failed(code.because(reason), cause))
+    }
 }

@@ -1,20 +1,18 @@
 //! Routes published messages, and confirms them when all their copies are stored.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use amqp_codec::{Method, Properties, id};
 use amqp_core::channel::{Assembler, Publish};
 use amqp_core::topology::Route;
 use amqp_core::{Code, Message, Schedule, names};
-use client_core::Str;
 use env::Instant;
 
 use super::Connection;
 use super::channel::{Mode, find};
 use super::mailbox::Token;
-use crate::account::{Operation, PERMISSION_AGE_MAX};
-use crate::error::{Result, not_found};
+use crate::error::Result;
+use crate::grants::Grants;
 use crate::ticket::{Outcome, Ticket};
 
 /// A connection is not read while this much of what it has published is not stored yet.
@@ -23,15 +21,13 @@ const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
 const MESSAGE_OVERHEAD: usize = 256;
 /// The memory for a connection's incomplete messages and open transactions, beside one message.
 const BUFFERED_BYTES_MAX: usize = 64 << 20;
-const WRITABLE_MAX: usize = 1_000;
 const NO_ROUTE: u16 = 312;
 
 #[derive(Default)]
 pub(super) struct Publisher {
     in_flight_bytes: usize,
     pub(super) buffered: usize,
-    /// The exchanges that the user may publish to, and until when that is trusted.
-    writable: BTreeMap<Str, Instant>,
+    pub(super) grants: Grants,
     /// When the frames that are being handled were read.
     read_at: Option<Instant>,
     /// The topology has caught up since then.
@@ -45,10 +41,6 @@ impl Publisher {
 
     pub(super) fn begin_batch(&mut self, now: Instant) {
         (self.read_at, self.is_synced) = (Some(now), false);
-    }
-
-    fn may_write(&self, exchange: &str) -> bool {
-        self.writable.get(exchange).zip(self.read_at).is_some_and(|(until, now)| now < *until)
     }
 }
 
@@ -105,34 +97,31 @@ impl Connection {
     }
 
     fn send(&mut self, number: u16, routed: &Routed, mandatory: bool, ticket: Ticket) {
-        let (Routed { message, schedule, route }, node) = (routed, &self.client.node);
-        node.statistics.published.add(1);
-        if route.is_empty() {
-            node.statistics.unroutable.add(1);
-            if mandatory {
-                let (exchange, routing_key) = (&*message.exchange, &*message.routing_key);
-                let method =
-                    Method::BasicReturn { code: NO_ROUTE, text: "NO_ROUTE", exchange, routing_key };
-                self.output.content(number, &method, message);
-            }
+        let Routed { message, schedule, route } = routed;
+        if mandatory && route.is_empty() {
+            let (exchange, routing_key) = (&*message.exchange, &*message.routing_key);
+            let method =
+                Method::BasicReturn { code: NO_ROUTE, text: "NO_ROUTE", exchange, routing_key };
+            self.output.content(number, &method, message);
         }
-        node.send(&self.client.account, route, (message, *schedule), ticket);
+        self.publisher.grants.send(&self.client, route, (message, *schedule), ticket);
     }
 
     async fn route(&mut self, number: u16, mut message: Message) -> Result<Routed> {
-        if !self.publisher.may_write(&message.exchange) {
-            Box::pin(self.authorize(&message.exchange)).await?;
+        let now = self.publisher.read_at.unwrap_or_else(|| self.client.node.env.now());
+        if !message.exchange.is_empty() {
+            self.publisher.grants.check_exchange(&self.client, &message.exchange, now).await?;
         }
         let bytes = message.properties.clone();
         let properties = Properties::read(&bytes)?;
-        let mut route = self.find_route(&message, &properties);
+        let mut route = self.client.find_route(&message, &properties);
         if !self.publisher.is_synced && route.as_ref().map_or(true, Route::is_empty) {
             Box::pin(self.catch_up()).await?;
-            route = self.find_route(&message, &properties);
+            route = self.client.find_route(&message, &properties);
         }
         let (route, schedule) = (route?, Schedule::of(&properties)?);
         self.check_user_id(&properties)?;
-        let schedule = if route.is_delayed { schedule.delayed(&properties) } else { schedule };
+        self.publisher.grants.check_route(&self.client, &message, &route, now).await?;
         if properties.reply_to == Some(names::REPLY_TO.as_bytes()) {
             let address = self.reply_address(number)?;
             let reply_to = Some(address.as_bytes());
@@ -142,16 +131,6 @@ impl Connection {
             message.hide_blind_keys();
         }
         Ok(Routed { message, schedule, route })
-    }
-
-    async fn authorize(&mut self, exchange: &Str) -> Result<()> {
-        self.client.check_exchange(Operation::Write, exchange).await?;
-        if self.publisher.writable.len() >= WRITABLE_MAX {
-            self.publisher.writable.clear();
-        }
-        let until = self.client.node.env.now() + PERMISSION_AGE_MAX;
-        self.publisher.writable.insert(exchange.detach(), until);
-        Ok(())
     }
 
     /// Without this, a confirmed message could be dropped for want of a binding that exists.
@@ -169,18 +148,6 @@ impl Connection {
                 self.terms.user
             ))),
         }
-    }
-
-    fn find_route(&self, message: &Message, properties: &Properties<'_>) -> Result<Route> {
-        let (topology, vhost, name) =
-            (self.client.node.catalog.read(), &self.client.vhost, &message.exchange);
-        let exchange =
-            topology.exchange(vhost, name).ok_or_else(|| not_found("exchange", vhost, name))?;
-        if exchange.internal {
-            let label = exchange.label("exchange");
-            return Err(Code::AccessRefused.because(format!("cannot publish to internal {label}")));
-        }
-        topology.route(vhost, exchange, &message.routing_key, properties)
     }
 
     /// Sends the confirms that are due. A failure that no confirm can report closes the channel.

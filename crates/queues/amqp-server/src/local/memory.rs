@@ -1,5 +1,6 @@
 //! Drives a queue in memory: its timer and its dead letters.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use amqp_core::queue::{Consumer, ConsumerId, Consumers, Item, MemoryQueue, Refusal, Verdict};
@@ -8,16 +9,17 @@ use amqp_core::{Message, Schedule};
 use env::Task;
 use parking_lot::Mutex;
 
-use super::Roster;
+use super::{Current, Roster};
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
 use crate::node::Node;
+use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 
 pub(crate) struct Memory {
     pub(super) id: u64,
     node: Arc<Node>,
-    pub(super) queue: Arc<Queue>,
+    pub(super) queue: Current,
     pub(super) roster: Mutex<Roster>,
     /// `None` once the queue is deleted.
     state: Mutex<Option<State>>,
@@ -27,6 +29,8 @@ struct State {
     machine: MemoryQueue<Outlet>,
     timer: Option<Timer>,
     has_warned: bool,
+    /// The offsets of the deliveries that wait for an acknowledgement.
+    unacked: BTreeSet<i64>,
 }
 
 struct Timer {
@@ -46,9 +50,14 @@ impl Memory {
         Arc::new(Self {
             id: node.next_id(),
             node: Arc::clone(node),
-            queue: Arc::clone(queue),
+            queue: Current::new(queue),
             roster: Mutex::default(),
-            state: Mutex::new(Some(State { machine, timer: None, has_warned: false })),
+            state: Mutex::new(Some(State {
+                machine,
+                timer: None,
+                has_warned: false,
+                unacked: BTreeSet::new(),
+            })),
         })
     }
 
@@ -56,8 +65,24 @@ impl Memory {
         self.state.lock().as_mut().map(change).unwrap_or_default()
     }
 
-    pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
-        self.with(|state| change(&mut state.machine.consumers));
+    pub(super) fn with_consumers<T: Default>(
+        &self,
+        change: impl FnOnce(&mut Consumers<Outlet>) -> T,
+    ) -> T {
+        self.with(|state| change(&mut state.machine.consumers))
+    }
+
+    pub(super) fn reconfigure(self: &Arc<Self>) {
+        self.with(|state| state.machine.reconfigure(self.queue.get().settings.clone()));
+        self.advance();
+    }
+
+    pub(super) fn delivered(&self, item: &Item) {
+        self.with(|state| state.unacked.insert(item.position.offset));
+    }
+
+    pub(crate) fn unacked(&self) -> u64 {
+        self.with(|state| state.unacked.len() as u64)
     }
 
     pub(super) fn add(&self, consumer: Consumer<Outlet>) {
@@ -73,7 +98,7 @@ impl Memory {
             if refusal == Some(Refusal::OutOfMemory)
                 && !std::mem::replace(&mut state.has_warned, true)
             {
-                let label = self.queue.label("queue");
+                let label = self.queue.get().label("queue");
                 tracing::warn!("{label} refuses messages: see amqp.temporary.max.bytes");
             }
             refusal
@@ -83,10 +108,13 @@ impl Memory {
     }
 
     pub(super) fn settle(&self, consumer: Option<ConsumerId>, item: Item, verdict: Verdict) {
-        self.with(|state| state.machine.settle(consumer, item, verdict));
+        self.with(|state| {
+            state.unacked.remove(&item.position.offset);
+            state.machine.settle(consumer, item, verdict);
+        });
     }
 
-    pub(super) fn ready(self: &Arc<Self>) -> u64 {
+    pub(crate) fn ready(self: &Arc<Self>) -> u64 {
         self.advance();
         self.with(|state| state.machine.ready() as u64)
     }
@@ -98,7 +126,9 @@ impl Memory {
     }
 
     pub(super) fn purge(&self) -> u64 {
-        self.with(|state| state.machine.purge() as u64)
+        let count = self.with(|state| state.machine.purge() as u64);
+        self.node.statistics.dropped(Loss::Purged, count);
+        count
     }
 
     pub(super) fn advance(self: &Arc<Self>) {
@@ -114,14 +144,11 @@ impl Memory {
             }
             dead
         });
-        if self.queue.settings.dead_letter_exchange.is_none() {
-            return;
-        }
         for (item, reason) in dead {
-            let (queue, message) = (Arc::clone(&self.queue), item.message.clone());
+            let message = item.message.clone();
             // The message counts against the budget until it has arrived.
             let ticket = Ticket::new(move |_| drop(item));
-            _ = self.node.dead_letters.send(DeadLetter { queue, message, reason, ticket });
+            DeadLetter::new(self.queue.get(), message, reason, ticket).send(&self.node);
         }
     }
 
@@ -136,6 +163,7 @@ impl Memory {
 
     pub(super) fn close(&self) {
         let Some(mut state) = self.state.lock().take() else { return };
+        self.node.statistics.dropped(Loss::QueueDeleted, state.machine.ready() as u64);
         state.machine.consumers.take_all().iter().for_each(|outlet| outlet.cancel(None));
     }
 }

@@ -1,4 +1,4 @@
-//! A user's member of a queue's share group, which serves all their consumers on this node.
+//! A user's share stream of a queue, which serves all their consumers on this node.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,7 +8,6 @@ use amqp_core::dead_letter::Reason;
 use amqp_core::queue::{
     Acknowledgement, Consumer, ConsumerId, Consumers, Item, Position, Verdict, Window,
 };
-use amqp_core::topology::Queue;
 use amqp_core::{Exception, Message};
 use client_core::{
     AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
@@ -18,17 +17,18 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::writer::is_set;
-use super::{Local, Stored};
+use super::{Current, Local, Stored};
 use crate::account::Account;
 use crate::connection::Outlet;
 use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result, from_kafka};
 use crate::node::Node;
+use crate::statistics::Loss;
 use crate::ticket::{Outcome, Ticket};
 
 /// Acknowledgements wait this long for others, since each request costs a replicated write.
 const LINGER: Duration = Duration::from_millis(20);
-/// A reader that nobody uses leaves the group after at most this time.
+/// A reader that nobody uses ends after at most this time.
 const IDLE: Duration = Duration::from_secs(10);
 const FETCH_RECORDS_MAX: usize = 2_048;
 const FETCH_BYTES_MAX: i32 = 1 << 20;
@@ -36,11 +36,11 @@ const FETCH_BYTES_MAX: i32 = 1 << 20;
 pub(crate) struct Reader {
     pub(super) id: u64,
     node: Arc<Node>,
-    pub(super) queue: Arc<Queue>,
+    pub(super) queue: Current,
     topic: Str,
     handle: ShareHandle,
     state: Mutex<State>,
-    /// Tells the task that a requeue has to be waited for.
+    /// Tells the task that a requeue has to be waited for, or that the last consumer has left.
     wake: Arc<Notify>,
 }
 
@@ -59,6 +59,8 @@ pub(crate) fn stream_config(group: &Str) -> ConsumerConfig {
         fetch_bytes_max: FETCH_BYTES_MAX,
         fetch_wait_max: Duration::from_secs(5),
         retry_backoff: Duration::from_millis(25),
+        // An idle stream refreshes its metadata only once.
+        metadata_age_max: Duration::from_secs(20),
         may_create_topics: false,
         ..ConsumerConfig::default()
     }
@@ -72,13 +74,14 @@ impl Reader {
     pub(super) fn open(stored: &Stored, account: &Account) -> Result<Arc<Self>> {
         let topic = account.name(&stored.topic);
         let topics = std::slice::from_ref(&topic);
-        let stream = ShareStream::open(&account.cluster, stream_config(&topic), topics);
+        let stream = ShareStream::open_multiplexed(&account.cluster, stream_config(&topic), topics);
         let stream = stream.or_exception()?;
-        let state = State { window: Window::new(&stored.queue.settings), limit: 0, end: None };
+        let state =
+            State { window: Window::new(&stored.queue.get().settings), limit: 0, end: None };
         let reader = Arc::new(Self {
             id: stored.node.next_id(),
             node: Arc::clone(&stored.node),
-            queue: Arc::clone(&stored.queue),
+            queue: stored.queue.clone(),
             topic,
             handle: stream.handle(),
             state: Mutex::new(state),
@@ -95,9 +98,9 @@ impl Reader {
         let (mut deleted, mut idle) = (Box::pin(is_set(Some(deleted))), Box::pin(env.sleep(IDLE)));
         let mut storing: Option<(u64, BoxFuture<'static, ()>)> = None;
         loop {
-            let (requeues, deadline_ms) = {
+            let (requeues, deadline_ms, is_consumed) = {
                 let window = &self.state.lock().window;
-                (window.pending_requeues(), window.deadline_ms())
+                (window.pending_requeues(), window.deadline_ms(), !window.consumers.is_empty())
             };
             if storing.is_none() {
                 storing = requeues.map(|token| (token, self.store_requeues()));
@@ -117,7 +120,10 @@ impl Reader {
                 () = &mut deleted => return self.end(None),
                 event = stream.next() => match event {
                     Ok(event) => self.take_event(event),
-                    Err(error) => return self.end(Some(from_kafka(&error))),
+                    Err(error) => {
+                        tracing::warn!("cannot consume from topic {}: {error}", self.topic);
+                        return self.end(Some(from_kafka(&error)));
+                    }
                 },
                 Some(token) = stored => {
                     self.state.lock().window.requeues_stored(token);
@@ -125,7 +131,7 @@ impl Reader {
                 }
                 () = wake.notified() => {}
                 Some(()) = stale => {}
-                () = &mut idle => {
+                () = &mut idle, if !is_consumed => {
                     // Consumers and unacknowledged deliveries each hold a reference.
                     let Err(used) = Arc::try_unwrap(self) else { return };
                     self = used;
@@ -140,9 +146,10 @@ impl Reader {
     /// gets it, as in RabbitMQ.
     fn store_requeues(&self) -> BoxFuture<'static, ()> {
         let flushed = self.handle.flush();
-        match self.node.existing_local(self.queue.id) {
-            Some(Local::Stored(stored)) if self.queue.settings.drops_head() => {
-                let trimmed = stored.trim_requeued();
+        let queue = self.queue.get();
+        match self.node.existing_local(queue.id) {
+            Some(Local::Stored(stored)) if queue.settings.drops_head() => {
+                let trimmed = stored.trim();
                 Box::pin(async move { _ = tokio::join!(flushed, trimmed) })
             }
             _ => flushed,
@@ -151,9 +158,14 @@ impl Reader {
 
     fn item(&self, record: ConsumedRecord) -> Item {
         let ConsumedRecord { partition, offset, delivery_count, key, value, headers, .. } = record;
-        let message = Message::from_record(&self.queue.name, key, value, &headers);
+        let queue = self.queue.get();
+        let message = Message::from_record(&queue.name, key, value, &headers);
         let earlier = u32::try_from(delivery_count.unwrap_or(1) - 1).unwrap_or(0);
-        Item::acquired(position(partition, offset), message, earlier)
+        let mut item = Item::acquired(position(partition, offset), message, earlier);
+        if headers.iter().any(|it| it.key == wire::queue::header::PRIORITY) {
+            item.urgency = queue.settings.urgency(item.message.properties().priority.unwrap_or(0));
+        }
+        item
     }
 
     fn take_event(&self, event: ShareEvent) {
@@ -178,10 +190,30 @@ impl Reader {
         state.window.lost_all();
         state.window.consumers.take_all().iter().for_each(|outlet| outlet.cancel(error.clone()));
         state.end.get_or_insert(error);
+        self.wake.notify_one();
     }
 
-    pub(super) fn with_consumers(&self, change: impl FnOnce(&mut Consumers<Outlet>)) {
-        change(&mut self.state.lock().window.consumers);
+    pub(super) fn with_consumers<T>(&self, change: impl FnOnce(&mut Consumers<Outlet>) -> T) -> T {
+        let consumers = &mut self.state.lock().window.consumers;
+        let result = change(consumers);
+        if consumers.is_empty() {
+            self.wake.notify_one();
+        }
+        result
+    }
+
+    pub(super) fn reconfigure(&self) {
+        self.state.lock().window.reconfigure(&self.queue.get().settings);
+    }
+
+    pub(super) fn delivered(&self, item: &mut Item) {
+        let has_exchange = self.queue.get().settings.dead_letter_exchange.is_some();
+        item.keep_within(has_exchange.then_some(&self.node.unacked_budget));
+    }
+
+    /// Undoes [`take`](Self::take).
+    pub(super) fn give_back(&self, item: &Item) {
+        self.state.lock().window.give_back(item.position);
     }
 
     pub(super) fn add(&self, consumer: Consumer<Outlet>) {
@@ -216,13 +248,25 @@ impl Reader {
         item: Item,
         verdict: Verdict,
     ) {
-        let mut state = self.state.lock();
-        state.window.credit(consumer);
-        if verdict == Verdict::Reject && self.queue.settings.dead_letter_exchange.is_some() {
-            drop(state);
-            return self.dead_letter(item, Reason::Rejected);
+        let queue = self.queue.get();
+        self.state.lock().window.credit(consumer);
+        if verdict == Verdict::Reject && item.is_kept() {
+            self.dead_letter(item, Reason::Rejected);
+        } else {
+            if verdict == Verdict::Reject && queue.settings.dead_letter_exchange.is_none() {
+                self.node.statistics.dropped(Loss::Died(Reason::Rejected), 1);
+            }
+            self.state.lock().window.settle(item.position, verdict);
         }
-        state.window.settle(item.position, verdict);
+        // A consumer with a higher priority may be waiting for this delivery to be settled.
+        if queue.settings.single_active_consumer
+            && let Some(local) = self.node.existing_local(queue.id)
+        {
+            let is_vacant = local.roster().active.is_none();
+            if is_vacant {
+                local.elect(&self.node);
+            }
+        }
     }
 
     /// The record is accepted once its dead letter is stored, and otherwise delivered again.
@@ -234,8 +278,7 @@ impl Reader {
             reader.state.lock().window.settle(position, verdict);
             reader.advance();
         });
-        let queue = Arc::clone(&self.queue);
-        _ = self.node.dead_letters.send(DeadLetter { queue, message, reason, ticket });
+        DeadLetter::new(self.queue.get(), message, reason, ticket).send(&self.node);
     }
 
     pub(super) fn put_back(&self) {

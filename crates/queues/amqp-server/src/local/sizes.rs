@@ -11,7 +11,7 @@ use crate::error::{OrException, Result};
 const POLL_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) struct Sizes {
-    limit: u64,
+    pub(super) limit: u64,
     consumer: Consumer,
     /// From the lowest priority to the highest.
     levels: Vec<(TopicPartition, Tail)>,
@@ -26,7 +26,7 @@ impl Sizes {
             ..ConsumerConfig::default()
         };
         let mut consumer = Consumer::new(&stored.node.system.cluster.separate(), config);
-        let indexes = 0..i32::from(stored.queue.settings.levels());
+        let indexes = 0..i32::from(stored.queue.get().settings.levels());
         let partitions: Vec<_> = indexes.map(|index| (stored.topic.clone(), index)).collect();
         consumer.assign(&partitions);
         let levels = partitions.into_iter().map(|it| (it, Tail::new(limit))).collect();

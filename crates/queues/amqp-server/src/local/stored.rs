@@ -6,8 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use amqp_core::dead_letter::Reason;
-use amqp_core::queue::Verdict;
 use amqp_core::topology::Queue;
 use amqp_core::{Code, Message, Schedule};
 use client_core::Str;
@@ -15,29 +13,27 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::queue::header;
 
-use super::Roster;
 use super::limits::Limits;
 use super::reader::Reader;
 use super::writer::{Entry, Writer};
+use super::{Current, Roster};
 use crate::account::Account;
 use crate::error::{OrException, Result, not_found};
 use crate::node::Node;
 use crate::ticket::{Outcome, Ticket};
 use crate::topics::TTL_MS_MIN;
 
-/// Up to this many messages are purged one by one, which spares the unacknowledged ones.
-const PURGE_EXACT_MAX: u64 = 20_000;
 /// How the state of a new queue's share group is waited for.
 const STATE_POLL: Duration = Duration::from_millis(5);
 const STATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Stored {
     pub(super) node: Arc<Node>,
-    pub(super) queue: Arc<Queue>,
+    pub(super) queue: Current,
     pub(super) topic: Str,
     pub(super) roster: Mutex<Roster>,
     pub(super) deleted: watch::Sender<bool>,
-    pub(super) has_requeued: AtomicBool,
+    pub(super) needs_trim: AtomicBool,
     /// By account.
     writers: Mutex<BTreeMap<u64, Writer>>,
     readers: Mutex<BTreeMap<u64, Weak<Reader>>>,
@@ -49,17 +45,19 @@ pub(super) struct Depth {
     pub(super) ready: u64,
     /// For each partition: its share of those, and its offsets from the first unfinished record.
     pub(super) levels: Vec<(u64, Range<i64>)>,
+    /// The unfinished messages that are not ready, such as the unacknowledged ones.
+    pub(super) held: u64,
 }
 
 impl Stored {
     pub(crate) fn new(node: &Arc<Node>, queue: &Arc<Queue>, topic: &Str) -> Arc<Self> {
         Arc::new(Self {
             node: Arc::clone(node),
-            queue: Arc::clone(queue),
+            queue: Current::new(queue),
             topic: topic.clone(),
             roster: Mutex::default(),
             deleted: watch::Sender::new(false),
-            has_requeued: AtomicBool::new(false),
+            needs_trim: AtomicBool::new(false),
             writers: Mutex::default(),
             readers: Mutex::default(),
         })
@@ -69,13 +67,18 @@ impl Stored {
         self: &Arc<Self>,
         account: &Arc<Account>,
         message: Message,
-        Schedule { priority, ttl_ms, delay_ms }: Schedule,
+        Schedule { priority, ttl_ms, .. }: Schedule,
         ticket: Ticket,
     ) {
-        let delay = (delay_ms > 0).then(|| Entry::header(header::DELAY_MS, delay_ms));
-        let ttl = ttl_ms.map(|ms| Entry::header(header::TTL_MS, ms.max(TTL_MS_MIN) + delay_ms));
+        let queue = self.queue.get();
+        // As in RabbitMQ, a message keeps the TTL that the policy had when it arrived.
+        let of_policy = queue.policy.get("x-message-ttl").and(queue.settings.message_ttl_ms);
+        let ttl_ms = ttl_ms.into_iter().chain(of_policy).min();
+        let ttl = ttl_ms.map(|ms| Entry::header(header::TTL_MS, ms.max(TTL_MS_MIN)));
+        let urgency = queue.settings.urgency(priority);
+        let urgency = (urgency > 0).then(|| Entry::header(header::PRIORITY, urgency));
         let (partition, headers) =
-            (self.queue.settings.level(priority).into(), delay.into_iter().chain(ttl).collect());
+            (queue.settings.level(priority).into(), ttl.into_iter().chain(urgency).collect());
         self.write(account, Entry { message: Some(message), partition, headers, ticket });
     }
 
@@ -83,7 +86,7 @@ impl Stored {
         let mut writers = self.writers.lock();
         if writers.get(&account.id).is_none_or(Writer::has_ended) {
             let (topic, deleted) = (account.name(&self.topic), Some(self.deleted.subscribe()));
-            let limits = Limits::of(self, account);
+            let limits = Some(Limits::new(self, account));
             let writer = Writer::start(&self.node, &account.cluster, topic, limits, deleted);
             writers.retain(|_, writer| !writer.has_ended());
             writers.insert(account.id, writer);
@@ -93,10 +96,14 @@ impl Stored {
         }
     }
 
-    /// Drops the head of a queue that requeued messages have made too long.
-    pub(super) fn trim_requeued(self: &Arc<Self>) -> impl Future<Output = Outcome> + use<> {
+    pub(super) fn reconfigure(&self) {
+        self.readers.lock().values().filter_map(Weak::upgrade).for_each(|it| it.reconfigure());
+    }
+
+    /// Drops the head of a queue that requeued messages or a new policy have made too long.
+    pub(crate) fn trim(self: &Arc<Self>) -> impl Future<Output = Outcome> + use<> {
         let (ticket, trimmed) = Ticket::awaited();
-        self.has_requeued.store(true, Relaxed);
+        self.needs_trim.store(true, Relaxed);
         self.write(&self.node.system, Entry::barrier(ticket));
         trimmed
     }
@@ -133,21 +140,23 @@ impl Stored {
     }
 
     pub(super) async fn depth(&self) -> Result<Depth> {
-        let (env, admin) = (&self.node.env, &self.node.system.admin);
+        let (env, admin, queue) = (&self.node.env, &self.node.system.admin, self.queue.get());
         let (deadline, topics) = (env.now() + STATE_TIMEOUT, std::slice::from_ref(&self.topic));
         loop {
             if *self.deleted.borrow() {
-                return Err(not_found("queue", &self.queue.vhost, &self.queue.name));
+                return Err(not_found("queue", &queue.vhost, &queue.name));
             }
             match admin.queue_stats(&self.topic, topics).await {
-                Ok(stats) if stats.len() >= self.queue.settings.levels().into() => {
+                Ok(stats) if stats.len() >= queue.settings.levels().into() => {
                     let levels = stats.values().map(|it| {
                         let held = [it.in_flight, it.delayed, it.dead_letters_pending];
                         let ready = it.depth - held.into_iter().flatten().sum::<i64>();
                         (ready.max(0) as u64, it.start_offset..it.end_offset.unwrap_or(0))
                     });
                     let levels: Vec<_> = levels.collect();
-                    return Ok(Depth { ready: levels.iter().map(|it| it.0).sum(), levels });
+                    let ready = levels.iter().map(|it| it.0).sum();
+                    let all: u64 = stats.values().map(|it| it.depth.unsigned_abs()).sum();
+                    return Ok(Depth { ready, levels, held: all.saturating_sub(ready) });
                 }
                 Err(error) if !error.may_pass() || env.now() >= deadline => {
                     return Err(error).or_exception();
@@ -164,46 +173,6 @@ impl Stored {
 
     pub(super) async fn ready(&self) -> Result<u64> {
         Ok(Box::pin(self.depth()).await?.ready)
-    }
-
-    pub(super) async fn purge(&self, account: &Arc<Account>) -> Result<u64> {
-        self.flush().await;
-        let Depth { ready, levels } = Box::pin(self.depth()).await?;
-        if ready <= PURGE_EXACT_MAX {
-            return self.remove(account, ready, None).await;
-        }
-        let ends = (0..).zip(levels).map(|(index, (_, it))| ((self.topic.clone(), index), it.end));
-        let deleted = self.node.system.admin.delete_records(ends.collect()).await.or_exception()?;
-        deleted.into_values().try_for_each(|result| result.map(drop)).or_exception()?;
-        Ok(ready)
-    }
-
-    /// Removes up to `count` messages from the head, with a `reason` as dead letters. Returns their
-    /// number.
-    pub(super) async fn remove(
-        &self,
-        account: &Arc<Account>,
-        count: u64,
-        reason: Option<Reason>,
-    ) -> Result<u64> {
-        let mut removed = 0;
-        while removed < count {
-            let reader = self.reader(account)?;
-            let items = reader.take(usize::try_from(count - removed).unwrap_or(usize::MAX)).await?;
-            if items.is_empty() {
-                break;
-            }
-            removed += items.len() as u64;
-            for item in items {
-                match reason.filter(|_| self.queue.settings.dead_letter_exchange.is_some()) {
-                    Some(reason) => reader.dead_letter(item, reason),
-                    None => reader.settle(None, item, Verdict::Accept),
-                }
-            }
-            reader.advance();
-            reader.flush().await;
-        }
-        Ok(removed)
     }
 
     pub(super) fn close(&self) {

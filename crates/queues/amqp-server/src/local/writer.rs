@@ -153,7 +153,7 @@ impl WriterTask {
                     }
                     is_used = true;
                     self.taken.extend(received.drain(..));
-                    if self.limits.is_some() {
+                    if self.limits.as_ref().is_some_and(Limits::apply) {
                         Box::pin(self.send_limited()).await
                     } else {
                         self.send(self.taken.len()).await
@@ -213,7 +213,7 @@ impl WriterTask {
             let messages = self.taken.iter().take_while(|it| it.message.is_some()).count();
             let Some(limits) = self.limits.as_mut().filter(|_| messages > 0) else {
                 if let Some(limits) = &mut self.limits {
-                    limits.trim_requeued().await;
+                    limits.trim_if_asked().await;
                 }
                 self.send(1).await;
                 continue;

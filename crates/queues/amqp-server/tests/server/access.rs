@@ -1,10 +1,11 @@
 //! Clients are the brokers' users, with their ACLs.
 
-use amqp_codec::{Method, Table, Value};
+use amqp_codec::{Method, Properties, Table, Value, id};
 use wire::Str;
 use wire::messages::CreateAclsRequest;
 use wire::messages::create_acls_request::AclCreation;
 
+use crate::bridge::exchange;
 use crate::world::{Plan, World, run, seconds};
 
 const TOPIC: i8 = 2;
@@ -61,5 +62,51 @@ fn each_operation_needs_its_acl() {
         assert_eq!(ann.drain("q").await, ["allowed"]);
         let mut elsewhere = world.log_in(1, "ann", "annann", "other").await.unwrap();
         assert_eq!(elsewhere.declare("q", false, Table::default()).await, Err(403));
+    });
+}
+
+#[test]
+fn write_on_an_exchange_reaches_its_bound_queues_and_no_others() {
+    run(Plan { has_users: true, ..Plan::default() }, async |world| {
+        let mut ann = world.log_in(1, "ann", "annann", "/").await.unwrap();
+        let mut bob = world.log_in(1, "bob", "bobbob", "/").await.unwrap();
+        allow(world, "ann", ALL, TOPIC, "amqp.ann").await;
+        allow(world, "bob", ALL, TOPIC, "amqp.").await;
+        exchange(&mut ann, "ann.events", &[]).await.unwrap();
+        exchange(&mut bob, "ann.detour", &[("alternate-exchange", "")]).await.unwrap();
+        ann.queue("ann.q").await;
+        bob.queue("bob.q").await;
+        bob.declare("bob.own", true, Table::default()).await.unwrap();
+        bob.bind("bob.q", "ann.events", "").await.unwrap();
+        ann.confirms().await;
+        for address in [("ann.events", ""), ("", "ann.q")] {
+            ann.publish_with(address, Properties::default(), "allowed").await;
+            assert_eq!(ann.next().await.id, id::BASIC_ACK);
+        }
+        let copy = Table::from([("CC", Value::Array(vec![Value::text("bob.q")]))]).to_fields();
+        for (address, headers) in [
+            (("", "bob.q"), None),
+            (("", "bob.own"), None),
+            (("", "missing"), None),
+            (("ann.detour", "bob.q"), None),
+            (("", "ann.q"), Some(&*copy)),
+        ] {
+            ann.publish_with(address, Properties { headers, ..Default::default() }, "denied").await;
+            assert_eq!(ann.next_within(seconds(5)).await.unwrap_err(), 403, "{address:?}");
+        }
+        assert_eq!([bob.counts("ann.q").await, bob.counts("bob.q").await], [Ok((1, 0)); 2]);
+    });
+}
+
+#[test]
+fn a_new_secret_must_be_that_of_the_same_user() {
+    run(Plan { has_users: true, ..Plan::default() }, async |world| {
+        let mut ann = world.log_in(1, "ann", "annann", "/").await.unwrap();
+        for (secret, reply) in
+            [(b"annann", Ok(id::CONNECTION_UPDATE_SECRET_OK)), (b"bobbob", Err(530))]
+        {
+            let update = Method::ConnectionUpdateSecret { secret, reason: "" };
+            assert_eq!(ann.call(update).await.map(|it| it.id), reply);
+        }
     });
 }

@@ -1,7 +1,9 @@
 //! The server beside real nodes, on a simulated clock, disk and network.
 
 mod access;
+mod bridge;
 mod cluster;
+mod delivery;
 mod peer;
 mod protocol;
 mod queues;

@@ -5,12 +5,13 @@ use std::time::Duration;
 use amqp_codec::{Method, Properties, Table, Value, id};
 use client_core::{Admin, Header, Producer, ProducerConfig, ProducerRecord};
 
+use crate::delivery::{bind_delayed, publish_delayed};
 use crate::peer::Peer;
 use crate::world::{World, on_one_node, seconds};
 
 /// Runs a test with the queue `q` in a topic, and again with an exclusive one. The queue `dead` is
 /// bound to `amq.fanout`.
-fn with_both_kinds(arguments: &[(&str, Value)], test: impl AsyncFn(&World, &mut Peer)) {
+pub(crate) fn with_both_kinds(arguments: &[(&str, Value)], test: impl AsyncFn(&World, &mut Peer)) {
     on_one_node(async |world| {
         for (vhost, exclusive) in [("/", false), ("other", true)] {
             let mut peer = world.log_in(1, "guest", "", vhost).await.expect("a connection");
@@ -23,7 +24,7 @@ fn with_both_kinds(arguments: &[(&str, Value)], test: impl AsyncFn(&World, &mut 
     });
 }
 
-fn to_fanout() -> (&'static str, Value) {
+pub(crate) fn to_fanout() -> (&'static str, Value) {
     ("x-dead-letter-exchange", Value::text("amq.fanout"))
 }
 
@@ -259,30 +260,10 @@ fn a_full_queue_rejects_publishes() {
 #[test]
 fn a_delayed_exchange_holds_a_message_back() {
     with_both_kinds(&[], async |world, peer| {
-        let arguments = Table::from([("x-delayed-type", Value::text("fanout"))]);
-        let (exchange, kind, [passive, durable, auto_delete, internal, no_wait]) =
-            ("later", "x-delayed-message", [false; 5]);
-        let declare = Method::ExchangeDeclare {
-            exchange,
-            kind,
-            passive,
-            durable,
-            auto_delete,
-            internal,
-            no_wait,
-            arguments,
-        };
-        peer.call(declare).await.unwrap();
-        peer.bind("q", "later", "").await.unwrap();
+        bind_delayed(peer).await;
         peer.consume("q", 0).await.unwrap();
-        let (headers, start) =
-            (Table::from([("x-delay", Value::I32(2_000))]).to_fields(), world.env.now());
-        peer.publish_with(
-            ("later", ""),
-            Properties { headers: Some(&headers), ..Default::default() },
-            "late",
-        )
-        .await;
+        let start = world.env.now();
+        publish_delayed(peer, 2_000, "late").await;
         peer.publish("q", &["now"]).await;
         assert_eq!([peer.next().await.body, peer.next().await.body], ["now", "late"]);
         assert!((Duration::from_millis(1_999)..seconds(3)).contains(&(world.env.now() - start)));

@@ -3,6 +3,7 @@
 use amqp_codec::{Properties, Table, Value};
 use client_core::{Admin, ConfigChange, Header, Producer, ProducerRecord, Str};
 
+use crate::delivery::{bind_delayed, publish_delayed};
 use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
 
@@ -152,5 +153,21 @@ fn a_deleted_tenant_leaves_nothing() {
         let mut acme = world.log_in(1, "acme/admin", "pw", "/").await.unwrap();
         assert_eq!(acme.call(declare(true)).await.err(), Some(404));
         assert!(globex.call(declare(true)).await.is_ok());
+    });
+}
+
+#[test]
+fn delayed_messages_wait_inside_their_tenant() {
+    with_tenants(async |world, mut peers| {
+        for (peer, body) in peers.iter_mut().zip(["of acme", "of globex"]) {
+            peer.queue("q").await;
+            bind_delayed(peer).await;
+            publish_delayed(peer, 1_000, body).await;
+        }
+        world.env.sleep(seconds(5)).await;
+        for (peer, body) in peers.iter_mut().zip(["of acme", "of globex"]) {
+            assert_eq!(peer.drain("q").await, [body]);
+        }
+        assert_eq!(topics(world).await[0], "acme._ottla_amqp_delayed");
     });
 }

@@ -157,6 +157,7 @@ async fn live(env: Env, plan: Plan, id: usize, shared: Arc<Mutex<Option<Server>>
         replication_factor: (plan.is_cluster || plan.lacks_brokers).then_some(3),
         min_insync_replicas: 2,
         record_locks_max: 4_000,
+        certificate_logins: false,
     };
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");

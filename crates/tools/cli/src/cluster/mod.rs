@@ -2,13 +2,13 @@
 //! protocol, so it also serves clusters of Apache Kafka.
 
 mod balance;
+mod balancer;
 mod drain;
 mod ending;
 mod grow;
 mod inflow;
 mod moving;
 mod nodes;
-mod pace;
 mod restart_safe;
 
 use std::time::Duration;
@@ -62,6 +62,11 @@ pub enum NodesCommand {
     ///
     /// Example: ottla cluster balance
     Balance(balance::Balance),
+    /// Shows self-balancing: the load of each broker, each move with its reason, and what the
+    /// balancer cannot solve.
+    ///
+    /// Example: ottla cluster balancer
+    Balancer,
 }
 
 /// The options of a partition reassignment.
@@ -86,7 +91,7 @@ impl NodesCommand {
     /// Tells whether the command moves replicas, rather than only showing something.
     fn is_executed(&self) -> bool {
         match self {
-            Self::List | Self::RestartSafe { .. } => false,
+            Self::List | Self::Balancer | Self::RestartSafe { .. } => false,
             Self::Grow(grow::Grow { speed, .. })
             | Self::Drain(drain::Drain { speed, .. })
             | Self::Balance(balance::Balance { speed }) => speed.execute,
@@ -96,6 +101,7 @@ impl NodesCommand {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Error> {
         match self {
             Self::List => nodes::run(context).await,
+            Self::Balancer => balancer::run(context).await,
             Self::RestartSafe { node } => restart_safe::run(node, context).await,
             Self::Grow(grow) => grow.run(context).await,
             Self::Drain(drain) => drain.run(context).await,

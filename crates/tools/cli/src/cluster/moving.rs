@@ -7,6 +7,7 @@ use client_core::{Admin, Partitions};
 use env::{Env, Instant};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
+use reassignment::pace::{Health, Throttle};
 use reassignment::{CHANGES_MAX, COPIES_MAX, Move, Survey, is_unknown_topic, throttle};
 use wire::Str;
 use wire::messages::ListOffsetsRequest;
@@ -16,7 +17,6 @@ use super::super::Context;
 use super::super::show::counted;
 use super::ending::{Ending, Endings};
 use super::inflow::Inflow;
-use super::pace::{Health, Throttle};
 use super::{RETRY_TIMEOUT, size, span};
 
 /// Pause between two looks at the moves.

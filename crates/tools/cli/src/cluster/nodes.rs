@@ -60,7 +60,8 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             Cell::from(&*cluster.cluster_id),
         ]);
     }
-    titled_table(context, &COLUMNS, rows)
+    titled_table(context, &COLUMNS, rows)?;
+    super::balancer::summarize(context).await
 }
 
 async fn replicas_by_broker(admin: &Admin) -> Result<BTreeMap<i32, Replicas>, Error> {

@@ -42,6 +42,12 @@ pub(super) async fn purge(
         (Purge::plan(&context.admin, &queue).await, "unfinished record")
     };
     let plan = plan.map_err(failed)?;
+    if queue.is_amqp && !dead_letters {
+        super::warn(
+            context,
+            "this includes unacknowledged messages, which a purge over AMQP keeps",
+        );
+    }
     if execute {
         plan.execute(&context.admin).await.map_err(failed)?;
     }
@@ -84,7 +90,7 @@ pub(super) async fn delete(
     report(context, execute, &text, json!({"topics": plan.topics, "kept_topics": plan.kept_topics}))
 }
 
-fn report(
+pub(super) fn report(
     context: &mut Context<'_>,
     execute: bool,
     text: &str,

@@ -1,5 +1,6 @@
 //! `ottla queue`: its commands, and those that define a queue.
 
+mod amqp;
 mod change;
 mod offline;
 mod options;
@@ -93,6 +94,8 @@ pub enum QueueCommand {
     /// Has the brokers POST a queue's records to a URL.
     #[command(subcommand)]
     Push(push::PushCommand),
+    /// Manages the AMQP server: queues, exchanges, bindings, policies, virtual hosts and connections.
+    Amqp(Box<amqp::Amqp>),
 }
 
 #[derive(Debug, Args)]
@@ -145,6 +148,12 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
             }
             queue_admin::update(&context.admin, &queue, changes).await.map_err(failed)?;
             note(context, &format!("updated queue {name}"))?;
+            if queue.is_amqp {
+                warn(
+                    context,
+                    "the AMQP server reverts this at its next start; use `ottla queue amqp set-policy`",
+                );
+            }
             warn_of(context, &name).await;
             Ok(())
         }
@@ -158,6 +167,7 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
             change::purge(context, &name, dead_letters, execute).await
         }
         QueueCommand::Delete { name, execute } => change::delete(context, &name, execute).await,
+        QueueCommand::Amqp(command) => Box::pin(amqp::run(*command, context)).await,
         QueueCommand::Push(command) => push::run(command, context).await,
     }
 }

@@ -12,6 +12,7 @@ use crate::backup::note;
 use crate::{Context, Format};
 
 const SECRET: &str = "push.secret";
+const AUTHORIZATION: &str = "push.authorization";
 
 /// The commands for push subscriptions.
 #[derive(Debug, Subcommand)]
@@ -26,6 +27,9 @@ pub enum PushCommand {
         url: String,
         #[command(flatten)]
         options: Options,
+        /// Stops sending an Authorization header.
+        #[arg(long, conflicts_with = "authorization_file")]
+        no_authorization: bool,
     },
     /// Stops sending. Records wait in the queue.
     Pause {
@@ -70,6 +74,9 @@ pub struct Options {
     /// Signs requests with the secret in this file, instead of a generated one.
     #[arg(long, value_name = "FILE")]
     secret_file: Option<String>,
+    /// Sends the text in this file, such as `Bearer TOKEN`, as the Authorization header.
+    #[arg(long, value_name = "FILE")]
+    authorization_file: Option<String>,
 }
 
 impl Options {
@@ -82,7 +89,9 @@ impl Options {
         has_secret: bool,
     ) -> Result<Option<String>, Error> {
         config::PushUrl::parse(url).map_err(|reason| Error::Refused(reason.to_owned()))?;
+        let header = self.authorization_file.as_deref().map(|it| read(context, it)).transpose()?;
         let given = [
+            (AUTHORIZATION, header.map(|header| format!("{url} {header}"))),
             ("push.url", Some(url.to_owned())),
             (Owner::SETTING, self.owner.clone()),
             ("push.format", self.payload.clone()),
@@ -98,19 +107,31 @@ impl Options {
     }
 }
 
+fn read(context: &Context<'_>, path: &str) -> Result<String, Error> {
+    let bytes = context.env.files().read(path);
+    let bytes = bytes.map_err(|error| Error::Refused(format!("cannot read {path}: {error}")))?;
+    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim().to_owned())
+}
+
+/// Rejects a new URL that would block the subscription, because the stored header is not for it.
+fn check_authorization(queue: &Queue, url: &str, changes: &Changes) -> Result<(), Error> {
+    let is_kept =
+        queue.settings.0.contains_key(AUTHORIZATION) && !changes.contains_key(AUTHORIZATION);
+    if is_kept && queue.settings.get("push.url") != Some(url) {
+        let reason = "the Authorization header is only for the current URL; pass \
+                      --authorization-file or --no-authorization";
+        return Err(Error::Refused(reason.to_owned()));
+    }
+    Ok(())
+}
+
 fn add_secret(
     context: &Context<'_>,
     changes: &mut Changes,
     file: Option<&str>,
 ) -> Result<Option<String>, Error> {
     let secret = match file {
-        Some(path) => {
-            let bytes = context.env.files().read(path);
-            let bytes =
-                bytes.map_err(|error| Error::Refused(format!("cannot read {path}: {error}")))?;
-            let text = String::from_utf8_lossy(&bytes);
-            text.trim_start_matches('\u{feff}').split_whitespace().collect::<Vec<_>>().join(" ")
-        }
+        Some(path) => read(context, path)?.split_whitespace().collect::<Vec<_>>().join(" "),
         None => queue_admin::new_secret(context.admin.cluster()),
     };
     changes.insert(SECRET.to_owned(), Some(secret.clone()));
@@ -130,7 +151,7 @@ pub(super) fn print_secret(context: &mut Context<'_>, secret: Option<String>) ->
 pub(super) async fn run(command: PushCommand, context: &mut Context<'_>) -> Result<(), Error> {
     let (mut changes, mut secret) = (Changes::new(), None);
     let (queue, done) = match command {
-        PushCommand::Set { name, url, options } => {
+        PushCommand::Set { name, url, options, no_authorization } => {
             let queue = describe(context, &name).await?;
             secret = options.add_to(
                 context,
@@ -138,6 +159,8 @@ pub(super) async fn run(command: PushCommand, context: &mut Context<'_>) -> Resu
                 &url,
                 queue.settings.0.contains_key(SECRET),
             )?;
+            changes.extend(no_authorization.then(|| (AUTHORIZATION.to_owned(), None)));
+            check_authorization(&queue, &url, &changes)?;
             (queue, "set")
         }
         PushCommand::Pause { name } => {

@@ -15,7 +15,8 @@ use crate::{Context, Format};
 const TEXT_MAX: usize = 60;
 
 pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
-    let queues = queue_admin::list(&context.admin).await.map_err(failed)?;
+    let mut queues = queue_admin::list(&context.admin).await.map_err(failed)?;
+    queue_admin::count_amqp_consumers(&context.admin, &mut queues).await;
     match context.format {
         Format::Json => Ok(context.terminal.say(format!("{:#}", json!(queues)))?),
         Format::Table if queues.is_empty() => {
@@ -35,7 +36,7 @@ fn summary(context: &mut Context<'_>, queues: &[Queue]) -> Result<(), Error> {
             number(queue.delayed),
             age(queue.oldest_age_ms),
             number(queue.dead_letters).tinted(has_dead_letters.then_some(Tint::Warning)),
-            number(queue.consumers.filter(|_| !queue.is_amqp).map(|count| count as i64)),
+            number(queue.consumers.map(|count| count as i64)),
             queue.push.as_ref().map_or(Cell::Unknown, push_state),
         ]
     };
@@ -67,7 +68,8 @@ fn duration(ms: i64) -> String {
 }
 
 pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
-    let queue = describe(context, name).await?;
+    let mut queue = describe(context, name).await?;
+    queue_admin::count_amqp_consumers(&context.admin, std::slice::from_mut(&mut queue)).await;
     if context.format == Format::Json {
         return Ok(context.terminal.say(format!("{:#}", json!(queue)))?);
     }

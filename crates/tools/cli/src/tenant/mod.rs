@@ -1,23 +1,16 @@
 //! `ottla tenant`: virtual clusters with their own names, users, ACLs and limits.
 
-mod contents;
 mod create;
 mod limits;
 
 use clap::Subcommand;
-use client_core::{ConfigChange, TenantDescription};
-use config::tenant::{STATE, setting_name};
-use contents::Contents;
 use create::Create;
 use kafka_tools::error::Error;
 use limits::Limits;
-use wire::Str;
+use tenant_admin::{Changes, DELETED, alter, find, state};
 
 use super::Context;
 use super::show::{Cell, table};
-
-const BROKER: i8 = 4;
-const DELETED: &str = "deleted";
 
 /// The commands for tenants.
 #[derive(Debug, Subcommand)]
@@ -62,9 +55,6 @@ pub enum TenantCommand {
     },
 }
 
-/// Values for the settings of a tenant; `None` removes one.
-type Changes = Vec<(String, Option<String>)>;
-
 pub(super) async fn run(command: TenantCommand, context: &mut Context<'_>) -> Result<(), Error> {
     super::reject_tenant(context, "managing tenants").await?;
     match command {
@@ -85,25 +75,15 @@ pub(super) async fn run(command: TenantCommand, context: &mut Context<'_>) -> Re
     }
 }
 
-fn state(state: &str) -> Changes {
-    vec![(STATE.to_owned(), Some(state.to_owned()))]
-}
-
-/// Finds a tenant, also a deleted one.
-async fn find(context: &Context<'_>, name: &str) -> Result<Option<TenantDescription>, Error> {
-    Ok(context.admin.describe_tenants().await?.into_iter().find(|tenant| tenant.name == name))
+fn failed(error: tenant_admin::Error) -> Error {
+    match error {
+        tenant_admin::Error::Rejected(text) => Error::Refused(text),
+        tenant_admin::Error::Cluster(error) => error.into(),
+    }
 }
 
 fn no_such_tenant(name: &str) -> Error {
     Error::Refused(format!("tenant {name} does not exist; list the tenants with `ottla tenant`"))
-}
-
-async fn alter(context: &Context<'_>, name: &str, changes: Changes) -> Result<(), Error> {
-    let changes = changes.into_iter().map(|(key, value)| {
-        let change = value.map_or(ConfigChange::Delete, |value| ConfigChange::Set(value.into()));
-        (Str::from(setting_name(name, &key)), change)
-    });
-    Ok(context.admin.alter_configs(BROKER, &Str::new(), changes.collect()).await?)
 }
 
 async fn change(
@@ -112,9 +92,9 @@ async fn change(
     changes: Changes,
     done: &str,
 ) -> Result<(), Error> {
-    let tenant = find(context, name).await?.filter(|tenant| tenant.state != DELETED);
+    let tenant = find(&context.admin, name).await?.filter(|tenant| tenant.state != DELETED);
     tenant.ok_or_else(|| no_such_tenant(name))?;
-    alter(context, name, changes).await?;
+    alter(&context.admin, name, changes).await?;
     context.terminal.complain(format!("{done} tenant {name}"));
     Ok(())
 }
@@ -135,20 +115,15 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     table(context, &["tenant", "state", "topics", "partitions", "settings"], rows.collect())
 }
 
-/// Shuts the users out first, so that nothing new appears. If a step fails, it can be repeated.
 async fn delete(context: &mut Context<'_>, name: &str, with_topics: bool) -> Result<(), Error> {
-    let tenant = find(context, name).await?.ok_or_else(|| no_such_tenant(name))?;
+    let tenant = find(&context.admin, name).await?.ok_or_else(|| no_such_tenant(name))?;
     if tenant.topics > 0 && !with_topics {
         return Err(Error::Refused(format!(
             "tenant {name} has topics; to delete them with all their records, add --with-topics"
         )));
     }
-    alter(context, name, state(DELETED)).await?;
-    // An active tenant with topics cannot lose its encryption key, so this is a second request.
-    if !tenant.settings.is_empty() {
-        alter(context, name, tenant.settings.into_keys().map(|key| (key, None)).collect()).await?;
-    }
-    Contents::read(context, name).await?.delete(context, name).await?;
+    let progress = |text| context.terminal.complain(text);
+    tenant_admin::delete(&context.admin, tenant, progress).await.map_err(failed)?;
     context.terminal.complain(format!("deleted tenant {name}"));
     Ok(())
 }

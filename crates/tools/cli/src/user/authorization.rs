@@ -3,6 +3,7 @@
 use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
+pub(crate) use tenant_admin::opens_tenant;
 use wire::{ErrorCode, Str};
 
 use super::super::Context;
@@ -56,20 +57,6 @@ pub(super) fn on_prefix(prefix: &str, principal: &Str) -> Rules {
     TYPES.map(|of_type| (pattern(of_type), rule.clone())).into()
 }
 
-/// Whether an ACL gives a principal outside a tenant access to names inside it.
-pub(crate) fn opens_tenant((pattern, rule): &(ResourcePattern, AclRule), tenant: &str) -> bool {
-    let prefix = format!("{tenant}.");
-    let holder = rule.principal.split_once(':').and_then(|(_, name)| name.split_once('/'));
-    let covers_prefix = match pattern.pattern_type {
-        PREFIXED => prefix.starts_with(&*pattern.name),
-        _ => pattern.name == "*",
-    };
-    rule.permission == ALLOW
-        && TYPES.contains(&pattern.resource_type)
-        && holder.is_none_or(|(of, _)| of != tenant)
-        && (covers_prefix || pattern.name.starts_with(&prefix))
-}
-
 /// Adds ACLs.
 ///
 /// # Errors
@@ -86,13 +73,6 @@ pub(super) async fn add(context: &Context<'_>, rules: &Rules) -> Result<(), Erro
             }
             added => added?,
         }
-    }
-    Ok(())
-}
-
-pub(crate) async fn remove(context: &Context<'_>, rules: &Rules) -> Result<(), Error> {
-    for (pattern, rule) in rules {
-        context.admin.delete_acls(pattern, std::slice::from_ref(rule)).await?;
     }
     Ok(())
 }

@@ -57,6 +57,7 @@ pub(crate) async fn find(
         let room_min = f64::from(settings.disk_percent) / 100.0;
         problems::disks(picture, room_min, &mut found.problems);
     }
+    problems::balancer(picture, &mut found.problems);
     problems::storage(picture, &mut found.problems);
     problems::mirrors(picture, &mut found.problems);
     problems::pushes(picture, &mut found.problems);

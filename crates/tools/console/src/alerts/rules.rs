@@ -55,6 +55,7 @@ pub(super) fn text(settings: &Settings) -> String {
             "{{ $value }} partitions are under-replicated",
         ));
     }
+    rules.push(balancer());
     rules.extend(storage());
     rules.extend(mirrors());
     let failing = "max by (group) (ottla_push_failing) > 0".to_owned();
@@ -99,6 +100,12 @@ fn storage() -> [Rule; 4] {
         ("BackupsBehind", "1m", "critical", backups, "Scheduled backups are behind"),
         ("BackupLacksTopic", "1m", "critical", failed, "The backup of {{ $labels.topic }} failed"),
     ]
+}
+
+fn balancer() -> Rule {
+    let problems = "max by (kind) (ottla_balancer_problems) > 0".to_owned();
+    let says = "Self-balancing cannot solve a problem: {{ $labels.kind }}";
+    ("BalancerProblem", "5m", "warning", problems, says)
 }
 
 fn mirrors() -> [Rule; 2] {

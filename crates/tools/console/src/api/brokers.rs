@@ -55,6 +55,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
         "cluster_id": &*picture.cluster_id,
         "failure": view.failure,
         "brokers": brokers,
+        "balancer": picture.balancer,
         "quorum": quorum(&call).await,
     }))
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod alerts;
+pub(crate) mod amqp;
 pub(crate) mod assistants;
 pub(crate) mod audit;
 pub(crate) mod authorization;

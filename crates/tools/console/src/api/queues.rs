@@ -1,6 +1,6 @@
-//! Shows queues, and redrives and purges them.
+//! Shows, creates, redrives and purges queues.
 
-use queue_admin::{Purge, Redrive};
+use queue_admin::{NewQueue, Purge, Redrive, Source};
 use serde::Deserialize;
 use serde_json::json;
 use web::Response;
@@ -24,13 +24,36 @@ struct Change {
     dead_letters: bool,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct New {
+    name: String,
+    partitions: Option<i32>,
+    max_attempts: Option<u16>,
+}
+
+pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
+    let New { name, partitions, max_attempts } = call.json().await?;
+    let limit = max_attempts.map(|it| ("queue.delivery.limit".to_owned(), Some(it.to_string())));
+    let new = NewQueue {
+        name,
+        source: Source::NewTopic { partitions, retention_ms: None },
+        replication_factor: None,
+        has_dead_letters: true,
+        settings: limit.into_iter().collect(),
+    };
+    queue_admin::create(&call.admin(), &new).await?;
+    Ok(Response::empty())
+}
+
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
+    let has_amqp = call.console.amqp().is_some();
     // An administrator of users gets all groups listed, but would be denied everything about them.
     let has_topics = call.console.survey().known().is_some_and(|it| !it.topics.is_empty());
     if !has_topics && call.cluster().metadata(None).await?.topics.is_empty() {
-        return answer(&json!({"queues": []}));
+        return answer(&json!({"queues": [], "has_amqp": has_amqp}));
     }
-    answer(&json!({"queues": queue_admin::list(&call.admin()).await?}))
+    answer(&json!({"queues": queue_admin::list(&call.admin()).await?, "has_amqp": has_amqp}))
 }
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {

@@ -49,7 +49,7 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
     let since = oldest.map_or(String::new(), |at| format!("; the oldest has waited {}", age(at)));
     let about = if late.iter().any(|part| part.committed.is_none()) { "About " } else { "" };
     let behind = format!("{about}{} behind {place}{since}.", count(lag, "record", "records"));
-    if members == 0 {
+    if members == 0 && !group.is_of_amqp() {
         let why = "The group has no active members. Start its application.";
         return bad(format!("{behind} {why}"));
     }
@@ -59,6 +59,9 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
         return bad(format!("{behind} {unread} not assigned to any member."));
     }
     match group.growth {
+        Some(growth) if growth > GROWTH && members == 0 => {
+            bad(format!("{behind} The queue is growing."))
+        }
         Some(growth) if growth > GROWTH => {
             let few = late.len() * 4 <= parts.len() && parts.len() > 3;
             bad(format!("{behind} {}", advice(few, members, parts.len())))
@@ -99,9 +102,23 @@ mod tests {
     use super::*;
 
     fn told(growth: Option<f64>, lags: &[i64], members: usize) -> String {
+        told_of(("billing", "classic"), growth, lags, members)
+    }
+
+    #[test]
+    fn an_amqp_queue_needs_no_members() {
+        assert!(told_of(("amqp.jobs", "share"), Some(-5.0), &[500], 0).contains("catching up"));
+    }
+
+    fn told_of(
+        (id, kind): (&'static str, &'static str),
+        growth: Option<f64>,
+        lags: &[i64],
+        members: usize,
+    ) -> String {
         let group = Group {
-            id: "billing".into(),
-            kind: "classic".into(),
+            id: id.into(),
+            kind: kind.into(),
             protocol: "consumer".into(),
             state: "Stable".into(),
             coordinator: 1,

@@ -22,6 +22,7 @@ use client_core::Cluster;
 use env::Instant;
 use history::History;
 use parking_lot::Mutex;
+use reassignment::status::Status;
 use tokio::sync::{Notify, watch};
 use wire::Str;
 
@@ -262,6 +263,11 @@ impl Survey {
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut picture).await);
             picture.storage = Arc::new(storage::survey(cluster, &picture).await);
+        }
+        if is_slow_due || before.as_ref().is_some_and(|before| before.balancer.is_some()) {
+            let brokers = picture.brokers.iter().map(|broker| broker.id).collect();
+            picture.balancer =
+                Status::of(&client_core::Admin::new(cluster), brokers).await.map(Arc::new);
         }
         if is_slow_due || picture.mirrors.iter().any(mirrors::is_switching) {
             let links = mirrors::survey(cluster, &picture).await;

@@ -22,6 +22,8 @@ pub(crate) struct ClusterSnapshot {
     /// Sorted by id.
     pub(crate) groups: Option<Vec<Group>>,
     pub(crate) storage: Arc<Storage>,
+    /// `None` while self-balancing is off.
+    pub(crate) balancer: Option<Arc<reassignment::status::Status>>,
     pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
     /// The push subscriptions, by group.
     pub(crate) pushes: Arc<std::collections::BTreeMap<String, queue_admin::PushStatus>>,
@@ -189,6 +191,15 @@ impl Group {
     pub(crate) fn has_members(&self) -> bool {
         !matches!(self.state.as_str(), "Empty" | "Dead")
     }
+
+    /// Whether it is known that nothing consumes. The AMQP server does so without joining the group.
+    pub(crate) fn is_unattended(&self) -> bool {
+        !self.has_members() && !self.is_of_amqp()
+    }
+
+    pub(crate) fn is_of_amqp(&self) -> bool {
+        self.kind == "share" && system_topics::jobs::is_of_amqp(&self.id)
+    }
 }
 
 #[cfg(test)]
@@ -230,6 +241,7 @@ impl ClusterSnapshot {
             topics,
             groups: Some(Vec::new()),
             storage: Arc::default(),
+            balancer: None,
             mirrors: Arc::default(),
             pushes: Arc::default(),
             slow_part: None,

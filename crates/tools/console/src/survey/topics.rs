@@ -36,6 +36,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         topics,
         groups: None,
         storage: Default::default(),
+        balancer: None,
         mirrors: Default::default(),
         pushes: Default::default(),
         slow_part: None,

@@ -68,11 +68,12 @@ impl ShareConsumer {
         let Some(session) = self.sessions.get_mut(&leader) else { return Ok(()) };
         session.is_waiting = false;
         let checked = response.and_then(|response| {
-            check(response.error_code, response.error_message.as_deref()).map(|()| response)
+            check_session(response.error_code, response.error_message.as_deref()).map(|()| response)
         });
         let response = match checked {
             Ok(response) => response,
             Err(error) => {
+                self.log_retry(leader, &error);
                 self.begin_anew(leader);
                 self.note_lost(sent);
                 return if error.may_pass() || is_of_session(&error) { Ok(()) } else { Err(error) };
@@ -80,6 +81,9 @@ impl ShareConsumer {
         };
         session.advance();
         let names = self.ids();
+        if is_flawless(&response) {
+            self.retries.remove(&leader);
+        }
         let mut failed = Ok(());
         for topic in response.responses {
             let Some(name) = names.iter().find(|(_, id)| **id == topic.topic_id) else { continue };
@@ -91,7 +95,7 @@ impl ShareConsumer {
                     let error = check(partition.acknowledge_error_code, message).err();
                     self.note_if_any(result((at, offsets), error));
                 }
-                let read = self.take_partition(&name, partition);
+                let read = self.take_partition(leader, &name, partition);
                 failed = failed.and(read);
             }
         }
@@ -116,12 +120,17 @@ impl ShareConsumer {
         self.topics.stale(self.cluster.env().now() + self.config.retry_backoff);
     }
 
-    fn take_partition(&mut self, name: &Str, partition: PartitionData) -> Result<(), Error> {
+    fn take_partition(
+        &mut self,
+        leader: i32,
+        name: &Str,
+        partition: PartitionData,
+    ) -> Result<(), Error> {
         let index = partition.partition_index;
         match check(partition.error_code, partition.error_message.as_deref()) {
             Ok(()) => {}
             Err(error) if error.may_pass() => {
-                tracing::debug!("{name}-{index}: {error}");
+                self.log_retry(leader, &format_args!("{name}-{index}: {error}"));
                 self.topics.stale(self.cluster.env().now() + self.config.retry_backoff);
                 return Ok(());
             }
@@ -143,7 +152,7 @@ impl ShareConsumer {
         response: Result<ShareAcknowledgeResponse, Error>,
     ) {
         let checked = response.and_then(|response| {
-            check(response.error_code, response.error_message.as_deref()).map(|()| response)
+            check_session(response.error_code, response.error_message.as_deref()).map(|()| response)
         });
         let response = match checked {
             Ok(response) => response,
@@ -208,6 +217,20 @@ impl Delivered {
         let missing = acquired.missing.into_iter().map(|offset| (offset, rest)).collect();
         Self { records, missing, failed }
     }
+}
+
+/// Checks the error code of a whole response. Apache Kafka does not say which limit was reached.
+pub(super) fn check_session(code: i16, message: Option<&str>) -> Result<(), Error> {
+    let limit = "the broker has reached group.share.max.share.sessions";
+    check(
+        code,
+        message.or_else(|| (code == ErrorCode::ShareSessionLimitReached.code()).then_some(limit)),
+    )
+}
+
+/// Whether no partition of a response has an error.
+pub(super) fn is_flawless(response: &ShareFetchResponse) -> bool {
+    response.responses.iter().flat_map(|topic| &topic.partitions).all(|it| it.error_code == 0)
 }
 
 pub(super) fn is_of_session(error: &Error) -> bool {

@@ -48,10 +48,9 @@ impl Drop for Member {
 }
 
 impl Member {
-    pub(super) fn join(cluster: &Cluster, group_id: &Str, topics: &[Str]) -> Self {
+    pub(super) fn join(cluster: &Cluster, group_id: &Str, id: Str, topics: &[Str]) -> Self {
         // Heartbeats use their own connection, because they must not wait behind fetches.
         let cluster = cluster.separate();
-        let id = cluster.share_member_id();
         let (sender, share) = watch::channel(Share::default());
         let beat = HeartbeatTask {
             cluster: cluster.clone(),

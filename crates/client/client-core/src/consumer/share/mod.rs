@@ -24,6 +24,7 @@ use super::topics::Topics;
 use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::{Error, check};
+use crate::retry_log::RetryLog;
 use acknowledgements::Waiting;
 use answer::Answer;
 use member::Member;
@@ -54,6 +55,8 @@ pub struct ShareConsumer {
     topics: Topics,
     member: Option<Member>,
     sessions: BTreeMap<i32, Session>,
+    /// By leader.
+    retries: BTreeMap<i32, RetryLog>,
     /// The acquired records that were not returned yet.
     ready: VecDeque<ConsumedRecord>,
     /// The returned records that were not acknowledged yet.
@@ -84,6 +87,7 @@ impl ShareConsumer {
             topics: Topics::default(),
             member: None,
             sessions: BTreeMap::new(),
+            retries: BTreeMap::new(),
             ready: VecDeque::new(),
             given: BTreeMap::new(),
             waiting: Waiting::new(),
@@ -96,7 +100,8 @@ impl ShareConsumer {
     pub fn subscribe(&mut self, topics: &[Str]) {
         self.subscription = Subscription::Topics(topics.to_vec());
         self.topics = Topics::default();
-        self.member = Some(Member::join(&self.cluster, &self.group_id, topics));
+        let id = self.cluster.share_member_id();
+        self.member = Some(Member::join(&self.cluster, &self.group_id, id, topics));
     }
 
     /// Waits for records, for at most `timeout`. Also returns when there are new results for
@@ -291,7 +296,7 @@ impl ShareConsumer {
                 match self.cluster.broker(leader).await {
                     Ok(connection) => self.sessions.insert(leader, Session::new(connection)),
                     Err(error) => {
-                        tracing::debug!("broker {leader}: {error}");
+                        self.log_retry(leader, &error);
                         self.topics.stale(self.cluster.env().now() + self.config.retry_backoff);
                         self.sessions.remove(&leader);
                         continue;
@@ -318,6 +323,12 @@ impl ShareConsumer {
             let ask = question.ask(connection, sender);
             drop(self.cluster.env().spawn("share fetch", Box::pin(ask)));
         }
+    }
+
+    fn log_retry(&mut self, leader: i32, why: &dyn std::fmt::Display) {
+        let (now, group) = (self.cluster.env().now(), &self.group_id);
+        let log = self.retries.entry(leader).or_default();
+        log.failed(now, format_args!("share session of {group} with broker {leader}: {why}"));
     }
 
     fn note(&mut self, result: Acknowledged) {

@@ -12,10 +12,11 @@ use wire::messages::share_fetch_request::{
 use wire::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use wire::{Str, Uuid};
 
-use super::acknowledgements::{Waiting, batches};
+use super::acknowledgements::{Batch, Waiting, batches};
 use crate::cluster::Role;
 use crate::connection::Connection;
 use crate::consumer::config::ConsumerConfig;
+use crate::consumer::offsets::TopicPartition;
 
 /// The epochs of the request that opens a session, and of the one that ends it.
 const OPENING: i32 = 0;
@@ -100,7 +101,9 @@ impl Session {
         for (topic, partition) in self.partitions.difference(wanted) {
             forgotten.entry(*topic).or_default().push(*partition);
         }
-        self.partitions.clone_from(wanted);
+        if self.partitions != *wanted {
+            self.partitions.clone_from(wanted);
+        }
         let partition = |(partition_index, acknowledgement_batches)| FetchPartition {
             partition_index,
             acknowledgement_batches,
@@ -140,8 +143,20 @@ impl Session {
         (acknowledged, ids): (&Waiting, &BTreeMap<Str, Uuid>),
         is_last: bool,
     ) -> ShareAcknowledgeRequest {
+        let all = acknowledged.iter().map(|(at, of_partition)| (at, batches(of_partition)));
+        let request = self.acknowledge_batches(asker, all, ids);
+        let share_session_epoch = if is_last { ENDING } else { self.epoch };
+        ShareAcknowledgeRequest { share_session_epoch, ..request }
+    }
+
+    pub(super) fn acknowledge_batches<'a>(
+        &self,
+        asker: &SessionMember,
+        acknowledged: impl Iterator<Item = (&'a TopicPartition, Vec<Batch>)>,
+        ids: &BTreeMap<Str, Uuid>,
+    ) -> ShareAcknowledgeRequest {
         let mut topics: BTreeMap<Uuid, Vec<AcknowledgePartition>> = BTreeMap::new();
-        for ((name, partition), of_partition) in acknowledged {
+        for ((name, partition), batches) in acknowledged {
             let Some(topic) = ids.get(name) else { continue };
             let batch = |(first_offset, last_offset, acknowledge_types)| AloneBatch {
                 first_offset,
@@ -151,7 +166,7 @@ impl Session {
             };
             topics.entry(*topic).or_default().push(AcknowledgePartition {
                 partition_index: *partition,
-                acknowledgement_batches: batches(of_partition).into_iter().map(batch).collect(),
+                acknowledgement_batches: batches.into_iter().map(batch).collect(),
                 ..AcknowledgePartition::default()
             });
         }
@@ -163,7 +178,7 @@ impl Session {
         ShareAcknowledgeRequest {
             group_id: Some(asker.group_id.clone()),
             member_id: Some(asker.member_id.clone()),
-            share_session_epoch: if is_last { ENDING } else { self.epoch },
+            share_session_epoch: self.epoch,
             topics: topics.into_iter().map(topic).collect(),
             ..ShareAcknowledgeRequest::default()
         }

@@ -3,11 +3,13 @@
 //! `served` is a queue's share partition on its leader, and `task` persists its state. `scan` reads
 //! keys and times from the log; `deliver` finds the batches of acquired records. `dead_letters`
 //! forwards undeliverable records: `letter` builds them, `target` writes them. `unattended` serves
-//! `queue.topics` without consumers. `stats` and `peek` supply tools and metrics.
+//! `queue.topics` without consumers, and `trim` deletes their finished records. `timers` does the
+//! I/O of the timer index, in a `timer_file`. `stats`, `peek` and `limits` report to operators.
 
 mod dead_letters;
 mod deliver;
 mod letter;
+mod limits;
 mod peek;
 mod scan;
 mod served;
@@ -15,6 +17,9 @@ mod settings;
 mod stats;
 mod target;
 mod task;
+mod timer_file;
+mod timers;
+mod trim;
 mod unattended;
 
 pub(super) use deliver::{Delivery, Wanted};

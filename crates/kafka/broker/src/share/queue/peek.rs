@@ -71,7 +71,9 @@ fn of_share_group((first, last, state, attempts): (i64, i64, RecordState, i16)) 
 fn of_queue(Served { machine, .. }: &Served) -> Vec<Range> {
     let (mut ranges, mut next) = (Vec::new(), machine.start_offset());
     let finished = |first: i64, end: i64| (first < end).then_some((first, end - 1, 0, FINISHED));
-    for (count, (offset, status, attempts)) in machine.records().enumerate() {
+    let loading_offset = machine.loading_offset();
+    let known = machine.records().take_while(|(at, ..)| loading_offset.is_none_or(|end| *at < end));
+    for (count, (offset, status, attempts)) in known.enumerate() {
         if count == RECORDS_MAX {
             return ranges;
         }
@@ -87,8 +89,9 @@ fn of_queue(Served { machine, .. }: &Served) -> Vec<Range> {
         ranges.push((offset, offset, attempts, state));
         next = offset + 1;
     }
-    ranges.extend(finished(next, machine.scan_offset()));
-    let ahead = machine.finished_ahead().take(RECORDS_MAX);
+    ranges.extend(finished(next, loading_offset.unwrap_or_else(|| machine.scan_offset())));
+    let ahead =
+        machine.finished_ahead().take(if loading_offset.is_some() { 0 } else { RECORDS_MAX });
     ranges.extend(ahead.map(|(first, last)| (first, last, 0, FINISHED)));
     ranges
 }

@@ -3,9 +3,9 @@
 use std::hash::{DefaultHasher, Hasher};
 
 use records::{BatchView, Decompressor, RecordView};
-use replication::{ReadOutcome, Visibility};
+use replication::{Partition, ReadOutcome, Visibility};
 use share::partition::aborted_batches;
-use share::queue::{Queue, Record};
+use share::queue::Record;
 use wire::queue::header;
 use wire::{ErrorCode, FileRange};
 
@@ -37,37 +37,40 @@ pub(super) fn scan(
     let (machine, visibility) = (&mut served.machine, served.settings.visibility);
     for _ in 0..CHUNKS_MAX {
         let offset = machine.scan_offset();
-        if !machine.wants_scan(wanted) {
+        if !machine.wants_scan(wanted) || offset >= shared.replica.high_watermark() {
             return Ok(Scan::Done);
         }
-        let outcome = match read(&shared.replica, visibility, offset, CHUNK_BYTES, true) {
-            Ok(outcome) => outcome,
-            Err(error) if is_out_of_range(&error) => {
-                machine.log_start_moved(shared.replica.log_start_offset());
-                if machine.scan_offset() == offset {
-                    return Ok(Scan::Done);
-                }
-                continue;
-            }
-            Err(error) => return Err(error_map::read(&error)),
-        };
-        let Some(range) = &outcome.range else { return Ok(Scan::Done) };
-        scan_range(shared, machine, &outcome, range).map_err(|error| {
-            tracing::error!(partition = ?shared.replica, "cannot scan the queue: {error}");
-            ErrorCode::KafkaStorageError
+        let next = read_chunk(&shared.replica, visibility, offset, &mut |at, record| {
+            machine.scanned(at, record)
         })?;
-        if machine.scan_offset() == offset || machine.scan_offset() >= end(&outcome, visibility) {
+        machine.scanned_until(next);
+        if machine.scan_offset() == offset {
             return Ok(Scan::Done);
         }
     }
     Ok(Scan::More)
 }
 
-fn end(outcome: &ReadOutcome, visibility: Visibility) -> i64 {
-    match visibility {
-        Visibility::LastStable => outcome.last_stable_offset,
-        _ => outcome.high_watermark,
-    }
+/// Takes a record with its offset. Returns `false` if it has no room for the record.
+type Sink<'a> = &'a mut dyn FnMut(i64, Record) -> bool;
+
+/// Reads some records from `offset` on. Returns an offset below which the sink has taken them all.
+pub(super) fn read_chunk(
+    replica: &Partition,
+    visibility: Visibility,
+    offset: i64,
+    sink: Sink<'_>,
+) -> Result<i64, ErrorCode> {
+    let outcome = match read(replica, visibility, offset, CHUNK_BYTES, true) {
+        Ok(outcome) => outcome,
+        Err(error) if is_out_of_range(&error) => return Ok(offset.max(replica.log_start_offset())),
+        Err(error) => return Err(error_map::read(&error)),
+    };
+    let Some(range) = &outcome.range else { return Ok(offset) };
+    scan_range(replica, &outcome, range, offset, sink).map_err(|error| {
+        tracing::error!(partition = ?replica, "cannot scan the queue: {error}");
+        ErrorCode::KafkaStorageError
+    })
 }
 
 pub(super) fn bytes_of(range: &FileRange) -> std::io::Result<Vec<u8>> {
@@ -77,53 +80,55 @@ pub(super) fn bytes_of(range: &FileRange) -> std::io::Result<Vec<u8>> {
 }
 
 fn scan_range(
-    shared: &SharedPartition,
-    machine: &mut Queue,
+    replica: &Partition,
     outcome: &ReadOutcome,
     range: &FileRange,
-) -> std::io::Result<()> {
+    mut next: i64,
+    sink: Sink<'_>,
+) -> std::io::Result<i64> {
     let mut skipped = Vec::new();
     let transactions = aborted(outcome);
     if !transactions.is_empty() {
         skipped = aborted_batches(&walk(range, i64::MAX, true)?.batches, &transactions);
     }
     let bytes = bytes_of(range)?;
-    let bytes_max = shared.replica.produce_rules().max_decompressed_bytes;
+    let bytes_max = replica.produce_rules().max_decompressed_bytes;
     let mut decompressor = Decompressor::default();
     for batch in records::batches(&bytes) {
         let batch = batch.map_err(|error| std::io::Error::other(error.to_string()))?;
         let is_aborted = skipped.binary_search(&(batch.base_offset(), batch.last_offset())).is_ok();
         if !batch.is_control() && !is_aborted {
-            let fits = scan_batch(machine, &batch, &mut decompressor, bytes_max).unwrap_or_else(|error| {
+            let scanned = scan_batch(&batch, &mut decompressor, bytes_max, &mut next, sink);
+            let fits = scanned.unwrap_or_else(|error| {
                 // Consumers cannot decode it either, so its records end up like rejected ones.
                 let offset = batch.base_offset();
-                tracing::error!(partition = ?shared.replica, offset, "cannot read a batch: {error}");
+                tracing::error!(partition = ?replica, offset, "cannot read a batch: {error}");
                 let record = Record { timestamp: batch.max_timestamp(), ..Record::default() };
-                let first = offset.max(machine.scan_offset());
-                (first..=batch.last_offset()).all(|offset| machine.scanned(offset, record))
+                (offset.max(next)..=batch.last_offset()).all(|offset| sink(offset, record))
             });
             if !fits {
                 break;
             }
         }
-        machine.scanned_until(batch.next_offset());
+        next = next.max(batch.next_offset());
     }
-    Ok(())
+    Ok(next)
 }
 
-/// Returns whether all records have fitted into the window.
+/// Returns whether the sink has taken all records from `next` on, and advances `next`.
 fn scan_batch(
-    machine: &mut Queue,
     batch: &BatchView<'_>,
     decompressor: &mut Decompressor,
     bytes_max: usize,
+    next: &mut i64,
+    sink: Sink<'_>,
 ) -> Result<bool, records::Error> {
     for record in &batch.records_with(decompressor, bytes_max)? {
         let record = record?;
-        if record.offset >= machine.scan_offset() && !machine.scanned(record.offset, facts(&record))
-        {
+        if record.offset >= *next && !sink(record.offset, facts(&record)) {
             return Ok(false);
         }
+        *next = (*next).max(record.offset + 1);
     }
     Ok(true)
 }

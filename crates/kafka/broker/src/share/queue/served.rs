@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use wire::Str;
 
 use super::settings::QueueSettings;
+use super::timer_file::TimerFile;
 use crate::share::partition::{Access, Phase, Result, SharedPartition, refused};
 use crate::state::Broker;
 
@@ -24,6 +25,14 @@ pub(in crate::share) struct Served {
     pub(super) epoch_check: EpochCheck,
     /// Whether a task is writing dead letters.
     pub(super) is_forwarding: bool,
+    /// Whether a task is working on the timer index.
+    pub(super) is_indexing: bool,
+    /// That task takes the file for each job.
+    pub(super) timer_file: Option<Box<TimerFile>>,
+    /// While a limit holds records back: when the next warning is due, on the monotonic clock.
+    pub(super) warns_at_ms: Option<i64>,
+    /// When the last write began, on the monotonic clock.
+    pub(super) wrote_at_ms: i64,
     /// When the task wakes by itself, on the monotonic clock.
     pub(super) wakes_at_ms: i64,
 }
@@ -53,6 +62,10 @@ impl Served {
             waiters: Vec::new(),
             epoch_check: EpochCheck::Passed,
             is_forwarding: false,
+            is_indexing: false,
+            timer_file: None,
+            warns_at_ms: None,
+            wrote_at_ms: 0,
             wakes_at_ms: i64::MAX,
         })
     }
@@ -97,10 +110,21 @@ impl Served {
         !self.is_forwarding && self.machine.dead_letters(0).next().is_some()
     }
 
-    fn needs_task(&self, now: Now) -> bool {
+    pub(super) fn needs_indexer(&self) -> bool {
+        !self.is_indexing && self.machine.has_timer_work()
+    }
+
+    pub(super) fn has_unused_file(&self) -> bool {
+        self.timer_file.is_some() && !self.machine.has_pages()
+    }
+
+    fn needs_task(&self, now: Now, end_offset: i64) -> bool {
         let timer = self.machine.next_timer_ms().map(|ms| now.monotonic_ms.saturating_add(ms));
         self.machine.has_write()
             || self.needs_forwarder()
+            || self.needs_indexer()
+            || self.has_unused_file()
+            || (self.wakes_at_ms == i64::MAX && self.machine.limit(end_offset).is_some())
             || timer.is_some_and(|at_ms| at_ms.saturating_add(TIMER_SLACK_MS) < self.wakes_at_ms)
     }
 }
@@ -124,13 +148,23 @@ impl SharedPartition {
             Phase::Queue(served) => served,
             other => return other.refusal(),
         };
-        let (before, now) = (served.prospects(), now(broker));
+        let (before @ [_, _, had_room, _], now) = (served.prospects(), now(broker));
         served.machine.tick(now);
-        served.machine.log_start_moved(self.replica.log_start_offset());
+        let deleted = served.machine.log_start_moved(self.replica.log_start_offset());
         let done = act(served);
         let has_news = served.prospects().into_iter().zip(before).any(|(is, was)| is && !was);
-        let needs_task = served.needs_task(now);
+        let needs_task = served.needs_task(now, self.replica.high_watermark())
+// The background scan may have waited for room.
+|| (!had_room && served.machine.has_room());
         drop(inner);
+        if deleted > 0 {
+            let group = &self.key.group_id;
+            broker.shares.counters.update(group, |counts| counts.deleted_timers += deleted as u64);
+            tracing::warn!(
+                partition = ?self.replica,
+                "retention or a purge has deleted {deleted} delayed records of queue {group}"
+            );
+        }
         if has_news {
             self.wake();
         }

@@ -31,18 +31,24 @@ impl QueueSettings {
         if let Ok(limit @ 0..) = i16::try_from(number(own, "queue.delivery.limit")) {
             share.delivery_count_limit = limit;
         }
+        if let locks @ 1.. = number(own, "queue.max.record.locks") {
+            share.max_record_locks = locks;
+        }
+        let (has_headers, priority) = (is_on(own, "queue.headers.enable"), text(queue::PRIORITY));
         let dead_letter_topic = Some(text(queue::DEAD_LETTER_TOPIC)).filter(|it| !it.is_empty());
         Self {
             machine: Settings {
                 share,
+                window: usize::try_from(number(own, "queue.window.records")).ok(),
                 has_dead_letters: dead_letter_topic.is_some(),
                 backoff_ms: number(own, "queue.backoff.ms"),
                 backoff_max_ms: number(own, "queue.backoff.max.ms"),
                 delay_ms: number(own, "queue.delay.ms"),
                 ttl_ms: Some(number(own, "queue.ttl.ms")).filter(|ms| *ms >= 0),
-                has_header_times: is_on(own, "queue.headers.enable"),
+                has_header_times: has_headers,
                 has_key_order: text("queue.order") == "key",
-                has_header_priority: text(queue::PRIORITY) == "header",
+                has_header_priority: priority == "header"
+                    || (priority == "partition" && has_headers),
             },
             visibility: group.visibility,
             dead_letter_topic: dead_letter_topic.map(Str::copy_from),

@@ -10,10 +10,11 @@ use replication::Partition;
 use share::ShareKey;
 use share::coordinator::Summary;
 use share::partition::RecordState;
-use share::queue::{Cause, Stats};
+use share::queue::{Cause, Limit, Stats};
 use wire::extensions::QueueStats;
 use wire::{ErrorCode, Str};
 
+use super::limits::describe;
 use crate::share::partition::{Access, Phase, SharedPartition};
 use crate::state::Broker;
 
@@ -27,6 +28,8 @@ pub(super) struct Counts {
     pub(super) dead_letters: u64,
     pub(super) failures: u64,
     pub(super) cycles: u64,
+    /// Delayed records that were deleted from the log.
+    pub(super) deleted_timers: u64,
 }
 
 /// The counters by group.
@@ -157,12 +160,19 @@ impl Broker {
     /// Writes the metrics of queues, at most `max` samples of each.
     pub fn write_queue_metrics(&self, text: &mut Text, max: usize) {
         let now_ms = self.env.clock().wall_ms();
-        let mut sums: BTreeMap<(Str, Str), [i64; 5]> = BTreeMap::new();
+        let mut sums: BTreeMap<(Str, Str), [i64; 6]> = BTreeMap::new();
+        let mut limited: BTreeMap<(Str, Str), [i64; Limit::ALL.len()]> = BTreeMap::new();
         for shared in self.shares.queues(None) {
             let Some((stats, _)) = shared.stats(self) else { continue };
+            let Stats { timers, limit, .. } = stats.1;
             let stats = complete(&shared.replica, stats);
             let name = (shared.key.group_id.clone(), shared.replica.topic().clone());
-            let [depth, acquired, delayed, dead, age_ms] = sums.entry(name).or_default();
+            let counts = limited.entry(name.clone()).or_default();
+            if let Some(limit) = limit {
+                counts[limit as usize] += 1;
+            }
+            let [depth, acquired, delayed, dead, indexed, age_ms] = sums.entry(name).or_default();
+            *indexed += timers as i64;
             *depth += stats.depth;
             *acquired += stats.acquired;
             *delayed += stats.delayed;
@@ -171,12 +181,20 @@ impl Broker {
                 *age_ms = (*age_ms).max(now_ms - stats.oldest_timestamp);
             }
         }
-        let counters = self.shares.counters.lock().clone();
-        if sums.is_empty() && counters.is_empty() {
+        let mut counters = self.shares.counters.lock().clone();
+        for (group, _) in sums.keys() {
+            counters.entry(group.clone()).or_default();
+        }
+        if counters.is_empty() {
             return;
         }
-        let gauges =
-            [&table::DEPTH, &table::IN_FLIGHT, &table::DELAYED, &table::DEAD_LETTERS_PENDING];
+        let gauges = [
+            &table::DEPTH,
+            &table::IN_FLIGHT,
+            &table::DELAYED,
+            &table::DEAD_LETTERS_PENDING,
+            &table::TIMERS,
+        ];
         for (place, gauge) in gauges.into_iter().enumerate() {
             let mut family = text.family(gauge);
             for ((group, topic), sums) in sums.iter().take(max) {
@@ -186,6 +204,12 @@ impl Broker {
         let mut family = text.family(&table::OLDEST_AGE);
         for ((group, topic), [.., age_ms]) in sums.iter().take(max) {
             family.sample([group, topic], *age_ms as f64 / 1000.0);
+        }
+        let mut family = text.family(&table::LIMITED);
+        for ((group, topic), counts) in limited.iter().take(max) {
+            for (limit, count) in Limit::ALL.into_iter().zip(counts) {
+                family.sample([group, topic, describe(limit).0], *count);
+            }
         }
         write_counters(text, counters.iter().take(max).collect());
     }
@@ -197,6 +221,7 @@ fn write_counters(text: &mut Text, groups: Vec<(&Str, &Counts)>) {
         for (cause, count) in CAUSES.into_iter().zip(counts.discarded) {
             family.sample([group, cause], count);
         }
+        family.sample([group, "deleted_while_delayed"], counts.deleted_timers);
     }
     let counters = [&table::DEAD_LETTERS, &table::DEAD_LETTER_FAILURES, &table::DEAD_LETTER_CYCLES];
     for (place, counter) in counters.into_iter().enumerate() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use env::{Backoff, Env, Instant};
 use replication::Parked;
 use share::coordinator::Write;
-use share::queue::QueueWrite;
+use share::queue::{CHECKPOINT_BYTES_MAX, QueueWrite};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
@@ -115,13 +115,26 @@ impl SharedPartition {
             let forward = Arc::clone(self).forward_dead_letters(Arc::downgrade(broker));
             drop(broker.env.spawn("dead letters", forward));
         }
+        if served.needs_indexer() {
+            served.is_indexing = true;
+            let index = Arc::clone(self).index_timers(Arc::downgrade(broker), broker.env.clone());
+            drop(broker.env.spawn("queue timers", index));
+        }
+        if served.has_unused_file() {
+            // Freeing a large file takes time.
+            let file = served.timer_file.take();
+            drop(broker.env.blocking(move || drop(file)));
+        }
+        let now_ms = now(broker).monotonic_ms;
+        self.warn_of_limit(served, now_ms);
         // No wakeup is needed: the task runs another step after a write or a scan.
         served.wakes_at_ms = i64::MIN;
         if let Some(write) = served.machine.take_write() {
             if served.epoch_check == EpochCheck::Due {
                 served.epoch_check = EpochCheck::Running;
             }
-            let QueueWrite { start_offset, delivery_complete_count, batches } = write;
+            let QueueWrite { start_offset, delivery_complete_count, batches, checkpoint } = write;
+            served.wrote_at_ms = now_ms;
             let write = Write {
                 key: self.key.clone(),
                 state_epoch: served.state_epoch,
@@ -129,6 +142,7 @@ impl SharedPartition {
                 start_offset,
                 delivery_complete_count,
                 batches,
+                checkpoint,
                 exists: broker.exists(&self.key),
             };
             return Step::Write(write, std::mem::take(&mut served.waiters));
@@ -136,10 +150,14 @@ impl SharedPartition {
         if scanned == Some(Ok(Scan::More)) {
             return Step::Scan;
         }
-        let retry_ms = matches!(scanned, Some(Err(_))).then_some(SLEEP_MAX_MS);
+        // While the queue is in use, a timer that ends before any new lock saves a wakeup per fetch.
+        let is_in_use = now_ms < served.wrote_at_ms + SLEEP_MAX_MS;
+        let looks_again =
+            is_in_use || served.warns_at_ms.is_some() || matches!(scanned, Some(Err(_)));
+        let retry_ms = looks_again.then_some(SLEEP_MAX_MS);
         let timer_ms =
             served.machine.next_timer_ms().or(retry_ms).map(|ms| ms.clamp(1, SLEEP_MAX_MS));
-        served.wakes_at_ms = timer_ms.map_or(i64::MAX, |ms| now(broker).monotonic_ms + ms);
+        served.wakes_at_ms = timer_ms.map_or(i64::MAX, |ms| now_ms + ms);
         let timer = timer_ms.map(|ms| Duration::from_millis(ms.unsigned_abs()));
         Step::Wait(timer, wanted(served).is_some())
     }
@@ -151,6 +169,9 @@ impl SharedPartition {
         write: Write,
         waiters: Vec<oneshot::Sender<Result<()>>>,
     ) -> bool {
+        if write.checkpoint.as_ref().is_some_and(|it| it.body.len() >= CHECKPOINT_BYTES_MAX) {
+            tracing::warn!(key = ?self.key, "the queue's state is too large; a failover repeats records");
+        }
         let result = self.ask(broker, || write.clone()).await;
         self.with_queue(broker, |served| {
             served.machine.written(result.is_ok());

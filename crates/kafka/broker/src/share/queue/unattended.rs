@@ -1,9 +1,9 @@
-//! Serves the `queue.topics` of groups without consumers, and deletes their finished records.
+//! Serves the `queue.topics` of groups without consumers.
 //!
 //! A group's coordinator initializes its share state, and each broker keeps the share partitions
 //! that it leads loaded. One task, started with the first such queue, does this for all of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,21 +11,24 @@ use std::time::Duration;
 use env::{Backoff, Env};
 use group::{GROUP_TOPIC, KeepStates};
 use metadata::{Image, ResourceType};
-use replication::Partition;
-use share::ShareKey;
 use share::session::TopicIdPartition;
 use tokio::sync::Notify;
 use wire::{Str, Uuid, queue};
 
 use super::settings::{is_on, topics};
+use super::trim::Trimmer;
 use crate::auto_create::AutoCreation;
-use crate::share::partition::{Access, Kind};
+use crate::share::partition::Kind;
 use crate::share::settings::is_enabled;
 use crate::state::Broker;
 
 /// The minimum interval between passes, and the initial backoff after an incomplete pass.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
-/// The time between two full passes, which also delete finished records.
+/// Added to that interval for each queue, so that passes take a bounded share of the CPU.
+const PAUSE_PER_QUEUE: Duration = Duration::from_micros(20);
+/// How many queues are checked for a deleted group or a lost state in each [`INTERVAL`], in turn.
+const RECHECKS: usize = 100;
+/// The time between two deletions of finished records.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
@@ -35,12 +38,18 @@ pub(in crate::share) struct Unattended {
 }
 
 /// A topic in the `queue.topics` of a group.
-struct Kept {
-    group_id: Str,
-    topic: Str,
-    topic_id: Uuid,
-    partitions: i32,
-    trims: bool,
+pub(super) struct Kept {
+    pub(super) group_id: Str,
+    pub(super) topic: Str,
+    pub(super) topic_id: Uuid,
+    pub(super) partitions: i32,
+    pub(super) trims: bool,
+}
+
+impl Kept {
+    fn key(&self) -> (Str, Uuid, i32) {
+        (self.group_id.clone(), self.topic_id, self.partitions)
+    }
 }
 
 /// Groups, topics and numbers of partitions whose states are known to exist.
@@ -66,27 +75,51 @@ impl Unattended {
 async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
     let mut retry = Backoff::new(PAUSE_MIN, INTERVAL);
     let (mut initialized, mut full_at) = (Initialized::new(), env.now() + INTERVAL);
+    let (mut all, mut trimmer) = (Vec::new(), Trimmer::default());
+    // The places in `all` of the queues that the next pass looks at.
+    let mut pending = BTreeSet::new();
+    let (mut has_changed, mut turn) = (true, 0);
     while let Some(broker) = weak.upgrade() {
         let image = broker.image();
-        let all = if is_enabled(&image) { kept(&image) } else { Vec::new() };
+        if has_changed {
+            all = if is_enabled(&image) { kept(&image) } else { Vec::new() };
+            initialized =
+                all.iter().map(Kept::key).filter(|key| initialized.contains(key)).collect();
+            trimmer.invalidate();
+        }
         if full_at <= env.now() {
             full_at = env.now() + INTERVAL;
-            initialized.clear();
-            trim(&broker, &all).await;
+            pending.extend((turn..turn + RECHECKS).filter_map(|nth| nth.checked_rem(all.len())));
+            turn += RECHECKS;
+            for kept in pending.iter().filter_map(|place| all.get(*place)) {
+                initialized.remove(&kept.key());
+            }
+            trimmer.trim(&broker, &all).await;
         }
-        let mut is_complete = true;
-        for kept in &all {
-            is_complete &= initialize(&broker, &image, kept, &mut initialized).await;
-            is_complete &= load(&broker, &image, kept);
+        if has_changed {
+            pending = (0..all.len()).collect();
+        }
+        let pause = PAUSE_MIN + PAUSE_PER_QUEUE * pending.len() as u32;
+        for place in std::mem::take(&mut pending) {
+            let is_initialized = initialize(&broker, &image, &all[place], &mut initialized).await;
+            if !(load(&broker, &image, &all[place]) && is_initialized) {
+                pending.insert(place);
+            }
         }
         drop((broker, image));
-        let next =
-            if is_complete { full_at } else { full_at.min(env.now() + retry.next(env.random())) };
-        env.sleep(PAUSE_MIN).await;
-        tokio::select! {
+        let next = if pending.is_empty() {
+            full_at
+        } else {
+            full_at.min(env.now() + retry.next(env.random()))
+        };
+        env.sleep(pause).await;
+        has_changed = tokio::select! {
             biased;
-            () = changed.notified() => retry.reset(),
-            () = env.sleep_until(next), if !all.is_empty() => {}
+            () = changed.notified() => true,
+            () = env.sleep_until(next), if !all.is_empty() => false,
+        };
+        if has_changed {
+            retry.reset();
         }
     }
 }
@@ -115,13 +148,13 @@ async fn initialize(
     kept: &Kept,
     done: &mut Initialized,
 ) -> bool {
-    let Kept { group_id, topic, topic_id, partitions, .. } = kept;
+    let Kept { group_id, topic, .. } = kept;
     let Some(shard) = image.topics.partition(GROUP_TOPIC, broker.groups.partition_for(group_id))
     else {
         AutoCreation::start(broker, &[Str::from_static(GROUP_TOPIC)]);
         return false;
     };
-    let key = (group_id.clone(), *topic_id, *partitions);
+    let key = kept.key();
     if shard.leader != broker.node_id || done.contains(&key) {
         return true;
     }
@@ -154,30 +187,4 @@ fn load(broker: &Arc<Broker>, image: &Image, kept: &Kept) -> bool {
         }
     }
     is_loaded
-}
-
-/// Deletes the records below the stored start offsets, except in topics shared by several queues.
-async fn trim(broker: &Broker, all: &[Kept]) {
-    let mut readers: BTreeMap<Uuid, usize> = BTreeMap::new();
-    all.iter().for_each(|kept| *readers.entry(kept.topic_id).or_default() += 1);
-    let mut finished: Vec<(Arc<Partition>, i64)> = Vec::new();
-    for kept in all.iter().filter(|kept| kept.trims && readers.get(&kept.topic_id) == Some(&1)) {
-        for partition in 0..kept.partitions {
-            let key =
-                ShareKey { group_id: kept.group_id.clone(), topic_id: kept.topic_id, partition };
-            let Some(shared) = broker.shares.get(&key) else { continue };
-            let (replica, settings) = (&shared.replica, shared.replica.settings());
-            if let Access::Done(offset) = shared.with_queue(broker, |it| it.stored_start_offset)
-                && offset > replica.log_start_offset()
-                && settings.deletable
-                && settings.mirror_link.is_empty()
-            {
-                finished.push((Arc::clone(replica), offset));
-            }
-        }
-    }
-    if !finished.is_empty() {
-        // The next full pass retries failures.
-        replication::delete_records(&broker.env, finished).await;
-    }
 }

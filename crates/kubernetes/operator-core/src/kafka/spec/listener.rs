@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use serde_json::{Map, Value};
 
+use super::oauth::{self, OAuth};
 use super::{read_ip_families, settings};
 use crate::Field;
 use crate::kafka::names::METRICS_PORT;
@@ -28,12 +29,13 @@ pub(crate) enum ListenerKind {
     NodePort,
     LoadBalancer,
     Ingress,
+    Route,
 }
 
 /// How the bootstrap address, or one broker, is exposed.
 #[derive(Clone, Default)]
 pub(crate) struct Exposure {
-    /// The host of an Ingress.
+    /// The host of an Ingress or a Route.
     pub(crate) host: Option<String>,
     pub(crate) node_port: Option<i64>,
     pub(crate) load_balancer_ip: Option<String>,
@@ -56,6 +58,7 @@ pub(crate) struct Listener {
     pub(crate) is_tls: bool,
     pub(crate) is_sasl: bool,
     pub(crate) needs_certificate: bool,
+    pub(crate) oauth: Option<OAuth>,
     /// Settings without the prefix `listener.name.NAME.`.
     pub(crate) settings: BTreeMap<String, String>,
     /// A Secret, and its keys with the certificate chain and the private key.
@@ -112,6 +115,7 @@ impl Listener {
             is_tls: field.get("tls").required().bool().unwrap_or(false),
             is_sasl: false,
             needs_certificate: false,
+            oauth: None,
             settings: BTreeMap::new(),
             certificate: read_certificate(&config.get("brokerCertChainAndKey").strict()),
             peers: field.get("networkPolicyPeers").list(),
@@ -136,13 +140,13 @@ impl Listener {
             let limit = config.get(name).i32(0..=i32::MAX);
             listener.settings.extend(limit.map(|limit| (setting.to_owned(), limit.to_string())));
         }
-        let needs_tls = kind == ListenerKind::Ingress
+        let needs_tls = matches!(kind, ListenerKind::Ingress | ListenerKind::Route)
             || listener.needs_certificate
             || listener.certificate.is_some();
         if needs_tls && !listener.is_tls {
             field
                 .get("tls")
-                .error("must be true for an Ingress, a certificate or tls authentication");
+                .error("must be true for an Ingress, a Route, a certificate or tls authentication");
         }
         if kind == ListenerKind::Ingress {
             bootstrap.get("host").required().raw();
@@ -155,27 +159,43 @@ impl Listener {
             return;
         }
         let mut set = |name: &str, value: &str| self.settings.insert(name.into(), value.into());
-        match field.get("type").required().one_of(&["tls", "scram-sha-512", "custom"]) {
+        match field.get("type").required().one_of(&["tls", "scram-sha-512", "oauth", "custom"]) {
             Some("tls") => drop(set("ssl.client.auth", "required")),
             Some("scram-sha-512") => {
                 self.is_sasl = true;
                 set("sasl.enabled.mechanisms", "SCRAM-SHA-512");
                 set("scram-sha-512.sasl.jaas.config", SCRAM_LOGIN);
             }
+            Some("oauth") => {
+                self.is_sasl = true;
+                self.oauth = Some(OAuth::of_fields(field, &self.name, &mut self.settings));
+            }
             Some(_) => {
                 self.is_sasl = field.get("sasl").bool().unwrap_or(false);
-                for (name, field) in field.get("listenerConfig").entries() {
-                    let Some(value) = settings::value(&field) else { continue };
-                    if name.ends_with(".class") && !value.starts_with("org.apache.kafka.") {
-                        field.reject("Ottla cannot load Java classes");
-                    }
-                    set(name, &value);
-                }
+                self.read_custom(&field.get("listenerConfig"));
             }
             None => drop(field.raw()),
         }
         self.needs_certificate =
             self.settings.get("ssl.client.auth").is_some_and(|value| value == "required");
+    }
+
+    fn read_custom(&mut self, config: &Field<'_>) {
+        let mut has_oauth = false;
+        for (name, field) in config.entries() {
+            let Some(value) = settings::value(&field) else { continue };
+            match (name, value.as_str()) {
+                ("oauthbearer.sasl.server.callback.handler.class", oauth::HANDLER) => {
+                    has_oauth = true
+                }
+                ("principal.builder.class", oauth::PRINCIPAL_BUILDER) => {}
+                _ if name.ends_with(".class") && !value.starts_with("org.apache.kafka.") => {
+                    field.reject("Ottla cannot load Java classes");
+                }
+                _ => drop(self.settings.insert(name.to_owned(), value)),
+            }
+        }
+        self.oauth = has_oauth.then(|| OAuth::of_jaas(config, &mut self.settings));
     }
 
     /// Tells whether each broker has a Service for it.
@@ -229,11 +249,13 @@ impl Listener {
 }
 
 fn read_kind(field: &Field<'_>) -> ListenerKind {
-    match field.one_of(&["internal", "cluster-ip", "nodeport", "loadbalancer", "ingress"]) {
+    match field.one_of(&["internal", "cluster-ip", "nodeport", "loadbalancer", "ingress", "route"])
+    {
         Some("cluster-ip") => ListenerKind::ClusterIp,
         Some("nodeport") => ListenerKind::NodePort,
         Some("loadbalancer") => ListenerKind::LoadBalancer,
         Some("ingress") => ListenerKind::Ingress,
+        Some("route") => ListenerKind::Route,
         _ => ListenerKind::Internal,
     }
 }
@@ -270,7 +292,9 @@ fn read_exposure(field: &Field<'_>, kind: ListenerKind) -> Exposure {
         ListenerKind::LoadBalancer => {
             exposure.load_balancer_ip = field.get("loadBalancerIP").string()
         }
-        ListenerKind::Ingress => exposure.host = read_host(&field.get("host")),
+        ListenerKind::Ingress | ListenerKind::Route => {
+            exposure.host = read_host(&field.get("host"))
+        }
     }
     Exposure { metadata: Metadata::read(field), ..exposure }
 }

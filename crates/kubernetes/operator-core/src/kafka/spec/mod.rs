@@ -1,11 +1,14 @@
 //! Reads the spec of a Kafka, in the shape of v1 or v1beta2.
 
+mod hosted;
 mod listener;
+mod oauth;
 mod pool;
 mod settings;
 
 use std::collections::BTreeMap;
 
+pub(super) use hosted::{Service, settings as service_settings};
 pub(super) use listener::{Exposure, Listener, ListenerKind};
 pub(super) use pool::{NodeTemplate, Pool, Roles, Volume};
 use serde_json::{Map, Value};
@@ -31,29 +34,6 @@ const KAFKA_FIELDS: &str = "authorization brokerRackInitImage config image jmxOp
     listeners livenessProbe logging metadataVersion metricsConfig quotas rack readinessProbe \
     replicas resources storage template tieredStorage version";
 
-/// An HTTP service that brokers can host.
-#[derive(Debug)]
-pub(super) struct Product {
-    /// Its field in `spec.ottla`.
-    field: &'static str,
-    /// The suffix of its Service.
-    pub(super) name: &'static str,
-    pub(super) setting: &'static str,
-    pub(super) port: u16,
-}
-
-pub(super) const PRODUCTS: &[Product] = &[
-    Product { field: "console", name: "console", setting: "console.listeners", port: 8080 },
-    Product {
-        field: "schemaRegistry",
-        name: "schema-registry",
-        setting: "schema.registry.listeners",
-        port: 8081,
-    },
-    Product { field: "restProxy", name: "rest-proxy", setting: "rest.proxy.listeners", port: 8082 },
-    Product { field: "sql", name: "sql", setting: "ksql.listeners", port: 8088 },
-];
-
 pub(super) struct CaSpec {
     pub(super) is_generated: bool,
     pub(super) has_owner: bool,
@@ -76,6 +56,7 @@ pub(super) struct Templates {
     pub(super) brokers_service: ServiceTemplate,
     pub(super) external_bootstrap_service: Metadata,
     pub(super) external_bootstrap_ingress: Metadata,
+    pub(super) external_bootstrap_route: Metadata,
     pub(super) service_account: Metadata,
     pub(super) cluster_ca_cert: Metadata,
     pub(super) budget: Metadata,
@@ -98,7 +79,7 @@ pub(super) struct KafkaSpec {
     pub(super) node_template: NodeTemplate,
     pub(super) cluster_ca: CaSpec,
     pub(super) clients_ca: CaSpec,
-    pub(super) products: Vec<&'static Product>,
+    pub(super) services: Vec<Service>,
     pub(super) auto_rebalance: bool,
     /// Bytes per second and broker for copying replicas.
     pub(super) throttle: u64,
@@ -116,7 +97,7 @@ impl KafkaSpec {
         let throttle = ottla.get("replicationThrottle").int(1_024..=i64::MAX);
         Self {
             image: read_image(&kafka.get("image")),
-            products: read_products(&ottla, &listeners),
+            services: hosted::read_all(&ottla, &listeners, &config),
             listeners,
             config,
             authorization: read_authorization(&kafka.get("authorization").strict()),
@@ -131,6 +112,20 @@ impl KafkaSpec {
             auto_rebalance: ottla.get("autoRebalance").bool().unwrap_or(true),
             throttle: throttle.map_or(50_000_000, i64::unsigned_abs),
         }
+    }
+
+    /// Returns the reasons and messages of the warnings that are not about an ignored field.
+    pub(super) fn warnings(&self) -> Vec<(&'static str, String)> {
+        let oauth = self.listeners.iter().flat_map(|it| &it.oauth).flat_map(|it| &it.warnings);
+        oauth.map(|text| ("OAuth", text.clone())).chain(hosted::warnings(self)).collect()
+    }
+
+    /// Tells whether the nodes' certificates must serve cipher suites that only an RSA key can.
+    pub(super) fn needs_rsa_key(&self) -> bool {
+        let listeners = self.listeners.iter().filter(|it| it.certificate.is_none());
+        let all = listeners.map(|listener| &listener.settings).chain([&self.config]);
+        all.filter_map(|settings| settings.get("ssl.cipher.suites"))
+            .any(|suites| suites.contains("_RSA_") && !suites.contains("_ECDSA_"))
     }
 }
 
@@ -173,18 +168,6 @@ fn read_image(field: &Field<'_>) -> Option<String> {
         return None;
     }
     Some(image)
-}
-
-fn read_products(ottla: &Field<'_>, listeners: &[Listener]) -> Vec<&'static Product> {
-    let is_on = |product: &&Product| {
-        let field = ottla.get(product.field);
-        field.entries();
-        if field.is_set() && listeners.iter().all(|it| it.needs_certificate) {
-            field.error("needs a listener with SCRAM or without authentication");
-        }
-        field.is_set()
-    };
-    PRODUCTS.iter().filter(is_on).collect()
 }
 
 fn read_authorization(field: &Field<'_>) -> Option<(&'static str, Vec<String>)> {
@@ -272,6 +255,7 @@ fn read_templates(field: &Field<'_>) -> Templates {
         brokers_service: service("brokersService"),
         external_bootstrap_service: metadata("externalBootstrapService"),
         external_bootstrap_ingress: metadata("externalBootstrapIngress"),
+        external_bootstrap_route: metadata("externalBootstrapRoute"),
         service_account: metadata("serviceAccount"),
         cluster_ca_cert: metadata("clusterCaCert"),
         budget: metadata("podDisruptionBudget"),

@@ -57,6 +57,7 @@ pub(crate) struct NodeTemplate {
     pub(crate) claim: Metadata,
     pub(crate) service: Metadata,
     pub(crate) ingress: Metadata,
+    pub(crate) route: Metadata,
 }
 
 impl NodeTemplate {
@@ -70,6 +71,7 @@ impl NodeTemplate {
             claim: Metadata::of_template(&template.get("persistentVolumeClaim")),
             service: Metadata::of_template(&template.get("perPodService")),
             ingress: Metadata::of_template(&template.get("perPodIngress")),
+            route: Metadata::of_template(&template.get("perPodRoute")),
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use config::{Effect, Mode, Origin, ServerConfig, StaticConfig, table};
 use serde::{Deserialize, Serialize};
 
-use super::PRODUCTS;
+use super::{hosted, oauth};
 use crate::Field;
 
 /// The beginnings of the settings that follow from other fields.
@@ -50,12 +50,16 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
     for (name, field) in config.entries() {
         let is_reserved = RESERVED.iter().any(|prefix| name.starts_with(prefix))
-            || PRODUCTS.iter().any(|product| product.setting == name);
+            || hosted::reserved().any(|setting| setting == name);
         if is_reserved && !FREE.contains(&name) {
             field.ignore("the operator sets it");
             continue;
         }
         let Some(value) = value(&field) else { continue };
+        // It names principals as the broker does.
+        if name == "principal.builder.class" && value == oauth::PRINCIPAL_BUILDER {
+            continue;
+        }
         let row = table::find(table::BROKER, name);
         if let Some(Err(error)) = row.map(|row| row.parse(&value)) {
             field.error(format!("is invalid: {error}"));

@@ -20,13 +20,14 @@ pub(super) async fn read_all(client: &Client, plan: &QueuePlan) {
             .or_else(|| parsed(&record, header::DELAY_MS).map(after));
         let own_end = parsed(&record, header::EXPIRES_AT)
             .or_else(|| parsed(&record, header::TTL_MS).map(after));
+        let due_ms =
+            own_due.or_else(|| (plan.delay_ms > 0).then(|| after(plan.delay_ms))).unwrap_or(0);
+        let queue_end = plan.ttl_ms.map(|ms| due_ms.max(record.timestamp) + ms);
         let stored = QueueEvent::Stored {
             key: record.key.as_deref().map(text),
             value: text(record.value.as_deref().unwrap_or_default()),
-            due_ms: own_due
-                .or_else(|| (plan.delay_ms > 0).then(|| after(plan.delay_ms)))
-                .unwrap_or(0),
-            expires_ms: own_end.into_iter().chain(plan.ttl_ms.map(after)).min().unwrap_or(i64::MAX),
+            due_ms,
+            expires_ms: own_end.into_iter().chain(queue_end).min().unwrap_or(i64::MAX),
         };
         client.add(Event::Queue((record.partition, record.offset), stored));
     }

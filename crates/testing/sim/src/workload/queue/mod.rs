@@ -91,6 +91,7 @@ async fn create(client: &Client, plan: &QueuePlan) -> Result<(), Error> {
         ("queue.delivery.limit", plan.delivery_limit.to_string()),
         ("queue.backoff.ms", plan.backoff_ms.to_string()),
         ("queue.backoff.max.ms", plan.backoff_max_ms().to_string()),
+        ("queue.window.records", plan.small_window.unwrap_or(10_000).to_string()),
         ("queue.delay.ms", plan.delay_ms.to_string()),
         ("queue.ttl.ms", plan.ttl_ms.unwrap_or(-1).to_string()),
     ];
@@ -140,7 +141,9 @@ fn record(client: &Client, plan: &QueuePlan, number: u64) -> ProducerRecord {
     let mut add = |name: &'static str, value: i64| {
         headers.push(Header { key: name.into(), value: Some(value.to_string().into()) });
     };
+    let is_timer = plan.small_window.is_some() && random.chance(1, 2);
     match random.below(16) {
+        _ if is_timer => add(header::DELAY_MS, random.below(15_000) as i64),
         0 => add(header::DELAY_MS, random.below(4_000) as i64),
         1 => add(header::DELIVER_AT, now_ms + random.below(4_000) as i64),
         2 => add(header::TTL_MS, random.below(3_000) as i64),
@@ -152,7 +155,8 @@ fn record(client: &Client, plan: &QueuePlan, number: u64) -> ProducerRecord {
     ProducerRecord {
         topic: TOPIC,
         partition: Some(key as i32 % plan.partitions),
-        key: (key > 0).then(|| key.to_string().into()),
+        // With key order, only records without a key go into the timer index.
+        key: (key > 0 && !(is_timer && plan.has_key_order)).then(|| key.to_string().into()),
         value: Some(number.to_string().into()),
         headers,
         timestamp: None,

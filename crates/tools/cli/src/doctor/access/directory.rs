@@ -84,15 +84,38 @@ impl Directory {
             moved,
             JOINS.1,
         );
-        if access.has(JWKS_URL) && access.has_ldap_logins() {
+        if access.has(JWKS_URL) {
+            self.look_at_tokens(access, findings);
+        }
+    }
+
+    fn look_at_tokens(&self, access: &Access<'_>, findings: &mut Findings) {
+        const SHARE_USERS: &str =
+            "If the provider has the directory's users, add token:* to principal.shared.names.";
+        if access.has("confluent.oauth.groups.claim.name") {
+            let is_in_ldap = |it: &str| {
+                it.strip_prefix("Group:").is_some_and(|it| self.memberships.groups.contains(it))
+            };
+            findings.affected("a token that names these LDAP groups no longer makes a super user",
+        access.super_users().filter(|it| is_in_ldap(it) && !access.is_shared("token", it)),
+        "If the provider has the same group, add token:Group:NAME to principal.shared.names.");
+        }
+        if access.has_ldap_logins() {
             let needs_no_group = self.settings.tenant_of(&UserGroups::default()).is_ok();
             let others = self.memberships.without_groups.iter().filter(|_| needs_no_group);
             let users = self.memberships.users.keys().chain(others).map(String::as_str);
             findings.affected(
                 "these LDAP users can no longer log in with a token",
                 users.filter(|user| !access.is_shared("token", user)),
-                "If the provider has the directory's users, add token:* to principal.shared.names.",
+                SHARE_USERS,
             );
+            if needs_no_group && !self.memberships.has_all_users && !access.is_shared("token", "*")
+            {
+                findings.warning(
+                    "LDAP users without a group can no longer log in with a token",
+                    SHARE_USERS,
+                );
+            }
         }
     }
 }

@@ -114,7 +114,7 @@ impl<'a> Access<'a> {
 
     /// Whether `principal.shared.names` lets a source keep a name.
     fn is_shared(&self, source: &str, name: &str) -> bool {
-        let is_super = self.super_users().any(|it| it.strip_prefix("User:") == Some(name));
+        let is_super = self.super_users().any(|it| it.strip_prefix("User:").unwrap_or(it) == name);
         let entries = self.settings("principal.shared.names").flat_map(|list| list.split(','));
         let mut names = entries.filter_map(|it| it.trim().strip_prefix(source)?.strip_prefix(':'));
         names.any(|it| it == name || it == "*" && (source == "local" || !is_super))

@@ -218,7 +218,7 @@ impl Graph {
 
     fn add_group(&mut self, group: &Group) {
         let to = (Column::Reader, group.id.to_string());
-        let is_lagging = is_lagging(group) || (group.lag() > 0 && !group.has_members());
+        let is_lagging = is_lagging(group) || (group.lag() > 0 && group.is_unattended());
         let state = if is_lagging { State::Warn } else { State::Good };
         for (topic, progress) in &group.topics {
             let Some(from) = self.topic(topic) else { continue };

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { Button, bytes, Card, Chart, type Column, count, duration, exact, Facts, go, Heading, Notice, setQuery, Share, State, Table, Tabs, Tag, Title, to, Trouble, useAddress, useData, useMetrics, Waiting } from "../ui";
+import { Balancer, type BalancerStatus } from "./balancer";
 import { MoveReplicas, Moves } from "./moves";
 import { SettingsPart } from "./settings";
 import { BytesChart, LatencyChart, linesOf, MetricsHeading, RecordsChart, SizeChart } from "./traffic";
@@ -36,6 +37,7 @@ interface Brokers {
   cluster_id: string;
   failure: string | null;
   brokers: Broker[];
+  balancer: BalancerStatus | null;
   quorum: null | { leader: number; epoch: number; high_watermark: number; members: Member[] };
 }
 
@@ -107,6 +109,7 @@ export function BrokersPage() {
       <div class="stack">
         <Table name="Brokers" columns={columns(quorum?.leader)} rows={brokers} id={({ id }) => String(id)} sort="id" empty="No brokers." onRowClick={({ id }) => go(to("brokers", id))} />
         <Moves round={round} />
+        {data.balancer && <Balancer status={data.balancer} />}
         <MetricsHeading />
         <ByBroker brokers={brokers} />
         <Card title="Controller quorum" flush actions={quorum && <span class="quiet">Epoch {quorum.epoch} · high watermark {exact(quorum.high_watermark)}</span>}>

@@ -1,7 +1,10 @@
 // The list of queues, and what their pages share.
 
 import type { JSX } from "preact";
-import { type Column, count, duration, EmptyState, Filter, go, Heading, Notice, State, Table, Tag, Title, to, type Tone, Trouble, useData, useFilter, Waiting } from "../ui";
+import { useState } from "preact/hooks";
+import { Button, type Column, count, duration, EmptyState, Filter, FormDialog, go, Heading, Notice, send, State, Table, Tag, Title, to, type Tone, Trouble, useAddress, useData, useFilter, Waiting } from "../ui";
+import { AmqpPage, QueueTabs } from "./amqp/page";
+import { SECTIONS } from "./amqp/sections";
 
 interface PushStatus {
   broker: number;
@@ -88,11 +91,33 @@ const COLUMNS: Column<Queue>[] = [
   },
 ];
 
+function NewQueue(handlers: { onClose: () => void; onDone: () => void }): JSX.Element {
+  const [name, setName] = useState("");
+  const [partitions, setPartitions] = useState("1");
+  const [attempts, setAttempts] = useState("5");
+  const create = (): Promise<void> => send("POST", "queues", { name, partitions: Number(partitions), max_attempts: Number(attempts) });
+  return (
+    <FormDialog title="Create queue" verb="Create" action={create} success={`Created queue ${name}`} {...handlers}>
+      <label>Name<input required autofocus autocomplete="off" value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
+      <label>Partitions<input required type="number" min={1} value={partitions} onInput={(event) => setPartitions(event.currentTarget.value)} /></label>
+      <label>Maximum attempts (0 for no limit)<input required type="number" min={0} value={attempts} onInput={(event) => setAttempts(event.currentTarget.value)} /></label>
+      <p class="quiet">This creates a topic, a share group and a dead letter topic for Kafka clients.</p>
+    </FormDialog>
+  );
+}
+
 export function QueuesPage(): JSX.Element {
-  const { data, error } = useData<{ queues: Queue[] }>("queues", 5000);
+  const id = useAddress().query.get("amqp");
+  const found = Object.entries(SECTIONS).find(([known]) => known === id);
+  return found ? <AmqpPage key={id} id={found[0]} section={found[1]} /> : <AllQueues />;
+}
+
+function AllQueues(): JSX.Element {
+  const { data, error, reload } = useData<{ queues: Queue[]; has_amqp: boolean }>("queues", 5000);
+  const [isCreating, setCreating] = useState(false);
   const rows = data?.queues ?? [];
   const shown = useFilter(rows, ({ name, topics }) => `${name} ${topics.join(" ")}`);
-  const title = <Title><Heading text="Queues" /></Title>;
+  const title = <Title><Heading text="Queues" /><Button variant="main" icon="plus" onClick={() => setCreating(true)}>Create queue</Button></Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   const empty = rows.length > 0 ? <EmptyState icon="search" title="No matching queues" /> : (
     <EmptyState icon="queue" title="No queues yet" command="ottla queue create jobs">
@@ -102,6 +127,8 @@ export function QueuesPage(): JSX.Element {
   return (
     <>
       {title}
+      {data.has_amqp && <QueueTabs current="All" />}
+      {isCreating && <NewQueue onClose={() => setCreating(false)} onDone={() => { setCreating(false); reload(); }} />}
       <Trouble error={error} has />
       {rows.flatMap((queue) => queue.errors).slice(0, ERRORS_SHOWN).map((text) => <Notice key={text} tone="warn">{text}</Notice>)}
       <div class="tools"><Filter what="queues or topics" shown={shown.length} all={rows.length} /></div>

@@ -1,22 +1,25 @@
 //! The share session of a stream with one leader. Its requests are pipelined.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use env::Instant;
 use tokio::sync::oneshot;
-use wire::extension::Extension;
+use wire::extension::{Extension, WAIT_UNLIMITED_MS, tag};
 use wire::extensions::QueueProbe;
 use wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchResponse};
-use wire::{ApiKey, Str, Uuid};
+use wire::{ApiKey, Bytes, Str, Uuid};
 
 use super::super::AcknowledgeType;
 use super::super::acknowledgements::Waiting;
 use super::super::session::{Partitions, Session, SessionMember};
+use super::ranges::Ranges;
+use super::trickle::Trickle;
 use crate::CallFuture;
-use crate::connection::Connection;
+use crate::cluster::Carrier;
+use crate::connection::Multiplexed;
 use crate::consumer::config::ConsumerConfig;
 use crate::consumer::offsets::TopicPartition;
 use crate::error::Error;
@@ -27,23 +30,32 @@ const RECORD_LIMIT: i8 = 1;
 const RENEW: i8 = 4;
 
 /// Offsets by partition.
-pub(super) type Offsets = BTreeMap<TopicPartition, BTreeSet<i64>>;
+pub(super) type Offsets = BTreeMap<TopicPartition, Ranges>;
 
 /// Callers of `flush`, who are woken when the last clone is dropped.
 pub(super) type Flushes = Arc<Vec<oneshot::Sender<()>>>;
+
+/// How long a fetch waits for records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wait {
+    /// Not at all, for `fetch_once`.
+    Zero,
+    /// `fetch.max.wait.ms`.
+    Limited,
+    /// Until there are records, or the leader's metadata changes. Only on a multiplexed connection.
+    Unlimited,
+}
 
 /// A fetch that should be sent.
 #[derive(Clone, Copy)]
 pub(super) struct Demand<'a> {
     pub(super) partitions: &'a Partitions,
     pub(super) count: usize,
-    /// It does not wait for records.
-    pub(super) is_single: bool,
+    pub(super) wait: Wait,
 }
 
 pub(super) enum Reply {
-    /// With [`Demand::is_single`].
-    Fetched(ShareFetchResponse, bool),
+    Fetched(ShareFetchResponse, Wait),
     /// With the offsets whose locks the request has renewed.
     Acknowledged(ShareAcknowledgeResponse, Offsets),
 }
@@ -57,10 +69,14 @@ pub(super) struct Sender<'a> {
 
 pub(super) struct Link {
     session: Session,
+    multiplexed: Option<Arc<Multiplexed>>,
     /// Responses in the order of their requests.
     replies: VecDeque<CallFuture<'static, Reply>>,
-    /// The [`Demand::is_single`] of the running fetch.
-    fetching: Option<bool>,
+    /// The response to a request that only accepts records. Fetches neither wait for it, nor end.
+    accepting: Option<CallFuture<'static, Reply>>,
+    /// The running fetches: one, or a chain.
+    fetching: VecDeque<Wait>,
+    pub(super) trickle: Trickle,
     /// Whether the leader accepts [`AcknowledgeType::PutBack`].
     pub(super) is_queue: bool,
     /// The records that this session has acquired, and for which it has no acknowledgement.
@@ -75,14 +91,21 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(connection: Connection) -> Result<Self, Error> {
+    pub(super) fn new(carrier: Carrier) -> Result<Self, Error> {
+        let (connection, multiplexed) = match carrier {
+            Carrier::Own(connection) => (connection, None),
+            Carrier::Multiplexed(shared) => (shared.connection.clone(), Some(shared)),
+        };
         if connection.version(ApiKey::ShareFetch, VERSION)? < VERSION {
             return Err(Error::Unsupported(ApiKey::ShareFetch));
         }
         Ok(Self {
             session: Session::new(connection),
+            multiplexed,
             replies: VecDeque::new(),
-            fetching: None,
+            accepting: None,
+            fetching: VecDeque::new(),
+            trickle: Trickle::default(),
             is_queue: false,
             locked: Offsets::new(),
             waiting: Waiting::new(),
@@ -93,12 +116,21 @@ impl Link {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.replies.is_empty()
+        self.replies.is_empty() && self.accepting.is_none()
+    }
+
+    pub(super) fn is_multiplexed(&self) -> bool {
+        self.multiplexed.is_some()
+    }
+
+    /// Whether a fetch is running that no later request has interrupted.
+    pub(super) fn is_fetching(&self) -> bool {
+        !self.fetching.is_empty() && !self.is_acknowledging()
     }
 
     /// Whether a request without a fetch has no response yet.
     pub(super) fn is_acknowledging(&self) -> bool {
-        self.replies.len() > usize::from(self.fetching.is_some())
+        self.replies.len() > self.fetching.len()
     }
 
     pub(super) fn has_session(&self) -> bool {
@@ -107,20 +139,24 @@ impl Link {
 
     /// Whether the connection has ended, or its authentication is about to.
     pub(super) fn is_broken(&self) -> bool {
-        self.replies.is_empty() && !self.session.connection.is_open()
+        self.is_idle() && !self.session.connection.is_open()
     }
 
     pub(super) fn poll_reply(&mut self, cx: &mut Context<'_>) -> Poll<Result<Reply, Error>> {
+        if let Some(Poll::Ready(reply)) = self.accepting.as_mut().map(|it| it.as_mut().poll(cx)) {
+            self.accepting = None;
+            return Poll::Ready(reply);
+        }
         let Some(front) = self.replies.front_mut() else { return Poll::Pending };
         let reply = std::task::ready!(front.as_mut().poll(cx));
         self.replies.pop_front();
         if matches!(reply, Ok(Reply::Fetched(..))) {
-            self.fetching = None;
+            self.fetching.pop_front();
         }
         Poll::Ready(reply)
     }
 
-    /// Sends the next request, if one is due. At most one fetch and one other request are in flight.
+    /// Sends the requests that are due. Beside fetches, one that accepts and one other can be in flight.
     pub(super) async fn step(
         &mut self,
         sender: &Sender<'_>,
@@ -135,16 +171,57 @@ impl Link {
             return Ok(());
         }
         self.paused_until = self.paused_until.filter(|until| *until > now);
+        if is_due(self.send_at) && self.may_accept_aside() {
+            self.accept_aside(sender).await?;
+        }
         let has_acknowledgements = is_due(self.send_at);
         // A running fetch ends if its records are not wanted any more, a single fetch is next, or it
         // lacks partitions that the broker has become the leader of.
-        let is_in_the_way = self.fetching == Some(false)
-            && demand.is_none_or(|it| it.is_single || !self.session.has(it.partitions));
-        match demand.filter(|_| self.fetching.is_none() && self.paused_until.is_none()) {
-            Some(demand) => self.fetch(sender, demand, has_acknowledgements).await,
+        let is_in_the_way = self.fetching.front().is_some_and(|wait| *wait != Wait::Zero)
+            && demand.is_none_or(|it| it.wait == Wait::Zero || !self.session.has(it.partitions));
+        match demand.filter(|_| self.fetching.is_empty() && self.paused_until.is_none()) {
+            Some(demand) => self.fetch_all(sender, demand, has_acknowledgements).await,
             None if has_acknowledgements || is_in_the_way => self.flush(sender, None).await,
             None => Ok(()),
         }
+    }
+
+    /// Other acknowledgements change what the next fetch gets, so they keep their order.
+    fn may_accept_aside(&self) -> bool {
+        let mut kinds = self.waiting.values().flat_map(BTreeMap::values);
+        self.is_multiplexed()
+            && self.accepting.is_none()
+            && kinds.all(|kind| *kind == AcknowledgeType::Accept)
+    }
+
+    async fn accept_aside(&mut self, sender: &Sender<'_>) -> Result<(), Error> {
+        let sent = self.take_waiting();
+        let mut request = self.session.acknowledge(sender.member, (&sent, sender.ids), false);
+        request.unknown_tagged_fields.push(tag::KEEP_FETCH, Bytes::new());
+        self.send(sender, &request, Offsets::new(), None).await?;
+        self.accepting = self.replies.pop_back();
+        Ok(())
+    }
+
+    async fn fetch_all(
+        &mut self,
+        sender: &Sender<'_>,
+        mut demand: Demand<'_>,
+        has_acknowledgements: bool,
+    ) -> Result<(), Error> {
+        // The result of acknowledgements must not wait for ever.
+        let needs_timeout = has_acknowledgements || !self.is_multiplexed() || !self.is_queue;
+        let mut fetches = 1;
+        match demand.wait {
+            Wait::Unlimited if needs_timeout => demand.wait = Wait::Limited,
+            Wait::Unlimited => fetches = self.trickle.fetches_for(demand.count),
+            Wait::Zero | Wait::Limited => {}
+        }
+        demand.count /= fetches;
+        for _ in 0..fetches {
+            self.fetch(sender, demand, has_acknowledgements).await?;
+        }
+        Ok(())
     }
 
     async fn fetch(
@@ -153,7 +230,7 @@ impl Link {
         demand: Demand<'_>,
         has_acknowledgements: bool,
     ) -> Result<(), Error> {
-        let Demand { partitions, count, is_single } = demand;
+        let Demand { partitions, count, wait } = demand;
         let sent = if has_acknowledgements { self.take_waiting() } else { Waiting::new() };
         let mut request =
             self.session.fetch(sender.member, sender.config, partitions, (&sent, sender.ids));
@@ -161,16 +238,28 @@ impl Link {
         request.batch_size = request.max_records;
         request.share_acquire_mode = RECORD_LIMIT;
         request.unknown_tagged_fields = QueueProbe::default().to_tags()?;
-        if is_single {
-            request.max_wait_ms = 0;
+        if !self.fetching.is_empty() {
+            request.unknown_tagged_fields.push(tag::CHAINED_FETCH, Bytes::new());
+        }
+        match wait {
+            Wait::Zero => request.max_wait_ms = 0,
+            Wait::Limited => {}
+            Wait::Unlimited => request.max_wait_ms = WAIT_UNLIMITED_MS,
         }
         self.session.advance();
-        let answer = self.session.leader(sender.ids).begin(&request, VERSION).await?;
-        let hold = if is_single { Duration::ZERO } else { sender.config.fetch_wait_max };
-        let mut answer = answer.held_for(hold);
-        let reply = async move { Ok(Reply::Fetched(answer.wait().await?, is_single)) };
-        self.replies.push_back(Box::pin(reply));
-        self.fetching = Some(is_single);
+        if wait == Wait::Unlimited {
+            let answer = self.session.connection.begin(&request, VERSION).await?;
+            let reply = async move { Ok(Reply::Fetched(answer.wait_unlimited().await?, wait)) };
+            self.replies.push_back(Box::pin(reply));
+        } else {
+            let answer = self.session.leader(sender.ids).begin(&request, VERSION).await?;
+            let hold =
+                if wait == Wait::Zero { Duration::ZERO } else { sender.config.fetch_wait_max };
+            let mut answer = answer.held_for(hold);
+            let reply = async move { Ok(Reply::Fetched(answer.wait().await?, wait)) };
+            self.replies.push_back(Box::pin(reply));
+        }
+        self.fetching.push_back(wait);
         Ok(())
     }
 
@@ -192,6 +281,17 @@ impl Link {
         self.send(sender, &request, Offsets::new(), None).await
     }
 
+    /// Ends the session without waiting, which releases its records.
+    pub(super) async fn disconnect(self, sender: &Sender<'_>) {
+        if self.is_multiplexed() {
+            let mut request =
+                self.session.acknowledge(sender.member, (&Waiting::new(), sender.ids), true);
+            request.unknown_tagged_fields.push(tag::DISCONNECT_SESSION, Bytes::new());
+            // If this fails, the connection ends, and the session with it.
+            _ = self.session.connection.begin(&request, VERSION).await;
+        }
+    }
+
     /// Renews all locks.
     async fn renew(&mut self, sender: &Sender<'_>) -> Result<(), Error> {
         self.renew_at = None;
@@ -200,15 +300,10 @@ impl Link {
             return Ok(());
         }
         let all = self.locked.iter().map(|(at, offsets)| {
-            (at.clone(), offsets.iter().map(|offset| (*offset, AcknowledgeType::Accept)).collect())
+            (at, offsets.bounds().map(|(first, last)| (first, last, vec![RENEW])).collect())
         });
-        let all: Waiting = all.collect();
-        let mut request = self.session.acknowledge(sender.member, (&all, sender.ids), false);
+        let mut request = self.session.acknowledge_batches(sender.member, all, sender.ids);
         request.is_renew_ack = true;
-        let partitions = request.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-        for batch in partitions.flat_map(|partition| &mut partition.acknowledgement_batches) {
-            batch.acknowledge_types = vec![RENEW];
-        }
         self.send(sender, &request, self.locked.clone(), None).await
     }
 
@@ -221,6 +316,8 @@ impl Link {
     ) -> Result<(), Error> {
         self.session.advance();
         let mut answer = self.session.leader(sender.ids).begin(request, VERSION).await?;
+        // A flush ends only after all earlier acknowledgements.
+        self.replies.extend(self.accepting.take());
         self.replies.push_back(Box::pin(async move {
             let response = answer.wait().await?;
             drop(flushes);
@@ -235,7 +332,7 @@ impl Link {
     }
 
     /// Waits for all responses.
-    pub(super) async fn drain(mut self) {
+    pub(super) async fn drain(&mut self) {
         while let Some(reply) = self.replies.pop_front() {
             if reply.await.is_err() {
                 return;

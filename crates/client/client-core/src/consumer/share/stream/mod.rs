@@ -5,8 +5,10 @@
 //! fetches all partitions, whatever the group assigns: a dead member then holds nothing up.
 
 mod link;
+mod ranges;
 mod responses;
 mod task;
+mod trickle;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -54,6 +56,8 @@ struct Mail {
     limit: usize,
     acknowledgements: Vec<(TopicPartition, i64, AcknowledgeType)>,
     linger: Duration,
+    /// The task wakes within the linger time, and has no use for more room before that.
+    is_lingering: bool,
     flushes: Vec<oneshot::Sender<()>>,
     single_fetches: Vec<(usize, oneshot::Sender<Vec<ConsumedRecord>>)>,
     is_closing: bool,
@@ -90,10 +94,30 @@ impl ShareStream {
     /// # Errors
     /// There is no `group.id`.
     pub fn open(cluster: &Cluster, config: ConsumerConfig, topics: &[Str]) -> Result<Self, Error> {
-        let mailbox = Arc::new(Mailbox::default());
-        let task = task::StreamTask::new(cluster, config, topics, Arc::clone(&mailbox))?;
+        let mut task = task::StreamTask::new(cluster, config, topics, false)?;
+        task.join();
+        Ok(Self::start(cluster, task))
+    }
+
+    /// Opens one of many streams of a client, for topics in their group's `queue.topics`.
+    ///
+    /// These streams share one connection to each broker, and an idle one sends no requests. It joins
+    /// the group only while a broker needs that. A broker's share session limit ends it with an error.
+    ///
+    /// # Errors
+    /// There is no `group.id`.
+    pub fn open_multiplexed(
+        cluster: &Cluster,
+        config: ConsumerConfig,
+        topics: &[Str],
+    ) -> Result<Self, Error> {
+        Ok(Self::start(cluster, task::StreamTask::new(cluster, config, topics, true)?))
+    }
+
+    fn start(cluster: &Cluster, task: task::StreamTask) -> Self {
+        let mailbox = Arc::clone(&task.mailbox);
         drop(cluster.env().spawn("share stream", Box::pin(task.run())));
-        Ok(Self(mailbox))
+        Self(mailbox)
     }
 
     pub fn handle(&self) -> ShareHandle {
@@ -153,7 +177,14 @@ impl ShareHandle {
     /// delivered again.
     pub fn acknowledge(&self, topic: &Str, partition: i32, offset: i64, kind: AcknowledgeType) {
         let at = (topic.clone(), partition);
-        self.0.tell_task(|mail| mail.acknowledgements.push((at, offset, kind)));
+        let mut mail = self.0.lock();
+        if mail.end.is_none() {
+            mail.acknowledgements.push((at, offset, kind));
+        }
+        if kind != AcknowledgeType::Accept || !mail.is_lingering {
+            drop(mail);
+            self.0.to_task.notify_one();
+        }
     }
 
     /// Sends all acknowledgements. The future ends when they are answered, or have failed.

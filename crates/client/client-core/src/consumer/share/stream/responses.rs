@@ -1,18 +1,22 @@
 //! The responses that a stream gets from leaders, and lost locks.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use wire::extension::Extension;
 use wire::extensions::QueueProbe;
 use wire::messages::share_fetch_response::PartitionData;
+use wire::messages::{ShareAcknowledgeResponse, ShareFetchResponse};
 use wire::{ErrorCode, Str, Uuid};
 
-use super::super::answer::{Delivered, is_of_session};
+use super::super::answer::{Delivered, check_session, is_flawless, is_of_session};
 use super::ShareEvent;
-use super::link::{Offsets, Reply};
+use super::link::{Offsets, Reply, Wait};
+use super::ranges::Ranges;
 use super::task::{StreamTask, key_of};
 use crate::error::{Error, check};
+
+/// After this many failures, a stream stops waiting for `queue.topics` to initialize the state.
+const MISSING_STATES_MAX: u32 = 20;
 
 impl StreamTask {
     pub(super) fn take_reply(&mut self, leader: i32, reply: Reply) -> Result<(), Error> {
@@ -22,47 +26,99 @@ impl StreamTask {
                 (r.error_code, &r.error_message, r.acquisition_lock_timeout_ms)
             }
         };
-        if let Err(error) = check(code, message.as_deref()) {
+        if let Err(error) = check_session(code, message.as_deref()) {
             self.drop_link(leader, &error);
-            return if error.may_pass() || is_of_session(&error) { Ok(()) } else { Err(error) };
+            let is_full = self.is_multiplexed && code == ErrorCode::ShareSessionLimitReached.code();
+            let may_pass = !is_full && (error.may_pass() || is_of_session(&error));
+            return if may_pass { Ok(()) } else { Err(error) };
         }
-        self.retries.remove(&leader);
         let renew_at =
             self.now() + Duration::from_millis(u64::from(lock_ms.unsigned_abs()).max(300) / 3);
         if let Some(link) = self.links.get_mut(&leader) {
             link.renew_at.get_or_insert(renew_at);
         }
         match reply {
-            Reply::Fetched(response, is_single) => {
-                if let Some(link) = self.links.get_mut(&leader) {
-                    link.is_queue =
-                        QueueProbe::from_tags(&response.unknown_tagged_fields).is_some();
-                }
-                for topic in response.responses {
-                    let Some(name) = self.name_of(topic.topic_id) else { continue };
-                    for partition in topic.partitions {
-                        self.take_partition(leader, &name, partition)?;
-                    }
-                }
-                let has_failed = self.links.get(&leader).is_none_or(|it| it.paused_until.is_some());
-                if let Some(single) =
-                    self.single_fetches.front_mut().filter(|_| is_single && !has_failed)
-                {
-                    single.asked.insert(leader);
-                }
+            Reply::Fetched(response, wait) => self.take_fetched(leader, response, wait)?,
+            Reply::Acknowledged(response, renewed) => {
+                self.take_acknowledged(leader, &response, renewed)
             }
-            Reply::Acknowledged(response, mut renewed) => {
-                for topic in response.responses {
-                    let Some(name) = self.name_of(topic.topic_id) else { continue };
-                    for refused in topic.partitions.iter().filter(|it| it.error_code != 0) {
-                        let at = (name.clone(), refused.partition_index);
-                        tracing::debug!(code = refused.error_code, "cannot acknowledge in {at:?}");
+        }
+        Ok(())
+    }
+
+    fn take_fetched(
+        &mut self,
+        leader: i32,
+        response: ShareFetchResponse,
+        wait: Wait,
+    ) -> Result<(), Error> {
+        let Some(link) = self.links.get_mut(&leader) else { return Ok(()) };
+        link.is_queue = response.unknown_tagged_fields.has(QueueProbe::TAG);
+        let is_queue = link.is_queue;
+        let has_waited = link.is_multiplexed() && wait != Wait::Zero && !link.is_acknowledging();
+        if !is_queue {
+            self.join();
+        }
+        if is_flawless(&response) {
+            self.retries.remove(&leader);
+            self.missing_states = 0;
+            self.leave_if_possible();
+        }
+        let before = self.surplus.len();
+        for topic in response.responses {
+            let Some(name) = self.name_of(topic.topic_id) else { continue };
+            for partition in topic.partitions {
+                self.take_partition(leader, &name, partition)?;
+            }
+        }
+        let (acquired, now) = (self.surplus.len().saturating_sub(before), self.now());
+        self.links.entry(leader).and_modify(|link| link.trickle.fetched(acquired, now));
+        // A leader reports a change of metadata by ending the wait without records.
+        if has_waited && acquired == 0 {
+            self.refresh_soon();
+        }
+        // It cannot report one between two fetches.
+        self.is_current = false;
+        let has_failed = self.links.get(&leader).is_none_or(|it| it.paused_until.is_some());
+        if let Some(single) =
+            self.single_fetches.front_mut().filter(|_| wait == Wait::Zero && !has_failed)
+        {
+            single.asked.insert(leader);
+        }
+        Ok(())
+    }
+
+    fn take_acknowledged(
+        &mut self,
+        leader: i32,
+        response: &ShareAcknowledgeResponse,
+        mut renewed: Offsets,
+    ) {
+        for topic in &response.responses {
+            let Some(name) = self.name_of(topic.topic_id) else { continue };
+            for partition in &topic.partitions {
+                let at = (name.clone(), partition.partition_index);
+                match check(partition.error_code, partition.error_message.as_deref()) {
+                    Ok(()) => self.acknowledge_retries.succeeded(),
+                    Err(error) => {
+                        self.log_unacknowledged(&name, &error);
                         self.lose(leader, renewed.remove_entry(&at).into_iter().collect());
                     }
                 }
             }
         }
-        Ok(())
+    }
+
+    fn log_unacknowledged(&mut self, topic: &Str, error: &Error) {
+        let now = self.now();
+        self.acknowledge_retries
+            .failed(now, format_args!("acknowledging records of {topic}: {error}"));
+    }
+
+    fn log_retry(&mut self, leader: i32, why: &dyn std::fmt::Display) {
+        let (now, group) = (self.now(), self.config.group_id.clone().unwrap_or_default());
+        let log = self.retries.entry(leader).or_default();
+        log.failed(now, format_args!("share session of {group} with broker {leader}: {why}"));
     }
 
     fn name_of(&self, id: Uuid) -> Option<Str> {
@@ -76,11 +132,23 @@ impl StreamTask {
         data: PartitionData,
     ) -> Result<(), Error> {
         let at = (name.clone(), data.partition_index);
+        if let Err(error) =
+            check(data.acknowledge_error_code, data.acknowledge_error_message.as_deref())
+        {
+            self.log_unacknowledged(name, &error);
+        }
         if let Err(error) = check(data.error_code, data.error_message.as_deref()) {
             if matches!(error, Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) {
                 return Err(error);
             }
-            tracing::debug!("cannot fetch {at:?}: {error}");
+            self.log_retry(leader, &format_args!("{name}-{}: {error}", at.1));
+            // A leader has no other code for missing state.
+            if data.error_code == ErrorCode::UnknownServerError.code() {
+                self.missing_states = self.missing_states.saturating_add(1);
+                if self.missing_states >= MISSING_STATES_MAX {
+                    self.join();
+                }
+            }
             self.pause(leader);
             return Ok(());
         }
@@ -98,14 +166,17 @@ impl StreamTask {
         for holder in holders {
             let locked = self.links.get(&holder).and_then(|link| link.locked.get(&at));
             let offsets = records.iter().map(|record| record.offset);
-            let again = offsets.filter(|offset| locked.is_some_and(|all| all.contains(offset)));
-            let again: BTreeSet<i64> = again.collect();
+            let mut again = Ranges::default();
+            offsets
+                .filter(|offset| locked.is_some_and(|all| all.contains(*offset)))
+                .for_each(|offset| again.insert(offset));
             if !again.is_empty() {
                 self.lose(holder, Offsets::from([(at.clone(), again)]));
             }
         }
         if let Some(link) = self.links.get_mut(&leader) {
-            link.locked.entry(at).or_default().extend(records.iter().map(|record| record.offset));
+            let locked = link.locked.entry(at).or_default();
+            records.iter().for_each(|record| locked.insert(record.offset));
             self.surplus.extend(records.into_iter().map(|record| (leader, record)));
         }
         Ok(())
@@ -113,20 +184,18 @@ impl StreamTask {
 
     /// Delays the next fetch from a leader, and looks for new leaders meanwhile.
     fn pause(&mut self, leader: i32) {
-        self.refresh_soon();
-        let until = self.now() + self.config.retry_backoff;
+        let until = self.refresh_soon();
         if let Some(link) = self.links.get_mut(&leader) {
             link.paused_until = Some(until);
         }
     }
 
-    /// Closes a connection, which releases its records.
+    /// Ends a session, which releases its records.
     pub(super) fn drop_link(&mut self, leader: i32, why: &dyn std::fmt::Display) {
-        let (now, group) = (self.now(), self.config.group_id.clone().unwrap_or_default());
-        let log = self.retries.entry(leader).or_default();
-        log.failed(now, format_args!("share session of {group} with broker {leader}: {why}"));
-        if let Some(link) = self.links.remove(&leader) {
-            self.lose(leader, link.locked);
+        self.log_retry(leader, why);
+        if let Some(mut link) = self.links.remove(&leader) {
+            self.lose(leader, std::mem::take(&mut link.locked));
+            self.dropped.extend(link.is_multiplexed().then_some(link));
         }
         self.failed.insert(leader);
         self.refresh_soon();
@@ -137,13 +206,13 @@ impl StreamTask {
         for (partition, offsets) in lost {
             let link = self.links.get_mut(&leader);
             if let Some(locked) = link.and_then(|link| link.locked.get_mut(&partition)) {
-                locked.retain(|offset| !offsets.contains(offset));
+                offsets.offsets().for_each(|offset| locked.remove(offset));
             }
             self.surplus.retain(|(from, record)| {
                 let (at, offset) = key_of(record);
-                *from != leader || at != partition || !offsets.contains(&offset)
+                *from != leader || at != partition || !offsets.contains(offset)
             });
-            let mut offsets: Vec<i64> = offsets.into_iter().collect();
+            let mut offsets: Vec<i64> = offsets.offsets().collect();
             offsets.retain(|offset| {
                 let key = (partition.clone(), *offset);
                 self.held.get(&key) == Some(&leader) && self.held.remove(&key).is_some()

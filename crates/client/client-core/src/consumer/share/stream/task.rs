@@ -13,11 +13,11 @@ use wire::{Str, Uuid};
 use super::super::AcknowledgeType;
 use super::super::member::Member;
 use super::super::session::{Partitions, SessionMember, leader_of};
-use super::link::{Demand, Link, Reply, Sender};
+use super::link::{Demand, Link, Reply, Sender, Wait};
 use super::{Mail, Mailbox, ShareEvent};
 use crate::CallFuture;
-use crate::cluster::Cluster;
-use crate::connection::{Connection, within};
+use crate::cluster::{Carrier, Cluster};
+use crate::connection::within;
 use crate::consumer::Subscription;
 use crate::consumer::config::ConsumerConfig;
 use crate::consumer::offsets::TopicPartition;
@@ -36,16 +36,28 @@ pub(super) struct StreamTask {
     pub(super) config: ConsumerConfig,
     pub(super) mailbox: Arc<Mailbox>,
     subscription: Subscription,
-    topics: Topics,
+    pub(super) topics: Topics,
     pub(super) ids: BTreeMap<Str, Uuid>,
-    member: Member,
+    /// The partitions by leader.
+    leaders: Arc<BTreeMap<i32, Partitions>>,
+    /// The metadata is complete, and no fetch has ended since.
+    pub(super) is_current: bool,
+    pub(super) is_multiplexed: bool,
+    member: Option<Member>,
     identity: SessionMember,
     pub(super) links: BTreeMap<i32, Link>,
-    dialing: BTreeMap<i32, CallFuture<'static, Connection>>,
+    dialing: BTreeMap<i32, CallFuture<'static, Carrier>>,
+    /// Links that have failed, and whose sessions have yet to be ended.
+    pub(super) dropped: Vec<Link>,
     /// Leaders whose last connection has failed.
     pub(super) failed: BTreeSet<i32>,
     /// By leader.
     pub(super) retries: BTreeMap<i32, RetryLog>,
+    pub(super) acknowledge_retries: RetryLog,
+    /// When the next retry is due, or the last one was.
+    retry_at: Instant,
+    /// The partitions that have failed for lack of share state since the last good response.
+    pub(super) missing_states: u32,
     limit: usize,
     /// The records that the caller has, with the leaders that they came from.
     pub(super) held: BTreeMap<(TopicPartition, i64), i32>,
@@ -68,7 +80,7 @@ pub(super) struct SingleFetch {
 }
 
 enum Progress {
-    Dialed(i32, Result<Connection, Error>),
+    Dialed(i32, Result<Carrier, Error>),
     Replied(i32, Result<Reply, Error>),
 }
 
@@ -77,23 +89,29 @@ impl StreamTask {
         cluster: &Cluster,
         config: ConsumerConfig,
         topics: &[Str],
-        mailbox: Arc<Mailbox>,
+        is_multiplexed: bool,
     ) -> Result<Self, Error> {
         let group_id = config.group_id.clone().ok_or(Error::NoGroup)?;
-        let member = Member::join(cluster, &group_id, topics);
         Ok(Self {
             cluster: cluster.clone(),
             config,
-            mailbox,
+            mailbox: Arc::default(),
             subscription: Subscription::Topics(topics.to_vec()),
             topics: Topics::default(),
             ids: BTreeMap::new(),
-            identity: SessionMember { group_id, member_id: member.id.clone() },
-            member,
+            identity: SessionMember { group_id, member_id: cluster.share_member_id() },
+            leaders: Arc::default(),
+            is_current: false,
+            is_multiplexed,
+            member: None,
             links: BTreeMap::new(),
             dialing: BTreeMap::new(),
+            dropped: Vec::new(),
             failed: BTreeSet::new(),
             retries: BTreeMap::new(),
+            acknowledge_retries: RetryLog::default(),
+            retry_at: cluster.env().now(),
+            missing_states: 0,
             limit: 0,
             held: BTreeMap::new(),
             surplus: VecDeque::new(),
@@ -104,13 +122,33 @@ impl StreamTask {
         })
     }
 
+    /// Becomes a member of the group, which makes its coordinator initialize the share state.
+    pub(super) fn join(&mut self) {
+        let SessionMember { group_id, member_id } = &self.identity;
+        self.member.get_or_insert_with(|| {
+            let topics = self.subscription.topics().unwrap_or_default();
+            Member::join(&self.cluster, group_id, member_id.clone(), &topics)
+        });
+    }
+
+    /// Leaves the group if all leaders serve the stream without that.
+    pub(super) fn leave_if_possible(&mut self) {
+        let serves =
+            |leader| self.links.get(leader).is_some_and(|it| it.is_multiplexed() && it.is_queue);
+        if let Some(member) = self.member.take_if(|_| self.leaders.keys().all(serves)) {
+            drop(self.cluster.env().spawn("leave share group", Box::pin(member.leave())));
+        }
+    }
+
     pub(super) async fn run(mut self) {
         let end = self.serve().await;
-        let Self { cluster, config, mailbox, ids, member, identity, links, .. } = self;
+        // Other streams may be waiting for these.
+        self.dialing.clear();
+        let Self { cluster, config, mailbox, ids, member, identity, mut links, dropped, .. } = self;
         let sender = Sender { member: &identity, config: &config, ids: &ids };
         let close = async {
             let mut closing = Vec::new();
-            for mut link in links.into_values().filter(Link::has_session) {
+            for link in links.values_mut().filter(|link| link.has_session()) {
                 if link.close(&sender).await.is_ok() {
                     closing.push(link);
                 }
@@ -119,34 +157,42 @@ impl StreamTask {
                 link.drain().await;
             }
         };
-        within(cluster.env(), BROKER_TIMEOUT, close).await;
-        // Otherwise the member's session expires.
-        within(cluster.env(), BROKER_TIMEOUT, member.leave()).await;
+        within(cluster.env(), BROKER_TIMEOUT, Box::pin(close)).await;
+        for link in links.into_values().chain(dropped) {
+            Box::pin(link.disconnect(&sender)).await;
+        }
+        if let Some(member) = member {
+            // Otherwise the member's session expires.
+            within(cluster.env(), BROKER_TIMEOUT, Box::pin(member.leave())).await;
+        }
         let mail = Mail { end: Some(end), ..Mail::default() };
         mailbox.tell_stream(|all| *all = mail);
     }
 
     async fn serve(&mut self) -> Result<(), Error> {
         loop {
-            if self.topics.due().is_none_or(|due| due <= self.now()) {
+            if self.topics.due().is_none() || self.refresh_at().is_some_and(|at| at <= self.now()) {
                 Box::pin(self.refresh()).await?;
             }
-            let refused = self.member.share.borrow().refused.clone();
+            let refused = self.member.as_ref().and_then(|it| it.share.borrow().refused.clone());
             if let Some((code, message)) = refused {
                 check(code, message.as_deref())?;
             }
             self.read_mail();
-            let leaders = self.leaders();
+            let leaders = Arc::clone(&self.leaders);
             self.finish_single_fetches(&leaders);
             self.hand_over();
             let is_idle = self.links.values().all(Link::is_idle);
             if self.closes_at.is_some_and(|at| is_idle || at <= self.now()) {
                 return Ok(());
             }
-            Box::pin(self.send(leaders)).await;
+            Box::pin(self.send(&leaders)).await;
             match self.wait().await {
-                Some(Progress::Dialed(leader, Ok(connection))) => {
-                    self.links.insert(leader, Link::new(connection)?);
+                Some(Progress::Dialed(leader, Ok(carrier))) => {
+                    if matches!(carrier, Carrier::Own(_)) {
+                        self.join();
+                    }
+                    self.links.insert(leader, Link::new(carrier)?);
                 }
                 Some(Progress::Replied(leader, Ok(reply))) => self.take_reply(leader, reply)?,
                 Some(
@@ -163,7 +209,13 @@ impl StreamTask {
         self.cluster.env().now()
     }
 
+    /// When metadata is requested next. Its age is no reason while all leaders report changes.
+    fn refresh_at(&self) -> Option<Instant> {
+        self.topics.due().filter(|_| !self.is_current || self.member.is_some())
+    }
+
     async fn refresh(&mut self) -> Result<(), Error> {
+        let aged_at = self.now() + self.config.metadata_age_max;
         self.topics.refresh(&self.cluster, &self.config, &self.subscription).await?;
         for name in self.subscription.topics().unwrap_or_default() {
             let Some(id) = self.topics.get(&name).map(|topic| topic.id) else { continue };
@@ -173,6 +225,10 @@ impl StreamTask {
                 leaders.into_iter().for_each(|leader| self.drop_link(leader, &"new topic ID"));
             }
         }
+        self.leaders = Arc::new(self.find_leaders());
+        self.retries.retain(|leader, _| self.leaders.contains_key(leader));
+        self.dialing.retain(|leader, _| self.leaders.contains_key(leader));
+        self.is_current = self.topics.due().is_some_and(|due| due >= aged_at);
         Ok(())
     }
 
@@ -181,6 +237,7 @@ impl StreamTask {
         let mut mail = mailbox.lock();
         let mut acknowledgements = std::mem::take(&mut mail.acknowledgements);
         (self.limit, self.linger) = (mail.limit, mail.linger);
+        mail.is_lingering = false;
         self.flushes.append(&mut mail.flushes);
         self.single_fetches.extend(mail.single_fetches.drain(..).map(|(count, reply)| {
             SingleFetch { count, reply, deadline: now + BROKER_TIMEOUT, asked: BTreeSet::new() }
@@ -214,7 +271,7 @@ impl StreamTask {
     ) {
         let Some(link) = self.links.get_mut(&leader) else { return };
         if let Some(locked) = link.locked.get_mut(&at) {
-            locked.remove(&offset);
+            locked.remove(offset);
         }
         if kind == AcknowledgeType::PutBack && !link.is_queue {
             kind = AcknowledgeType::Release;
@@ -270,8 +327,7 @@ impl StreamTask {
         }
     }
 
-    /// The partitions by leader.
-    fn leaders(&self) -> BTreeMap<i32, Partitions> {
+    fn find_leaders(&self) -> BTreeMap<i32, Partitions> {
         let mut leaders: BTreeMap<i32, Partitions> = BTreeMap::new();
         for topic in self.ids.keys().filter_map(|name| self.topics.get(name)) {
             for (partition, (leader, _)) in topic.leaders.iter().filter(|(_, it)| it.0 >= 0) {
@@ -281,12 +337,21 @@ impl StreamTask {
         leaders
     }
 
-    pub(super) fn refresh_soon(&mut self) {
-        self.topics.stale(self.now() + self.config.retry_backoff);
+    /// Schedules a request for metadata, and returns its time.
+    pub(super) fn refresh_soon(&mut self) -> Instant {
+        let (now, backoff) = (self.now(), self.config.retry_backoff);
+        if !self.is_multiplexed {
+            self.retry_at = now + backoff;
+        } else if self.retry_at <= now {
+            self.retry_at = self.cluster.reserve_retry(backoff);
+        }
+        self.is_current = false;
+        self.topics.stale(self.retry_at);
+        self.retry_at
     }
 
     /// Sends the requests that are due.
-    async fn send(&mut self, leaders: BTreeMap<i32, Partitions>) {
+    async fn send(&mut self, leaders: &BTreeMap<i32, Partitions>) {
         let now = self.now();
         let room = self.limit.saturating_sub(self.held.len() + self.surplus.len());
         let count = room.div_ceil(leaders.len().max(1)).min(self.config.poll_records_max);
@@ -296,13 +361,21 @@ impl StreamTask {
         let flushes =
             (!self.flushes.is_empty()).then(|| Arc::new(std::mem::take(&mut self.flushes)));
         let sender = Sender { member: &self.identity, config: &self.config, ids: &self.ids };
+        while let Some(link) = self.dropped.pop() {
+            Box::pin(link.disconnect(&sender)).await;
+        }
         let mut broken = Vec::new();
         for (leader, link) in &mut self.links {
             let single = single.filter(|(next, _)| next == leader).map(|(_, count)| count);
             let demand = leaders.get(leader).map(|partitions| Demand {
                 partitions,
                 count: single.unwrap_or(count),
-                is_single: single.is_some(),
+                wait: match single {
+                    Some(_) => Wait::Zero,
+                    // Only a response shows that a failure is over.
+                    None if self.retries.contains_key(leader) => Wait::Limited,
+                    None => Wait::Unlimited,
+                },
             });
             let sent = if flushes.is_some() && link.has_session() {
                 link.flush(&sender, flushes.clone()).await
@@ -314,33 +387,40 @@ impl StreamTask {
             }
         }
         broken.into_iter().for_each(|leader| self.drop_link(leader, &"the connection has ended"));
-        for (leader, partitions) in leaders.into_iter().filter(|it| !self.links.contains_key(&it.0))
-        {
-            self.dialing.entry(leader).or_insert_with(|| {
-                let pause = self.failed.remove(&leader).then_some(self.config.retry_backoff);
-                let (cluster, role) = (self.cluster.clone(), leader_of(&partitions, &self.ids));
-                Box::pin(async move {
-                    if let Some(pause) = pause {
-                        cluster.env().sleep(pause).await;
-                    }
-                    cluster.dial_broker(leader, role).await
-                })
-            });
+        for (leader, partitions) in leaders {
+            if !self.links.contains_key(leader) && !self.dialing.contains_key(leader) {
+                self.dial(*leader, partitions);
+            }
         }
+    }
+
+    fn dial(&mut self, leader: i32, partitions: &Partitions) {
+        let retry_at = self.failed.remove(&leader).then_some(self.retry_at);
+        let role = (!self.is_multiplexed).then(|| leader_of(partitions, &self.ids));
+        let cluster = self.cluster.clone();
+        let dial = async move {
+            if let Some(at) = retry_at {
+                cluster.env().sleep_until(at).await;
+            }
+            match role {
+                Some(role) => cluster.dial_broker(leader, role).await.map(Carrier::Own),
+                None => cluster.multiplexed(leader).await,
+            }
+        };
+        self.dialing.insert(leader, Box::pin(dial));
     }
 
     /// Waits for a connection, a response, the caller, the group, or a timer.
     async fn wait(&mut self) -> Option<Progress> {
-        let now = self.now();
+        let is_lingering = |link: &Link| link.send_at.is_some() && link.is_fetching();
+        self.mailbox.lock().is_lingering = self.links.len() == 1
+            && self.surplus.is_empty()
+            && self.links.values().all(is_lingering);
         // A link that waits for a response is looked at again when it comes.
         let free = self.links.values().filter(|link| !link.is_acknowledging());
         let timers = free.flat_map(|link| [link.send_at, link.renew_at, link.paused_until]);
         let single = self.single_fetches.front().map(|single| single.deadline);
-        let wake = timers
-            .chain([self.topics.due(), self.closes_at, single])
-            .flatten()
-            .min()
-            .unwrap_or(now);
+        let wake = timers.chain([self.refresh_at(), self.closes_at, single]).flatten().min();
         let Self { links, dialing, member, mailbox, cluster, .. } = self;
         let progress = poll_fn(|cx| {
             for (leader, link) in &mut *links {
@@ -357,12 +437,17 @@ impl StreamTask {
             dialing.remove(&leader);
             Poll::Ready(Progress::Dialed(leader, result))
         });
+        let group = async { member.as_mut()?.share.changed().await.ok() };
+        let timer = async {
+            cluster.env().sleep_until(wake?).await;
+            Some(())
+        };
         tokio::select! {
             biased;
             progress = progress => Some(progress),
             () = mailbox.to_task.notified() => None,
-            Ok(()) = member.share.changed() => None,
-            () = cluster.env().sleep_until(wake) => None,
+            Some(()) = group => None,
+            Some(()) = timer => None,
         }
     }
 }

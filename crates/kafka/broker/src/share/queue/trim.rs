@@ -1,0 +1,85 @@
+//! Deletes the finished records of queues with `queue.trim.enable`, and frees their disk space.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use replication::Partition;
+use share::ShareKey;
+use wire::{Str, Uuid};
+
+use super::unattended::Kept;
+use crate::share::partition::Access;
+use crate::state::Broker;
+
+/// A smaller log keeps its active segment, or a slow queue would get a new one for each record.
+const RECLAIM_BYTES_MIN: u64 = 1 << 20;
+
+struct Trimmed {
+    key: ShareKey,
+    topic: Str,
+    /// The log start offset at which the space was last freed.
+    reclaimed_offset: i64,
+}
+
+/// The partitions to trim; `None` after a change of the metadata.
+#[derive(Default)]
+pub(super) struct Trimmer(Option<Vec<Trimmed>>);
+
+impl Trimmer {
+    pub(super) fn invalidate(&mut self) {
+        self.0 = None;
+    }
+
+    /// Leaders delete the records below the stored start offsets. All replicas remove the segments
+    /// that an earlier call has emptied. The next call retries failed deletions.
+    pub(super) async fn trim(&mut self, broker: &Broker, all: &[Kept]) {
+        let (mut finished, mut emptied) = (Vec::new(), Vec::new());
+        for trimmed in self.0.get_or_insert_with(|| partitions(all)) {
+            let Ok(replica) = broker.replicas.get(&trimmed.topic, trimmed.key.partition) else {
+                continue;
+            };
+            let start_offset = replica.log_start_offset();
+            if std::mem::replace(&mut trimmed.reclaimed_offset, start_offset) < start_offset
+                && replica.place_and_size().1 >= RECLAIM_BYTES_MIN
+            {
+                emptied.push(Arc::clone(&replica));
+            }
+            if start_offset < replica.high_watermark() {
+                finished.extend(deletable(broker, &trimmed.key));
+            }
+        }
+        if !finished.is_empty() {
+            replication::delete_records(&broker.env, finished).await;
+        }
+        if !emptied.is_empty() {
+            let replicas = Arc::clone(&broker.replicas);
+            broker.env.blocking(move || replicas.reclaim(emptied)).await;
+        }
+    }
+}
+
+/// A topic that several queues share is not trimmed.
+fn partitions(all: &[Kept]) -> Vec<Trimmed> {
+    let mut readers: BTreeMap<Uuid, usize> = BTreeMap::new();
+    all.iter().for_each(|kept| *readers.entry(kept.topic_id).or_default() += 1);
+    let topics = all.iter().filter(|kept| kept.trims && readers.get(&kept.topic_id) == Some(&1));
+    let trimmed = topics.flat_map(|kept| {
+        (0..kept.partitions).map(|partition| Trimmed {
+            key: ShareKey { group_id: kept.group_id.clone(), topic_id: kept.topic_id, partition },
+            topic: kept.topic.clone(),
+            reclaimed_offset: 0,
+        })
+    });
+    trimmed.collect()
+}
+
+/// The replica and its new log start offset, if this broker leads it and can delete records.
+fn deletable(broker: &Broker, key: &ShareKey) -> Option<(Arc<Partition>, i64)> {
+    let shared = broker.shares.get(key)?;
+    let (replica, settings) = (&shared.replica, shared.replica.settings());
+    let Access::Done(offset) = shared.with_queue(broker, |it| it.stored_start_offset) else {
+        return None;
+    };
+    let is_allowed = settings.deletable && settings.mirror_link.is_empty();
+    (is_allowed && offset > replica.log_start_offset()).then(|| (Arc::clone(replica), offset))
+}

@@ -1,0 +1,35 @@
+//! Values from Secrets that the operator hands to a cluster.
+
+use serde_json::{Value, json};
+
+use crate::connect::files;
+use crate::kinds::SECRET;
+use crate::{Field, Pass, Step, json};
+
+/// The name of a Secret in the resource's namespace, and one of its keys.
+pub(crate) type SecretRef = (String, String);
+
+/// Reads `{name, key}`, if the field is set.
+pub(crate) fn read(field: &Field<'_>) -> Option<SecretRef> {
+    let part = |name| field.get(name).required().string();
+    field.is_set().then(|| part("name").zip(part("key"))).flatten()
+}
+
+/// The values that a pass has read.
+#[derive(Default)]
+pub(crate) struct Secrets(Vec<Value>);
+
+impl Secrets {
+    /// Returns a value. The keys of a cluster and tokens of service accounts are refused.
+    pub(crate) fn get(&mut self, pass: &Pass<'_>, (name, key): &SecretRef) -> Step<String> {
+        let (secret, value) = files::look_up(pass, SECRET, &format!("{name}:{key}"))?;
+        self.0.push(json!([secret.uid(), value]));
+        Ok(value)
+    }
+
+    /// A hash for the status, which changes with the values and with `usage`: a cluster cannot be
+    /// asked which secrets it has. The Secrets' UIDs keep readers from guessing the values.
+    pub(crate) fn hash(&self, usage: &Value) -> Value {
+        json::hash(&json!([usage, self.0])).into()
+    }
+}

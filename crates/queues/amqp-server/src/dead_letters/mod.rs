@@ -1,0 +1,95 @@
+//! Routes messages to their queue's dead-letter exchange.
+//!
+//! A node routes what it rejects or drops itself. What the brokers give up, they write to a transit
+//! topic. Either way a message is accepted only after its dead letter is stored or counted as dropped.
+
+mod retry;
+mod transit;
+
+use std::sync::Arc;
+
+use amqp_core::Message;
+use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
+use amqp_core::topology::{Queue, Route};
+use tokio::sync::mpsc;
+
+pub(crate) use retry::resume;
+pub(crate) use transit::{Origins, TOPIC, open, read_transit, transit_topic};
+
+use crate::node::Node;
+use crate::relay;
+use crate::statistics::{Loss, lost};
+use crate::ticket::{Outcome, Ticket};
+use retry::Progress;
+
+pub(crate) struct DeadLetter {
+    queue: Arc<Queue>,
+    /// As it was in the queue.
+    message: Message,
+    reason: Reason,
+    progress: Progress,
+    ticket: Ticket,
+}
+
+impl DeadLetter {
+    pub(crate) fn new(queue: Arc<Queue>, message: Message, reason: Reason, ticket: Ticket) -> Self {
+        Self { queue, message, reason, progress: Progress::default(), ticket }
+    }
+
+    /// Drops the message if the queue has no dead-letter exchange. No queue's lock may be held.
+    pub(crate) fn send(self, node: &Node) {
+        if self.queue.settings.dead_letter_exchange.is_some() {
+            _ = node.dead_letters.send(self);
+        } else {
+            node.statistics.dropped(Loss::Died(self.reason), 1);
+            self.ticket.finish(Outcome::Stored);
+        }
+    }
+
+    fn deliver(self, node: &Arc<Node>, mut route: Route, message: &Message) {
+        if self.progress.is_first() {
+            node.statistics.dead_letter(self.reason);
+        }
+        let cycles = route.queues.extract_if(.., |it| is_cycle(message, &it.name)).count();
+        let (vhost, exchange) = (self.queue.vhost.clone(), message.exchange.clone());
+        let is_kept = self.queue.settings.keeps_dead_letters;
+        if is_kept || !self.progress.is_first() {
+            return retry::attempt(node, self, route, message);
+        }
+        if cycles > 0 {
+            lost(node, Loss::Cycle, &vhost, &exchange);
+        } else if relay::leads_nowhere(&route) {
+            lost(node, Loss::Unroutable, &vhost, &exchange);
+        }
+        let ticket = relay::counting(node, vhost, exchange, self.ticket);
+        relay::send(node, &node.system, &route, message, ticket);
+    }
+}
+
+pub(crate) async fn route_all(node: Arc<Node>, mut letters: mpsc::UnboundedReceiver<DeadLetter>) {
+    let mut batch = Vec::new();
+    while letters.recv_many(&mut batch, relay::IN_FLIGHT_MAX).await > 0 {
+        // A stale topology would drop a dead letter whose target was just declared elsewhere.
+        let mut synced = None;
+        for letter in batch.drain(..) {
+            let now_ms = node.env.clock().wall_ms();
+            let Some(message) = dead_letter(&letter.message, &letter.queue, letter.reason, now_ms)
+            else {
+                continue;
+            };
+            let route = || relay::route(&node, &letter.queue.vhost, &message.exchange, &message);
+            let mut found = route();
+            if found.is_empty() {
+                if synced.is_none() {
+                    synced = Some(node.catalog.sync().await);
+                }
+                if let Some(Err(error)) = &synced {
+                    letter.ticket.finish(Outcome::Failed(error.clone()));
+                    continue;
+                }
+                found = route();
+            }
+            letter.deliver(&node, found, &message);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! `x-dead-letter-strategy=at-least-once`: a dead letter that has no route, or that a target does not
+//! take, waits among the delayed messages and is routed again.
+
+use std::sync::Arc;
+
+use amqp_core::Message;
+use amqp_core::dead_letter::Reason;
+use amqp_core::topology::Route;
+use client_core::ConsumedRecord;
+use wire::Uuid;
+
+use super::DeadLetter;
+use crate::local::Entry;
+use crate::node::Node;
+use crate::statistics::Loss;
+use crate::ticket::{Outcome, Ticket};
+use crate::{delayed, relay};
+
+/// The ID of the source queue.
+const QUEUE: &str = "amqp.dead.queue";
+const REASON: &str = "amqp.dead.reason";
+/// The pause doubles between these. The longest is RabbitMQ's.
+const PAUSE_MS_MIN: i64 = 1_000;
+const PAUSE_MS_MAX: i64 = 180_000;
+
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The destinations that have the dead letter.
+    served: Vec<Uuid>,
+    /// The pause before this attempt.
+    pause_ms: i64,
+}
+
+impl Progress {
+    pub(super) fn is_first(&self) -> bool {
+        self.pause_ms == 0
+    }
+}
+
+/// Sends `message` to the destinations that do not have it yet.
+pub(super) fn attempt(node: &Arc<Node>, mut letter: DeadLetter, route: Route, message: &Message) {
+    let (own, served) = (Arc::clone(node), letter.progress.served.clone());
+    if route.is_empty() && served.is_empty() {
+        return postpone(node, letter);
+    }
+    let send = |part: &Route, ticket| relay::send(node, &node.system, part, message, ticket);
+    relay::send_to_each(route, served, send, move |partly| {
+        let Some(served) = partly else { return letter.ticket.finish(Outcome::Stored) };
+        letter.progress.served = served;
+        postpone(&own, letter);
+    });
+}
+
+fn postpone(node: &Arc<Node>, DeadLetter { queue, message, reason, progress, ticket }: DeadLetter) {
+    node.statistics.postponed.add(1);
+    if node.statistics.may_warn("postponed", node.now_ms()) {
+        let label = queue.label("queue");
+        tracing::warn!("dead letters of {label} wait: their target is missing, full or in a cycle");
+    }
+    let headers = vec![
+        relay::ids_header(QUEUE, &[queue.id]),
+        relay::ids_header(relay::SERVED, &progress.served),
+        Entry::header(REASON, reason.name()),
+    ];
+    let pause_ms = progress.pause_ms.saturating_mul(2).clamp(PAUSE_MS_MIN, PAUSE_MS_MAX);
+    let entry = Entry { message: Some(message), partition: 0, headers, ticket };
+    delayed::write(node, &queue.vhost, pause_ms, entry);
+}
+
+/// Takes up a postponed dead letter with the queue's current policy.
+pub(crate) fn resume(
+    node: &Node,
+    vhost: &str,
+    record: &ConsumedRecord,
+    (message, pause_ms): (Message, i64),
+    ticket: Ticket,
+) {
+    let queue =
+        relay::ids(record, QUEUE).pop().and_then(|id| node.catalog.read().queue_by_id(id).cloned());
+    let Some(queue) = queue.filter(|queue| queue.vhost == *vhost) else {
+        node.statistics.dropped(Loss::QueueDeleted, 1);
+        return ticket.finish(Outcome::Stored);
+    };
+    let reason = Reason::ALL.into_iter().find(|it| Some(it.name()) == relay::text(record, REASON));
+    let (reason, progress) = (
+        reason.unwrap_or(Reason::Rejected),
+        Progress { served: relay::ids(record, relay::SERVED), pause_ms },
+    );
+    DeadLetter { queue, message, reason, progress, ticket }.send(node);
+}

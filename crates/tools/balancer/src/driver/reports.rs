@@ -1,0 +1,134 @@
+//! Asks the brokers for their load and their disk space.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client_core::{Admin, LogDirs};
+use reassignment::goals::Disk;
+use wire::extension::report::LOAD;
+
+use super::within;
+use crate::machine::{Counters, Key, Report};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Counts of requests, by their latency in microseconds.
+type Histogram = BTreeMap<u64, u64>;
+
+/// Keeps each broker's last histogram.
+#[derive(Default)]
+pub(super) struct Reports(BTreeMap<i32, Histogram>);
+
+impl Reports {
+    /// Leaves out a broker that fails, hangs, or is of a release without the report.
+    pub(super) async fn collect(
+        &mut self,
+        admin: &Admin,
+        brokers: Vec<i32>,
+    ) -> BTreeMap<i32, Report> {
+        let ask = |id| async move { Some((id, within(admin, TIMEOUT, ask(admin, id)).await??)) };
+        let responses = futures_util::future::join_all(brokers.into_iter().map(ask)).await;
+        let (earlier, mut reports) = (std::mem::take(&mut self.0), BTreeMap::new());
+        for (id, (report, histogram)) in responses.into_iter().flatten() {
+            let latency = p99(earlier.get(&id).unwrap_or(&Histogram::new()), &histogram);
+            reports.insert(id, Report { latency, ..report });
+            self.0.insert(id, histogram);
+        }
+        reports
+    }
+}
+
+async fn ask(admin: &Admin, id: i32) -> Option<(Report, Histogram)> {
+    let log = |error: &client_core::Error| tracing::debug!("no report from broker {id}: {error}");
+    let entries = admin.report(id, LOAD).await.inspect_err(log).ok()?;
+    let dirs = admin.describe_log_dirs(id, None).await.inspect_err(log).ok()?;
+    let (mut report, mut histogram) = (space(&dirs), Histogram::new());
+    for bucket in entries.iter().find(|(name, _)| **name == *"produce")?.1.split_whitespace() {
+        let (micros, count) = bucket.split_once(':')?;
+        *histogram.entry(micros.parse().ok()?).or_default() += count.parse::<u64>().ok()?;
+    }
+    let rows = entries.iter().filter(|(name, _)| name.starts_with("replicas."));
+    report.replicas =
+        rows.flat_map(|(_, rows)| rows.split(',')).map(replica).collect::<Option<_>>()?;
+    Some((report, histogram))
+}
+
+fn replica(row: &str) -> Option<(Key, Counters)> {
+    let mut words = row.split(' ');
+    let key = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+    let mut number = || words.next()?.parse().ok();
+    Some((key, Counters { size: number()?, bytes_in: number()?, bytes_out: number()? }))
+}
+
+/// Counts only replicas and free space. A file system's size also has reserved blocks and other
+/// files, which no move can free.
+fn space(dirs: &LogDirs) -> Report {
+    const SAME_BYTES: u64 = 1 << 20;
+    // The size, the free bytes and the replicas' bytes of each file system.
+    let mut systems: Vec<(i64, u64, u64)> = Vec::new();
+    for dir in dirs.iter().filter(|it| !it.is_cordoned) {
+        let Ok(free) = u64::try_from(dir.usable_bytes) else { continue };
+        let replicas = dir.topics.iter().flat_map(|topic| &topic.partitions);
+        let used: u64 = replicas.map(|it| it.partition_size.max(0) as u64).sum();
+        // Directories with the same figures are taken to share a file system.
+        match systems
+            .iter_mut()
+            .find(|it| it.0 == dir.total_bytes && it.1.abs_diff(free) < SAME_BYTES)
+        {
+            Some(shared) => shared.2 += used,
+            None => systems.push((dir.total_bytes, free, used)),
+        }
+    }
+    let disks = systems.iter().map(|&(_, free, used)| Disk { total: (used + free).max(1), used });
+    Report {
+        fullest: disks.clone().map(|it| it.used as f64 / it.total as f64).fold(0.0, f64::max),
+        disk: disks
+            .reduce(|a, b| Disk { total: a.total.saturating_add(b.total), used: a.used + b.used }),
+        ..Report::default()
+    }
+}
+
+fn p99(before: &Histogram, after: &Histogram) -> Duration {
+    let new = |(micros, count): (&u64, &u64)| {
+        (*micros, count.saturating_sub(*before.get(micros).unwrap_or(&0)))
+    };
+    let mut slower = after.iter().map(new).map(|it| it.1).sum::<u64>() / 100;
+    for (micros, count) in after.iter().rev().map(new) {
+        let Some(left) = slower.checked_sub(count) else { return Duration::from_micros(micros) };
+        slower = left;
+    }
+    Duration::ZERO
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::messages::describe_log_dirs_response as response;
+
+    use super::*;
+
+    #[test]
+    fn reserved_blocks_do_not_count_and_a_shared_file_system_counts_once() {
+        let dir = |total_bytes, usable_bytes, partition_size| {
+            let partitions =
+                vec![response::DescribeLogDirsPartition { partition_size, ..Default::default() }];
+            let topics = vec![response::DescribeLogDirsTopic { partitions, ..Default::default() }];
+            response::DescribeLogDirsResult {
+                total_bytes,
+                usable_bytes,
+                topics,
+                ..Default::default()
+            }
+        };
+        let report =
+            space(&vec![dir(900, 30, 10), dir(900, 30, 20), dir(50, 39, 1), dir(-1, -1, 0)]);
+        assert_eq!((report.disk, report.fullest), (Some(Disk { total: 100, used: 31 }), 0.5));
+    }
+
+    #[test]
+    fn latency_is_that_of_the_requests_since_the_last_report() {
+        let before = Histogram::from([(10, 5), (900, 500)]);
+        let after = Histogram::from([(10, 200), (50, 4), (900, 501)]);
+        assert_eq!(p99(&before, &after), Duration::from_micros(50));
+        assert_eq!(p99(&after, &after), Duration::ZERO);
+    }
+}

@@ -1,0 +1,77 @@
+//! The settings `balancer.*`, also under Confluent's names.
+
+use config::{ServerConfig, Value, table};
+
+/// Stands for no limit: 100 Gbit/s.
+const THROTTLE_MAX: u64 = 12_500_000_000;
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Settings {
+    pub is_enabled: bool,
+    pub interval_ms: i64,
+    /// `None` for never.
+    pub lost_after_ms: Option<i64>,
+    pub disk_limit: f64,
+    /// In bytes per second.
+    pub throttle: u64,
+    pub only_fills_empty_brokers: bool,
+    pub excluded_names: Vec<String>,
+    pub excluded_prefixes: Vec<String>,
+}
+
+/// A dynamic value under either name comes before a static one.
+fn value(config: &ServerConfig, name: &str) -> Option<Value> {
+    let row = table::find(table::BROKER, name)?;
+    let synonym = table::find(table::BROKER, &format!("confluent.{name}")).unwrap_or(row);
+    let names = [name, synonym.name];
+    let dynamic = [config.broker_settings(), config.cluster_settings()].into_iter();
+    let dynamic = dynamic.flat_map(|level| names.map(|it| level.get(it).map(String::as_str)));
+    let mut texts = dynamic.chain(names.map(|it| config.static_config().get(it))).flatten();
+    texts.find_map(|text| row.parse(text).ok()).or_else(|| Value::default_of(row))
+}
+
+fn long(value: Option<Value>) -> i64 {
+    if let Some(Value::Long(number)) = value { number } else { 0 }
+}
+
+impl Settings {
+    pub(crate) fn is_enabled(config: &ServerConfig) -> bool {
+        value(config, "balancer.enable") == Some(Value::Boolean(true))
+    }
+
+    pub fn of(config: &ServerConfig) -> Self {
+        const THROTTLE: &str = "balancer.throttle.bytes.per.second";
+        let value = |name| value(config, name);
+        let list =
+            |name| if let Some(Value::List(items)) = value(name) { items } else { Vec::new() };
+        let lost_after_ms = long(value("balancer.heal.broker.failure.threshold.ms"));
+        Self {
+            is_enabled: Self::is_enabled(config),
+            interval_ms: long(value("balancer.interval.ms")),
+            lost_after_ms: (lost_after_ms >= 0).then_some(lost_after_ms),
+            disk_limit: match value("balancer.disk.max.load") {
+                Some(Value::Double(share)) => share,
+                _ => 1.0,
+            },
+            throttle: match long(value(THROTTLE)) {
+                -1 => THROTTLE_MAX,
+                rate @ 1.. => THROTTLE_MAX.min(rate as u64),
+                _ => long(table::find(table::BROKER, THROTTLE).and_then(Value::default_of)) as u64,
+            },
+            only_fills_empty_brokers: value("balancer.heal.uneven.load.trigger")
+                == Some(Value::String("EMPTY_BROKER".to_owned())),
+            excluded_names: list("balancer.exclude.topic.names"),
+            excluded_prefixes: list("balancer.exclude.topic.prefixes"),
+        }
+    }
+
+    pub(crate) fn excludes(&self, topic: &str) -> bool {
+        self.excluded_names.iter().any(|name| name == topic)
+            || self.excluded_prefixes.iter().any(|prefix| topic.starts_with(prefix))
+    }
+
+    /// The duration of this many rounds, in milliseconds.
+    pub(crate) fn rounds(&self, count: i64) -> i64 {
+        self.interval_ms * count
+    }
+}

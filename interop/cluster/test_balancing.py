@@ -1,0 +1,112 @@
+"""A `--secure` cluster fills a fourth node and replaces a killed one by itself, and a producer sees no error."""
+
+import json
+import re
+import threading
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+from harness.crash import PARTITIONS, QUIET, TOPIC, Sender
+from harness.local_cluster import ottla, retry, start
+from harness.nodes import NO_HTTP, Ottla
+
+SETTINGS = ["balancer.interval.ms=300", "balancer.heal.broker.failure.threshold.ms=5000"]
+
+
+class Secure(Ottla):
+    def __init__(self, folder: Path, *words: str) -> None:
+        super().__init__(folder)
+        self.words, self.data = words, folder / "ottla"
+
+    def command(self) -> list[str]:
+        overrides = [f"--override={name}=" for name in NO_HTTP]
+        program = ["env", f"XDG_DATA_HOME={self.folder}", self.binary()]
+        return [*program, "start", "--listen", self.bootstrap, *overrides, *self.words]
+
+
+def librdkafka_settings(properties: str) -> dict[str, object]:
+    def find(pattern: str) -> str:
+        return re.findall(pattern, properties, re.DOTALL)[0]
+
+    body = re.sub(r"\\n|[\\\s]", "", find("BEGIN CERTIFICATE-----(.*?)-----END"))
+    return {
+        "security.protocol": "SASL_SSL",
+        "sasl.mechanism": find(r"sasl.mechanism=(\S+)"),
+        "sasl.username": find('username="(.*?)"'),
+        "sasl.password": find('password="(.*?)"'),
+        "ssl.ca.pem": f"-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n",
+        "logger": QUIET,
+    }
+
+
+def read(settings: dict[str, object], topic: str, partitions: int, count: int) -> dict[bytes, tuple[int, int]]:
+    consumer, found = Consumer({**settings, "group.id": "check", "enable.auto.commit": False}), {}
+    consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in range(partitions)])
+
+    def has_all() -> bool:
+        records = (it for it in consumer.consume(10_000, 0.2) if not it.error())
+        found.update({it.value(): (it.partition(), it.offset()) for it in records})
+        return len(found) >= count
+
+    retry(f"all records of {topic}", has_all)
+    consumer.close()
+    return found
+
+
+@pytest.mark.timeout(900)
+def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
+    first = start(stack, Secure(directory / "node1", "--secure"))
+    invitation, login = first.data / "node.properties", first.data / "client.properties"
+    retry("the file for joining", lambda: f"bootstrap.servers={first.bootstrap}" in invitation.read_text())
+
+    def join(number: int) -> Secure:
+        return start(stack, Secure(directory / f"node{number}", "--join", str(invitation)))
+
+    servers = ",".join(join(number).bootstrap for number in (2, 3))
+
+    def run(*words: str) -> str:
+        return ottla(*words, "--server", servers, "--config", login)
+
+    def balanced(brokers: int) -> dict[str, Any] | None:
+        status = json.loads(run("cluster", "balancer", "--format", "json"))
+        is_done = status["state"] in ("balanced", "limited") and len(status["brokers"]) == brokers
+        return status if is_done and max(status["imbalance"].values()) <= 0.1 else None
+
+    retry("three voters", lambda: len(re.findall(r"\b(?:leader|voter)\b", run("cluster"))) >= 3)
+    settings = {**librdkafka_settings(login.read_text()), "bootstrap.servers": servers}
+    admin, stop = AdminClient(settings), threading.Event()
+    for topic, partitions in ((TOPIC, PARTITIONS), ("old", 24)):
+        admin.create_topics([NewTopic(topic, partitions, 3, config={"min.insync.replicas": "2"})])[topic].result(60)
+    sender = Sender(servers, "anna", stop)
+    sender.producer, sender.pause = Producer({**settings, "enable.idempotence": True}), 0.5
+    for number in range(240):
+        sender.producer.produce("old", b"%50000d" % number, partition=number % 24)
+    assert sender.producer.flush(120) == 0
+    stack.callback(stop.set)
+    sender.start()
+
+    assert "Self-balancing: off" in run("cluster", "balancer")
+    run("config", "set", "broker", "all", "balancer.enable=true", *SETTINGS)
+    join(4)
+    sizes = [it["size"] for it in retry("the fourth node is filled", lambda: balanced(4), 240)["brokers"]]
+    assert min(sizes) > max(sizes) / 2, run("cluster", "balancer")
+
+    # It runs the balancer.
+    first.stop(kill=True)
+    retry("the replicas are replaced", lambda: balanced(3), 240)
+    print(shown := run("cluster", "balancer"))
+    assert "broker 1 is lost" in shown and "Self-balancing: " in run("cluster")
+    topics = admin.list_topics(timeout=60).topics.values()
+    assert all(len(it.isrs) == 3 and 1 not in it.replicas for topic in topics for it in topic.partitions.values())
+    retry("no throttle is left", lambda: not re.search("throttled|journal", run("config", "--format", "json")))
+
+    stop.set()
+    sender.join(200)
+    assert sender.acknowledged and (sender.failed, sender.left) == ([], 0)
+    assert read(settings, TOPIC, PARTITIONS, len(sender.acknowledged)) == sender.acknowledged
+    assert len(read(settings, "old", 24, 240)) == 240
