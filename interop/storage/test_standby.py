@@ -3,13 +3,16 @@
 The upgrade test builds release 4bb95915, unless the variable OTTLA_PREVIOUS names it.
 """
 
+import contextlib
+import itertools
 import json
 import re
 import secrets
 import threading
 
+import pika
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import Producer, TopicPartition
 from standby import Clusters, Side, receiver
 
 from harness import builds, nodes
@@ -260,6 +263,49 @@ def test_a_queue_keeps_its_settings_and_delayed_jobs(clusters):
     for name in ("queue.delay.ms", "queue.order", "queue.delivery.limit", "errors.deadletterqueue.topic.name"):
         assert b.setting("group jobs", name) == a.setting("group jobs", name), name
     eventually("the job waits", lambda: [(row["depth"], row["delayed"]) for row in b.json("queue")], [(1, 1)])
+
+
+@pytest.mark.parametrize("timers", [3, 12_000], ids=["ranges", "checkpoint"])
+@pytest.mark.parametrize("way", ["mirror", "backup"])
+def test_finished_records_behind_a_timer_are_not_repeated(clusters, directory, way, timers):
+    def send(side: Side, value: str, count: int, *headers: dict[str, str]) -> None:
+        producer = Producer({"bootstrap.servers": side.bootstrap})
+        for own in headers * count:
+            producer.produce("amqp.jobs", value, headers=own)
+        assert producer.flush(TIMEOUT_SECONDS) == 0
+
+    def take(side: Side, count: int) -> set[bytes]:
+        with pika.BlockingConnection(pika.URLParameters(side.url("amqp"))) as connection:
+            channel = connection.channel()
+            channel.queue_declare("jobs")
+            taken = list(itertools.islice(channel.consume("jobs"), count))
+            channel.basic_ack(0, multiple=True)
+        return {body for *_, body in taken}
+
+    def depths(side: Side) -> list[int]:
+        return [row["depth"] for row in side.json("queue")]
+
+    a, b = (clusters.start(it, settings={"amqp.listeners": f"amqp://127.0.0.1:{nodes.free_port()}"}) for it in "ab")
+    take(a, 0)
+    send(a, "old", timers, {"ottla.delay.ms": "86400000"}, {})
+    assert take(a, timers) == {b"old"}
+    eventually("only the timers are left", lambda: depths(a), [timers])
+    if way == "mirror":
+        b.follow(a)
+        b(PROMOTE)
+    else:
+        a(f"backup create file://{directory}/backups")
+        b(f"backup restore file://{directory}/backups --execute")
+    send(b, "new", 1, {})
+    until("AMQP is served", lambda: is_serving(b.url("amqp")))
+    assert take(b, 1) == {b"new"}
+    eventually("the timers are kept", lambda: depths(b), [timers])
+
+
+def is_serving(url: str) -> bool:
+    with contextlib.suppress(pika.exceptions.AMQPError), pika.BlockingConnection(pika.URLParameters(url)):
+        return True
+    return False
 
 
 def test_only_the_active_cluster_pushes(clusters, stack):

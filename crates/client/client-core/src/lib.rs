@@ -30,9 +30,9 @@ mod users;
 
 pub use admin::{
     AbortedProducer, AclRule, Admin, ConfigChange, ConfigEntry, ConfigResource, DelegationToken,
-    FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal, QueueStats,
-    Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments, ResourcePattern,
-    ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
+    Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal,
+    QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments,
+    ResourcePattern, ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
     TransactionFilter,
 };
 pub use cluster::{ClientConfig, Cluster, node_of_member};

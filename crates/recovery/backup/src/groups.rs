@@ -51,6 +51,7 @@ async fn read_at(cluster: &Cluster, broker: i32) -> Result<Vec<Group>, Error> {
                         partition: partition.partition_index,
                         offset: partition.committed_offset,
                         metadata: partition.metadata.as_deref().unwrap_or_default().to_owned(),
+                        ..GroupOffset::default()
                     }));
                 }
             }
@@ -60,6 +61,22 @@ async fn read_at(cluster: &Cluster, broker: i32) -> Result<Vec<Group>, Error> {
     Ok(groups)
 }
 
+/// The deliveries of a share group need ClusterAction, without which its start offsets have to do.
+pub(crate) fn if_permitted<T>(
+    group: &str,
+    result: Result<T, client_core::Error>,
+) -> Result<Option<T>, client_core::Error> {
+    match result {
+        Err(error) if !error.may_pass() => {
+            tracing::warn!(
+                "share group {group} may repeat acknowledged records after the restore: {error}"
+            );
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}
+
 /// Commits the offsets of a group. Leader epochs are left out: those of the new log are its own.
 pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Error> {
     let (admin, id) = (Admin::new(cluster), Str::copy_from(&group.id));
@@ -67,7 +84,16 @@ pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Erro
     let result = if group.is_share_group {
         let offsets: Partitions<i64> =
             group.offsets.iter().map(|it| (key(it), it.offset)).collect();
-        admin.alter_share_group_offsets(&id, &offsets).await
+        let restoring = async {
+            admin.alter_share_group_offsets(&id, &offsets).await?;
+            for it in &group.offsets {
+                let added =
+                    admin.add_share_deliveries(&id, &key(it), &it.deliveries.clone().into()).await;
+                if_permitted(&id, added)?;
+            }
+            Ok(())
+        };
+        restoring.await
     } else {
         let offset = |it: &GroupOffset| client_core::GroupOffset {
             offset: it.offset,

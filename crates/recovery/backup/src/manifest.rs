@@ -7,6 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -181,6 +183,31 @@ pub(crate) struct GroupOffset {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
     pub(crate) metadata: String,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) deliveries: Deliveries,
+}
+
+/// A share group's [`client_core::Deliveries`]. A reader that ignores them repeats records.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Deliveries {
+    ranges: Vec<(i64, i64, i8, i16)>,
+    /// In Base64.
+    checkpoint: Option<String>,
+}
+
+impl From<client_core::Deliveries> for Deliveries {
+    fn from(client_core::Deliveries { ranges, checkpoint }: client_core::Deliveries) -> Self {
+        Self { ranges, checkpoint: checkpoint.map(|it| STANDARD.encode(it)) }
+    }
+}
+
+impl From<Deliveries> for client_core::Deliveries {
+    fn from(Deliveries { ranges, checkpoint }: Deliveries) -> Self {
+        Self {
+            ranges,
+            checkpoint: checkpoint.and_then(|it| STANDARD.decode(it).ok()).map(Bytes::from),
+        }
+    }
 }
 
 /// The settings of all brokers, of a group, or of a client metrics subscription.

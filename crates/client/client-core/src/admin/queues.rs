@@ -32,6 +32,8 @@ pub struct QueueStats {
     pub dead_letters_pending: Option<i64>,
     /// The timestamp of the first unfinished record.
     pub oldest_timestamp: Option<i64>,
+    /// The leader drops the records that it gives up. Older releases do not report it.
+    pub lacks_dead_letter_topic: bool,
 }
 
 impl Admin {
@@ -126,5 +128,6 @@ fn read(
         delayed: own.map(|own| own.delayed),
         dead_letters_pending: own.map(|own| own.dead_letters),
         oldest_timestamp: own.map(|own| own.oldest_timestamp).filter(|time| *time >= 0),
+        lacks_dead_letter_topic: own.is_some_and(|own| own.lacks_dead_letter_topic),
     }))
 }

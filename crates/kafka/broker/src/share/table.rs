@@ -233,11 +233,11 @@ impl Broker {
         for group in configs.filter(|resource| resource.resource_type == ResourceType::Group) {
             self.follow_group_settings(&update.after, &group.name);
         }
-        let has_new_link = |resource: &ConfigResource| {
+        let changes_copying = |resource: &ConfigResource| {
             let (before, after) = (&update.before.configs, &update.after.configs);
-            before.mirror_link(&resource.name) != after.mirror_link(&resource.name)
+            before.is_being_copied(&resource.name) != after.is_being_copied(&resource.name)
         };
-        if update.changes.configs.iter().any(has_new_link) {
+        if update.changes.configs.iter().any(changes_copying) {
             self.shares.queues(None).iter().for_each(|shared| shared.work.notify_one());
             self.shares.unattended.wake();
         }

@@ -17,7 +17,7 @@ impl Queue {
             && self.index.delays.len() >= self.settings.window() / 10
             // The later records of its key have to find it.
             && self.settings.key(&record).is_none()
-                        && !self.drains_timers()
+            && !self.drains_timers()
             && self.timers.insert(offset, record);
         self.writes.timer_changes += usize::from(is_scheduled);
         is_scheduled

@@ -1,11 +1,12 @@
-//! Reads the start offsets of share groups, which take no part in transactions.
+//! Reads the start offsets and deliveries of share groups, which take no part in transactions.
 
-use client_core::{Admin, Cluster, check};
+use client_core::{Admin, Cluster, Deliveries, check};
 use wire::messages::DescribeShareGroupOffsetsRequest;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use wire::{ErrorCode, Str};
 
 use crate::Error;
+use crate::groups::if_permitted;
 use crate::manifest::{Group, GroupOffset};
 
 pub(super) async fn read(cluster: &Cluster) -> Result<Vec<Group>, Error> {
@@ -32,7 +33,7 @@ async fn start_offsets(
         ..Default::default()
     };
     let request = DescribeShareGroupOffsetsRequest { groups: vec![group], ..Default::default() };
-    let mut offsets = Vec::new();
+    let (admin, mut offsets) = (Admin::new(cluster), Vec::new());
     for found in cluster.coordinator(id).await?.call(&request).await?.groups {
         check(found.error_code, found.error_message.as_deref())?;
         for topic in found.topics {
@@ -41,10 +42,15 @@ async fn start_offsets(
                     check(partition.error_code, partition.error_message.as_deref())?;
                     continue;
                 }
+                let read =
+                    admin.share_deliveries(id, topic.topic_id, partition.partition_index).await;
+                let (offset, deliveries) = if_permitted(id, read)?
+                    .unwrap_or_else(|| (partition.start_offset, Deliveries::default()));
                 offsets.push(GroupOffset {
                     topic: topic.topic_name.to_string(),
                     partition: partition.partition_index,
-                    offset: partition.start_offset,
+                    offset,
+                    deliveries: deliveries.into(),
                     ..GroupOffset::default()
                 });
             }

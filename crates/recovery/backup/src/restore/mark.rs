@@ -85,6 +85,7 @@ pub(super) fn finished<'a>(topics: impl Iterator<Item = &'a TopicPlan>) -> Group
         partition: 0,
         offset: topic.parts.first().map_or(0, |part| part.moved(part.end)),
         metadata: topic.mark.0.to_string(),
+        ..GroupOffset::default()
     });
     Group { id: FINISHED_GROUP.to_owned(), is_share_group: false, offsets: offsets.collect() }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client_core::Deliveries;
+
 use super::commits::{Commits, Key};
 use super::mark::FINISHED_GROUP;
 use super::warnings::listed;
@@ -10,11 +12,12 @@ use crate::brokers::retrying;
 use crate::manifest::{Group, GroupOffset};
 use crate::{Error, groups};
 
-#[derive(Clone, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 struct Position {
     is_share_group: bool,
     offset: i64,
     metadata: String,
+    deliveries: Deliveries,
 }
 
 type Positions = BTreeMap<Key, Position>;
@@ -28,12 +31,15 @@ impl Plan {
         let mut positions =
             if self.earlier.is_some() { self.positions(0, &topics) } else { Positions::new() };
         let (mut behind, mut ahead) = (BTreeSet::new(), BTreeSet::new());
-        for (key, later) in self.positions(self.sources.len() - 1, &topics) {
+        for (key, mut later) in self.positions(self.sources.len() - 1, &topics) {
             match positions.get(&key) {
                 _ if commits.is_some() && !later.is_share_group => {}
                 Some(earlier) => behind.extend((*earlier != later).then_some(key.0)),
                 None if self.earlier.is_some() && !later.is_share_group => _ = behind.insert(key.0),
                 None => {
+                    if self.cut_ms().is_some() {
+                        later.deliveries = Deliveries::default();
+                    }
                     ahead.insert(key.0.clone());
                     positions.insert(key, later);
                 }
@@ -42,13 +48,14 @@ impl Plan {
         for (key, commit) in commits.unwrap_or_default() {
             match commit.value {
                 Some((offset, metadata)) => {
-                    positions.insert(key, Position { is_share_group: false, offset, metadata })
+                    positions.insert(key, Position { offset, metadata, ..Position::default() })
                 }
                 None => positions.remove(&key),
             };
         }
         let mut groups = BTreeMap::<String, Group>::new();
-        for ((id, topic, partition), Position { is_share_group, offset, metadata }) in positions {
+        for ((id, topic, partition), position) in positions {
+            let Position { is_share_group, offset, metadata, mut deliveries } = position;
             let part =
                 topics.get(&*topic).and_then(|it| it.parts.get(usize::try_from(partition).ok()?));
             let Some(part) = part.filter(|_| id != FINISHED_GROUP) else { continue };
@@ -57,11 +64,13 @@ impl Plan {
                 is_share_group,
                 offsets: Vec::new(),
             });
+            deliveries.truncate(part.end);
             group.offsets.push(GroupOffset {
                 topic,
                 partition,
                 offset: offset.min(part.end),
                 metadata,
+                deliveries: deliveries.into(),
             });
         }
         self.groups = groups.into_values().collect();
@@ -80,12 +89,19 @@ impl Plan {
     fn positions(&self, source: usize, topics: &BTreeMap<&str, &TopicPlan>) -> Positions {
         let mut positions = Positions::new();
         for Group { id, is_share_group, offsets } in &self.sources[source].contents.groups {
-            for GroupOffset { topic, partition, offset, metadata } in offsets.iter().cloned() {
+            for GroupOffset { topic, partition, offset, metadata, deliveries } in
+                offsets.iter().cloned()
+            {
                 if topics
                     .get(&*topic)
                     .is_some_and(|it| it.origins.iter().any(|it| it.source == source))
                 {
-                    let position = Position { is_share_group: *is_share_group, offset, metadata };
+                    let position = Position {
+                        is_share_group: *is_share_group,
+                        offset,
+                        metadata,
+                        deliveries: deliveries.into(),
+                    };
                     positions.insert((id.clone(), topic, partition), position);
                 }
             }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client_core::{Cluster, ClusterSnapshot, Partitions};
+use client_core::{Admin, Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
 use system_topics::SQL_PREFIX;
 use wire::messages::list_groups_response::ListedGroup;
@@ -13,7 +13,7 @@ use wire::{ErrorCode, Str};
 use super::{Ends, Notes};
 use crate::Error;
 use crate::error::During as _;
-use crate::offsets::{self, Position, share_state};
+use crate::offsets::{self, Position};
 use crate::state::{self, Key, LinkState};
 use crate::supervisor::Context;
 
@@ -213,7 +213,7 @@ impl Reading {
                 .get(key)
                 .map_or(position.offset, |it| position.offset.max(*it))
                 .min(end);
-            position.deliveries.retain(|it| it.last_offset < end);
+            position.deliveries.truncate(end);
             Some((key.clone(), position))
         };
         self.positions.iter().filter_map(clip).collect()
@@ -239,17 +239,9 @@ async fn read(
             && offsets::is_share_group(listed)
             && let Some(topic) = source.layout.topics.get(&key.0)
         {
-            let (_, state) =
-                share_state::read(source.cluster, &listed.group_id, topic.id, key.1).await?;
-            (position.offset, position.deliveries) =
-                (state.start_offset.max(0), state.state_batches);
-            while position.deliveries.first().is_some_and(|it| {
-                it.first_offset <= position.offset
-                    && share_state::FINISHED.contains(&it.delivery_state)
-            }) {
-                position.offset =
-                    position.offset.max(position.deliveries.remove(0).last_offset + 1);
-            }
+            (position.offset, position.deliveries) = Admin::new(source.cluster)
+                .share_deliveries(&listed.group_id, topic.id, key.1)
+                .await?;
         } else if position.is_drained {
             drained_at.extend(end_of(source.earlier_ends, key).map(|end| (key.clone(), end)));
         }

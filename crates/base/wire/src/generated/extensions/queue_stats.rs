@@ -15,6 +15,7 @@ pub struct QueueStats {
     pub delayed: i64,
     pub dead_letters: i64,
     pub oldest_timestamp: i64,
+    pub lacks_dead_letter_topic: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -36,7 +37,16 @@ impl QueueStats {
         let delayed = r.i64()?;
         let dead_letters = r.i64()?;
         let oldest_timestamp = r.i64()?;
-        let unknown_tagged_fields = r.tagged_fields()?;
+        let mut lacks_dead_letter_topic = false;
+        let mut unknown_tagged_fields = TaggedFields::new();
+        for _ in 0..r.tag_count()? {
+            let (tag, end) = r.tag()?;
+            match tag {
+                0 => lacks_dead_letter_topic = r.bool()?,
+                _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
+            }
+            r.end_tag(tag, end)?;
+        }
         Ok(Self {
             start_offset,
             end_offset,
@@ -45,6 +55,7 @@ impl QueueStats {
             delayed,
             dead_letters,
             oldest_timestamp,
+            lacks_dead_letter_topic,
             unknown_tagged_fields,
         })
     }
@@ -60,7 +71,13 @@ impl QueueStats {
         w.i64(self.delayed);
         w.i64(self.dead_letters);
         w.i64(self.oldest_timestamp);
-        w.tagged_fields(&self.unknown_tagged_fields);
+        let mut tags = w.begin_tags();
+        if self.lacks_dead_letter_topic {
+            w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
+            w.bool(self.lacks_dead_letter_topic);
+            w.end_tag(&tags);
+        }
+        w.end_tags(tags, &self.unknown_tagged_fields);
         Ok(())
     }
 }

@@ -7338,6 +7338,11 @@ impl Filled for extensions::queue_stats::QueueStats {
         let delayed = f.i64("delayed");
         let dead_letters = f.i64("dead_letters");
         let oldest_timestamp = f.i64("oldest_timestamp");
+        let lacks_dead_letter_topic = if f.present("lacks_dead_letter_topic") {
+            f.bool("lacks_dead_letter_topic")
+        } else {
+            false
+        };
         let unknown_tagged_fields = f.tags();
         Self {
             start_offset,
@@ -7347,6 +7352,7 @@ impl Filled for extensions::queue_stats::QueueStats {
             delayed,
             dead_letters,
             oldest_timestamp,
+            lacks_dead_letter_topic,
             unknown_tagged_fields,
         }
     }

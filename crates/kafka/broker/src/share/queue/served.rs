@@ -153,9 +153,9 @@ impl SharedPartition {
         let deleted = served.machine.log_start_moved(self.replica.log_start_offset());
         let done = act(served);
         let has_news = served.prospects().into_iter().zip(before).any(|(is, was)| is && !was);
-        let needs_task = served.needs_task(now, self.replica.high_watermark())
-// The background scan may have waited for room.
-|| (!had_room && served.machine.has_room());
+        // The background scan may have waited for room.
+        let has_new_room = !had_room && served.machine.has_room();
+        let needs_task = has_new_room || served.needs_task(now, self.replica.high_watermark());
         drop(inner);
         if deleted > 0 {
             let group = &self.key.group_id;

@@ -15,6 +15,7 @@ use wire::extensions::QueueStats;
 use wire::{ErrorCode, Str};
 
 use super::limits::describe;
+use super::settings::QueueSettings;
 use crate::share::partition::{Access, Phase, SharedPartition};
 use crate::state::Broker;
 
@@ -143,17 +144,27 @@ impl Broker {
         let image = self.image();
         let replica = self.replicas.get(&image.topics.by_id(key.topic_id)?.name, key.partition);
         let replica = replica.ok().filter(|replica| replica.is_leader())?;
+        let loaded =
+            self.shares.get(key).map(|it| it.with_queue(self, |served| served.settings.machine));
+        let settings = match loaded {
+            Some(Access::Done(settings)) => settings,
+            _ => QueueSettings::of(&image, &self.config(), &key.group_id).machine,
+        };
+        let complete = |stats| QueueStats {
+            lacks_dead_letter_topic: !settings.has_dead_letters,
+            ..complete(&replica, stats)
+        };
         if let Some(shared) = self.shares.get(key)
             && let Some((stats, state_epoch)) = shared.stats(self)
         {
             if state_epoch.is_none_or(|epoch| epoch >= stored.state_epoch) {
-                return Some(complete(&replica, stats));
+                return Some(complete(stats));
             }
             // The state was reset through another broker.
             self.shares.remove(&shared, ErrorCode::FencedStateEpoch);
         }
         let finished = stored.delivery_complete_count.max(0).into();
-        let stats = || complete(&replica, summarized(&replica, stored.start_offset, finished));
+        let stats = || complete(summarized(&replica, stored.start_offset, finished));
         (stored.start_offset >= 0).then(stats)
     }
 

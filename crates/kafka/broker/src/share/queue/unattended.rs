@@ -127,9 +127,8 @@ async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
 fn kept(image: &Image) -> Vec<Kept> {
     let mut all = Vec::new();
     for (group_id, own) in image.configs.of_type(ResourceType::Group) {
-        // The records of a mirror expire in the cluster where the topic is writable.
-        let names =
-            topics(own).into_iter().filter(|name| image.configs.mirror_link(name).is_none());
+        // The records of a copy expire only once it is complete and writable.
+        let names = topics(own).into_iter().filter(|name| !image.configs.is_being_copied(name));
         all.extend(names.filter_map(|name| image.topics.by_name(&name)).map(|topic| Kept {
             group_id: group_id.clone(),
             topic: topic.name.clone(),

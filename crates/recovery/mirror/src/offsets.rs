@@ -1,8 +1,6 @@
 //! Reads and writes the offsets of consumer, streams and share groups alike.
 
-pub(crate) mod share_state;
-
-use client_core::{Admin, Cluster, Error, GroupOffset, Partitions};
+use client_core::{Admin, Cluster, Deliveries, Error, GroupOffset, Partitions};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::{ErrorCode, Str};
 
@@ -13,8 +11,7 @@ pub(crate) struct Position {
     pub(crate) metadata: String,
     /// A share group has acknowledged every record. Its stored start offset can be far behind that.
     pub(crate) is_drained: bool,
-    /// A share group's acknowledgements and attempts above its start offset.
-    pub(crate) deliveries: Vec<share_state::StateBatch>,
+    pub(crate) deliveries: Deliveries,
 }
 
 /// Lists the groups that can have offsets.
@@ -79,9 +76,7 @@ pub(crate) async fn write(
     let starts = positions.iter().map(|(key, it)| (key.clone(), it.offset)).collect();
     admin.alter_share_group_offsets(id, &starts).await?;
     for (at, position) in positions {
-        if !position.deliveries.is_empty() {
-            share_state::write(cluster, id, at, position).await?;
-        }
+        admin.add_share_deliveries(id, at, &position.deliveries).await?;
     }
     Ok(())
 }
