@@ -38,6 +38,10 @@ def test_a_subscriber_does_not_break_publishers(directory: Path, stack: contextl
     shop.basic_publish("shop.events", "", "event")
     billing.basic_publish("", "billing.q", "own")
     assert [drained(billing, queue, 1) for queue in queues] == [["event", "own"], ["event"]]
+    to_own = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "billing.q"}
+    billing.queue_declare("billing.retry", arguments=to_own)
+    to_other = to_own | {"x-dead-letter-routing-key": "shop.q"}
+    assert "Write on topic amqp.shop.q" in result(lambda: billing.queue_declare("billing.other", arguments=to_other))
     if tenant:
         began = time.monotonic()
         for _ in range(16):
@@ -45,6 +49,18 @@ def test_a_subscriber_does_not_break_publishers(directory: Path, stack: contextl
         assert time.monotonic() - began > 2, "the tenant's rate does not apply"
     node.allow(f"{user}shop", "Write", f"{prefix}amq.default")
     assert "Write on topic amqp.billing.q" in result(lambda: shop.basic_publish("", "billing.q", "denied"))
+
+
+def test_a_tenant_without_room_for_another_topic(directory: Path, stack: contextlib.ExitStack) -> None:
+    stack.enter_context(running(node := WithUsers(directory)))
+    node.cli("tenant create acme --partitions 1")
+    channel = node.add_user("acme/admin", "acme.amqp.")
+    channel.queue_declare("work")
+    channel.exchange_declare("later", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
+    began = time.monotonic()
+    with pytest.raises(pika.exceptions.NackError):
+        channel.basic_publish("later", "", "delayed", pika.BasicProperties(headers={"x-delay": 1}))
+    assert time.monotonic() - began < 50, "the publish has waited for its timeout"
 
 
 def with_certificates(node: Ottla, authority: Authority, mode: str) -> None:

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import urllib.request
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
 from urllib.parse import quote
@@ -306,6 +307,34 @@ def test_a_policy_changes_the_live_queues_of_another_node(cluster: list[Ottla], 
         admin.ok("DELETE", "policies/%2F/live")
         api(cluster[1], user).ok(*publish)
         assert [it["payload"] for it in admin.ok("POST", "queues/%2F/live/get", take(9))] == ["kept"]
+
+
+def test_no_message_expires_before_the_dead_letter_exchange_of_its_policy_applies(cluster: list[Ottla]) -> None:
+    admin, queues = api(cluster[0], "root"), [f"many-{nth}" for nth in range(60)]
+    with connect(cluster[1].amqp_port, "root") as connection, ThreadPoolExecutor() as pool:
+        channel, sent = connection.channel(), 0
+        channel.confirm_delivery()
+        channel.queue_declare("rescued")
+        for name in queues:
+            channel.queue_bind(channel.queue_declare(name).method.queue, "amq.fanout")
+        ttl = {"message-ttl": 1, "dead-letter-exchange": "", "dead-letter-routing-key": "rescued"}
+        setting = pool.submit(admin.ok, "PUT", "policies/%2F/many", policy("^many-", ttl))
+        until("the policy is known", lambda: api(cluster[1], "root").call("GET", "policies/%2F/many")[0] == 200)
+        while not sent or not setting.done():
+            channel.basic_publish("amq.fanout", "", b"confirmed")
+            sent += len(queues)
+        setting.result()
+    until("all are dead letters", lambda: admin.get("queues/%2F/rescued").get("messages") == sent)
+
+
+def test_a_policy_that_a_tenant_has_no_room_for_is_not_stored(cluster: list[Ottla]) -> None:
+    globex = api(cluster[0], "globex/admin")
+    globex.ok("PUT", "queues/%2F/only", DURABLE)
+    ottla("tenant", "set", "globex", "--partitions", "1", "--server", cluster[0].bootstrap)
+    ttl = {"message-ttl": 1, "dead-letter-exchange": "amq.fanout"}
+    assert globex.call("PUT", "policies/%2F/all", policy("", ttl))[0] == 400
+    assert globex.get("policies") == []
+    globex.ok("DELETE", "queues/%2F/only")
 
 
 def test_connections_of_all_nodes_are_shown_only_to_who_may_see_them(cluster: list[Ottla]) -> None:

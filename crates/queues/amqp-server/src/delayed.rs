@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use wire::queue::header;
 
 use crate::dead_letters;
+use crate::error::is_code;
 use crate::local::{Entry, Writer};
 use crate::node::Node;
 use crate::relay::{self, text};
@@ -136,7 +137,14 @@ async fn discover(node: &Arc<Node>, readers: &mut BTreeMap<Str, Reading>) {
                 let reading = Box::pin(relay::read(Arc::clone(node), name.clone(), release));
                 readers.insert(name, Reading(node.env.spawn("amqp delayed reader", reading)));
             }
-            Err(error) => tracing::warn!("cannot set up {name} for delayed messages: {error}"),
+            Err(error) => {
+                tracing::warn!("cannot set up {name} for delayed messages: {error}");
+                // A tenant's limit does not pass by itself.
+                if is_code(&error, ErrorCode::PolicyViolation) {
+                    let writer = node.delayed.writers.lock().remove(&name);
+                    writer.into_iter().for_each(Writer::abort);
+                }
+            }
         }
     }
 }

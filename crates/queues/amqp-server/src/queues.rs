@@ -125,7 +125,18 @@ impl Client {
         checked.map_err(|(name, why)| declaration.invalid("queue", name, &why))?;
         if let Some(exchange) = &settings.dead_letter_exchange {
             self.check_queue(Operation::Read, &declaration.name).await?;
-            self.check_exchange(Operation::Write, exchange).await?;
+            match (
+                self.check_exchange(Operation::Write, exchange).await,
+                &settings.dead_letter_routing_key,
+            ) {
+                // These dead letters can only reach one queue.
+                (Err(error), Some(queue))
+                    if exchange.is_empty() && error.code == Code::AccessRefused =>
+                {
+                    self.check_queue(Operation::Write, queue).await?;
+                }
+                (checked, _) => checked?,
+            }
         }
         let subject = Subject::Queue { is_quorum: settings.is_quorum };
         let policy = node.catalog.read().policy(&declaration, subject);

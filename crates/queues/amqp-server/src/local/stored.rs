@@ -9,6 +9,7 @@ use std::time::Duration;
 use amqp_core::topology::Queue;
 use amqp_core::{Code, Message, Schedule};
 use client_core::Str;
+use env::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use wire::queue::header;
@@ -47,6 +48,7 @@ pub(super) struct Depth {
     pub(super) levels: Vec<(u64, Range<i64>)>,
     /// The unfinished messages that are not ready, such as the unacknowledged ones.
     pub(super) held: u64,
+    lacks_dead_letter_topic: bool,
 }
 
 impl Stored {
@@ -156,7 +158,14 @@ impl Stored {
                     let levels: Vec<_> = levels.collect();
                     let ready = levels.iter().map(|it| it.0).sum();
                     let all: u64 = stats.values().map(|it| it.depth.unsigned_abs()).sum();
-                    return Ok(Depth { ready, levels, held: all.saturating_sub(ready) });
+                    let lacks_dead_letter_topic =
+                        stats.values().any(|it| it.lacks_dead_letter_topic);
+                    return Ok(Depth {
+                        ready,
+                        levels,
+                        held: all.saturating_sub(ready),
+                        lacks_dead_letter_topic,
+                    });
                 }
                 Err(error) if !error.may_pass() || env.now() >= deadline => {
                     return Err(error).or_exception();
@@ -168,6 +177,31 @@ impl Stored {
                 Ok(_) => env.sleep(STATE_POLL).await,
                 Err(_) => env.sleep(10 * STATE_POLL).await,
             }
+        }
+    }
+
+    /// Waits until the leader knows of the queue's dead-letter exchange. A policy reaches this node
+    /// first, and the leader would drop a message that expires in between.
+    pub(super) async fn await_dead_letter_topic(&self) -> Result<Arc<Queue>> {
+        let env = &self.node.env;
+        let (deadline, mut pause) =
+            (env.now() + STATE_TIMEOUT, Backoff::new(STATE_POLL, 100 * STATE_POLL));
+        loop {
+            let queue = self.queue.get();
+            if queue.settings.dead_letter_exchange.is_none()
+                || !self.depth().await?.lacks_dead_letter_topic
+            {
+                return Ok(queue);
+            }
+            if env.now() >= deadline {
+                let reason = format!(
+                    "the dead-letter exchange of {} is not in effect yet",
+                    queue.label("queue")
+                );
+                tracing::warn!("rejecting messages: {reason}");
+                return Err(Code::InternalError.because(reason));
+            }
+            env.sleep(pause.next(env.random())).await;
         }
     }
 

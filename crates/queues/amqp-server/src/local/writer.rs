@@ -45,7 +45,7 @@ impl Entry {
 }
 
 /// The channel is bounded by its senders, which limit the tickets that they have outstanding.
-pub(crate) struct Writer(mpsc::UnboundedSender<Entry>);
+pub(crate) struct Writer(mpsc::UnboundedSender<Entry>, env::Task<()>);
 
 impl Writer {
     /// When `deleted` turns true, the remaining messages count as stored and deleted.
@@ -80,7 +80,7 @@ impl Writer {
             sent: VecDeque::new(),
             last_failure: None,
         };
-        drop(node.env.spawn(
+        let task = node.env.spawn(
             "amqp writer",
             Box::pin(async move {
                 tokio::select! {
@@ -89,8 +89,8 @@ impl Writer {
                     () = task.run() => {}
                 }
             }),
-        ));
-        Self(sender)
+        );
+        Self(sender, task)
     }
 
     /// Starts a writer for a topic that is not a queue's.
@@ -101,6 +101,11 @@ impl Writer {
     /// Whether it has ended for lack of use, so that another must be started.
     pub(crate) fn has_ended(&self) -> bool {
         self.0.is_closed()
+    }
+
+    /// Fails the messages that are not stored yet.
+    pub(crate) fn abort(self) {
+        self.1.abort();
     }
 
     pub(crate) fn send(&self, entry: Entry) {
@@ -153,11 +158,7 @@ impl WriterTask {
                     }
                     is_used = true;
                     self.taken.extend(received.drain(..));
-                    if self.limits.as_ref().is_some_and(Limits::apply) {
-                        Box::pin(self.send_limited()).await
-                    } else {
-                        self.send(self.taken.len()).await
-                    }
+                    self.send_taken().await;
                 }
                 () = &mut idle => {
                     if !std::mem::take(&mut is_used) && self.oldest.is_none() {
@@ -166,6 +167,19 @@ impl WriterTask {
                     idle.set(self.env.sleep(IDLE));
                 }
             }
+        }
+    }
+
+    async fn send_taken(&mut self) {
+        let Some(limits) = &mut self.limits else { return self.send(self.taken.len()).await };
+        if self.taken.iter().any(|it| it.message.is_some())
+            && let Err(error) = limits.await_policy().await
+        {
+            self.taken.drain(..).for_each(|it| it.ticket.finish(Outcome::Failed(error.clone())));
+        } else if limits.apply() {
+            Box::pin(self.send_limited()).await;
+        } else {
+            self.send(self.taken.len()).await;
         }
     }
 
