@@ -64,8 +64,8 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     invitation, login = first.data / "node.properties", first.data / "client.properties"
     retry("the file for joining", lambda: f"bootstrap.servers={first.bootstrap}" in invitation.read_text())
 
-    def join(number: int) -> Secure:
-        return start(stack, Secure(directory / f"node{number}", "--join", str(invitation)))
+    def join(number: int, *words: str) -> Secure:
+        return start(stack, Secure(directory / f"node{number}", "--join", str(invitation), *words))
 
     servers = ",".join(join(number).bootstrap for number in (2, 3))
 
@@ -92,7 +92,7 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
 
     assert "Self-balancing: off" in run("cluster", "balancer")
     run("config", "set", "broker", "all", "balancer.enable=true", *SETTINGS)
-    join(4)
+    join(4, "--override", "node.id=14")
     sizes = [it["size"] for it in retry("the fourth node is filled", lambda: balanced(4), 240)["brokers"]]
     assert min(sizes) > max(sizes) / 2, run("cluster", "balancer")
 
@@ -104,6 +104,11 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     topics = admin.list_topics(timeout=60).topics.values()
     assert all(len(it.isrs) == 3 and 1 not in it.replicas for topic in topics for it in topic.partitions.values())
     retry("no throttle is left", lambda: not re.search("throttled|journal", run("config", "--format", "json")))
+    assert 14 in admin.list_topics(timeout=60).brokers
+
+    first.start().wait_ready()
+    assert list(first.data.rglob("old-*-delete")) and not list(first.data.rglob("*-stray"))
+    assert not [log for log in directory.glob("node*/*.*") if "stopped replicating" in log.read_text()]
 
     stop.set()
     sender.join(200)

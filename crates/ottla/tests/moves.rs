@@ -153,7 +153,7 @@ async fn start_node(env: &Env, id: usize) -> Node {
         data_threads: 1,
         loggers: Loggers::none(),
     };
-    Node::start(env, options).await.expect("the node starts")
+    Box::pin(Node::start(env, options)).await.expect("the node starts")
 }
 
 async fn create(admin: &Admin, name: &'static str, replicas: &[i32]) {

@@ -12,8 +12,8 @@ use crate::workspace;
 
 /// The settings are declared here. Reading them here gives them no effect.
 const TABLE: &str = "crates/base/config";
-/// Several settings become the listeners of [`config::Listeners`] here.
-const LISTENERS: &str = "crates/base/config/src/server/listeners.rs";
+/// These files turn several settings into one value, such as [`config::Listeners`].
+const READERS: [&str; 2] = ["server/listeners.rs", "server/balancer.rs"];
 
 /// Tests that show a setting without naming it.
 const SHOWN_ELSEWHERE: &str = include_str!("settings.txt");
@@ -130,7 +130,8 @@ impl Read {
     fn new(files: &[SourceFile]) -> Self {
         let (mut words, mut fields) = (BTreeSet::new(), Vec::new());
         for file in files.iter().filter(|file| file.path.starts_with("crates")) {
-            let is_table = file.path.starts_with(TABLE) && file.path != Path::new(LISTENERS);
+            let is_table =
+                file.path.starts_with(TABLE) && !READERS.iter().any(|it| file.path.ends_with(it));
             if is_table {
                 fields.extend(declared(&file.text));
             } else if !rust::is_test(&file.path) {
@@ -142,7 +143,9 @@ impl Read {
 
     fn contains(&self, name: &str) -> bool {
         let mut fields = self.fields.iter().filter(|(setting, _)| setting == name);
-        self.words.contains(name) || fields.any(|(_, field)| self.words.contains(field))
+        let synonym = name.strip_prefix("confluent.").filter(|it| it.starts_with("balancer."));
+        self.words.contains(synonym.unwrap_or(name))
+            || fields.any(|(_, field)| self.words.contains(field))
     }
 }
 

@@ -16,6 +16,8 @@ pub enum Valid {
     Between(i64, i64),
     /// A number from here to here with decimals, both included.
     BetweenDecimals(i64, f64),
+    /// A number above 0, up to 1.
+    Fraction,
     /// A gzip level: 1 to 9, or -1 for the codec's own default.
     GzipLevel,
     /// One of these words.
@@ -91,6 +93,13 @@ impl Valid {
             Valid::AtLeast(min) => check_range(name, value, min, None),
             Valid::Between(min, max) => check_range(name, value, min, Some((max as f64, &max))),
             Valid::BetweenDecimals(min, max) => check_range(name, value, min, Some((max, &max))),
+            Valid::Fraction => match value {
+                None => Err(Error::invalid(name, "null", "Value must be non-null")),
+                Some(Value::Double(f64::MIN_POSITIVE..=1.0)) => Ok(()),
+                Some(other) => {
+                    Err(Error::invalid(name, other, "Value must be above 0 and no more than 1"))
+                }
+            },
             Valid::GzipLevel => match value {
                 None => Err(Error::invalid(name, "null", "Value must be non-null")),
                 Some(Value::Int(-1 | 1..=9)) => Ok(()),
@@ -140,6 +149,7 @@ impl std::fmt::Display for Valid {
         match self {
             Valid::Any => Ok(()),
             Valid::AtLeast(min) => write!(f, "[{min},...]"),
+            Valid::Fraction => write!(f, "(0,...,1]"),
             Valid::Between(min, max) => write!(f, "[{min},...,{max}]"),
             Valid::BetweenDecimals(min, max) => write!(f, "[{min},...,{max}]"),
             Valid::GzipLevel => f.write_str("[1,...,9] or -1"),

@@ -96,8 +96,14 @@ async fn join_cluster(
     let brokers = cluster.brokers.iter().map(|broker| broker.broker_id);
     let taken = brokers.chain(voters.map(|voter| voter.replica_id)).collect();
     progress.wait_for("the active controller to reserve a node ID");
-    let claiming = claim_id(env, &admin, &cluster_id, (&servers, security), taken);
+    let wanted = wanted_id(settings);
+    let claiming = claim_id(env, &admin, &cluster_id, (&servers, security), (wanted, taken));
     let node_id = claiming.await.map_err(failed)?;
+    if let Some(wanted) = wanted.filter(|id| *id != node_id) {
+        tracing::warn!(
+            "node.id={wanted} is not available in this cluster; joining as node {node_id}"
+        );
+    }
     for down in cluster.brokers.iter().filter(|it| it.is_fenced && it.host != "localhost") {
         let (id, host) = (down.broker_id, &down.host);
         tracing::warn!(
@@ -108,6 +114,12 @@ async fn join_cluster(
     settings.join(node_id, &servers);
     tracing::info!(cluster_id, node_id, "joining the cluster of {address}");
     Ok(cluster_id)
+}
+
+fn wanted_id(settings: &StaticConfig) -> Option<i32> {
+    let given =
+        settings.get("node.id").filter(|_| settings.origin("node.id") != Some(&Origin::BuiltIn));
+    given?.trim().parse().ok()
 }
 
 /// Starts a node that has a directory, and returns the cluster id in it.
@@ -217,14 +229,15 @@ async fn claim_id(
     admin: &Admin,
     cluster_id: &str,
     (controllers, security): (&[String], Security),
-    mut taken: Vec<i32>,
+    (wanted, mut taken): (Option<i32>, Vec<i32>),
 ) -> Result<i32, client_core::Error> {
     let mut of_client = ClientConfig::new(&controllers.join(","), "ottla-join")?;
     of_client.controllers = true;
     of_client.security = security;
     let controller = Cluster::new(env, of_client);
     loop {
-        let id = (FIRST_ID..).find(|id| !taken.contains(id)).unwrap_or(FIRST_ID);
+        let mut ids = wanted.filter(|id| *id >= FIRST_ID).into_iter().chain(FIRST_ID..);
+        let id = ids.find(|id| !taken.contains(id)).unwrap_or(FIRST_ID);
         let mark = Str::copy_from(&format!("joining-{}", Uuid(env.random().uuid())));
         let request = claim(env, cluster_id, id, &mark);
         let response = controller.call_control(&request).await?;

@@ -414,6 +414,7 @@ pub(crate) fn directories(config: &ServerConfig) -> DirectorySettings {
     DirectorySettings {
         cordoned: Cordoned::of_setting(&config.log_manager.cordoned_log_dirs),
         lost: config.log_manager.lost_log_dirs.iter().filter_map(|id| id.parse().ok()).collect(),
+        deletes_replaced: config.is_self_balancing(),
         move_bytes_per_second_max: non_negative(limit),
         rate_samples: u32::try_from(replication.alter_log_dirs_replication_quota_window_num)
             .unwrap_or(1),

@@ -19,34 +19,19 @@ pub struct Settings {
     pub excluded_prefixes: Vec<String>,
 }
 
-/// A dynamic value under either name comes before a static one.
-fn value(config: &ServerConfig, name: &str) -> Option<Value> {
-    let row = table::find(table::BROKER, name)?;
-    let synonym = table::find(table::BROKER, &format!("confluent.{name}")).unwrap_or(row);
-    let names = [name, synonym.name];
-    let dynamic = [config.broker_settings(), config.cluster_settings()].into_iter();
-    let dynamic = dynamic.flat_map(|level| names.map(|it| level.get(it).map(String::as_str)));
-    let mut texts = dynamic.chain(names.map(|it| config.static_config().get(it))).flatten();
-    texts.find_map(|text| row.parse(text).ok()).or_else(|| Value::default_of(row))
-}
-
 fn long(value: Option<Value>) -> i64 {
     if let Some(Value::Long(number)) = value { number } else { 0 }
 }
 
 impl Settings {
-    pub(crate) fn is_enabled(config: &ServerConfig) -> bool {
-        value(config, "balancer.enable") == Some(Value::Boolean(true))
-    }
-
     pub fn of(config: &ServerConfig) -> Self {
         const THROTTLE: &str = "balancer.throttle.bytes.per.second";
-        let value = |name| value(config, name);
+        let value = |name| config.balancer_setting(name);
         let list =
             |name| if let Some(Value::List(items)) = value(name) { items } else { Vec::new() };
         let lost_after_ms = long(value("balancer.heal.broker.failure.threshold.ms"));
         Self {
-            is_enabled: Self::is_enabled(config),
+            is_enabled: config.is_self_balancing(),
             interval_ms: long(value("balancer.interval.ms")),
             lost_after_ms: (lost_after_ms >= 0).then_some(lost_after_ms),
             disk_limit: match value("balancer.disk.max.load") {

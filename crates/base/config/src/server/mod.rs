@@ -5,6 +5,7 @@
 //! Each change makes a new [`ServerConfig`]; whoever holds one sees the same values throughout.
 
 mod areas;
+mod balancer;
 mod checks;
 mod listeners;
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Self-balancing. Each setting of the balancer that Confluent Platform has is also known by its name.
 
 use crate::setting::{Setting, boolean, double, list, long, string};
-use crate::valid::Items;
+use crate::valid::{Items, Valid};
 
-const DISK: Setting = double("", 0.85).between(0, 1);
+const DISK: Setting = double("", 0.85).valid(Valid::Fraction);
 const ENABLE: Setting = boolean("", false);
 const TOPICS: Setting = list("", "").items(Items::ANY);
 const THRESHOLD: Setting = long("", 3_600_000).at_least(-1);

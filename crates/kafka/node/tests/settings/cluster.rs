@@ -63,7 +63,7 @@ impl Brokers {
             ("listeners", "PLAINTEXT://:9092"),
             ("advertised.listeners", &*address),
         ];
-        self.start(&self.brokers[id - 1].start(), &own).await
+        Box::pin(self.start(&self.brokers[id - 1].start(), &own)).await
     }
 
     /// Runs a test with all of them and a topic whose preferred leader is broker 1.

@@ -195,7 +195,11 @@ impl Partitions {
 
     /// Stops fetching a partition whose log is unusable or whose leader epoch has changed.
     pub(super) fn give_up(&mut self, key: Key, error: &AppendError) {
-        if !matches!(error, AppendError::Fenced { .. }) {
+        // A replica that has moved away or was deleted is closed.
+        if !matches!(
+            error,
+            AppendError::Fenced { .. } | AppendError::Log(log::Error::Closed { .. })
+        ) {
             tracing::warn!("stopped replicating a partition until the next restart: {error}");
         }
         self.leave(key);

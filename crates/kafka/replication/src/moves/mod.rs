@@ -46,6 +46,8 @@ pub struct DirectorySettings {
     pub cordoned: Cordoned,
     /// `lost.log.dirs`: ids of directories that will not come back.
     pub lost: Vec<Uuid>,
+    /// `balancer.enable`: replicas that were replaced while the broker was down are deleted.
+    pub deletes_replaced: bool,
     /// `replica.alter.log.dirs.io.max.bytes.per.second`: of all moves together.
     pub move_bytes_per_second_max: u64,
     /// `alter.log.dirs.replication.quota.window.num` samples of

@@ -3,12 +3,22 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use log::{Loaded, LoadedLog, LogDir, TopicPartition};
+use log::{Loaded, LoadedLog, Log, LogDir, TopicPartition};
 use metadata::{Image, Topic};
 use wire::{Str, Uuid};
 
 use super::{Replicas, Slot};
 use crate::moves::copy::is_prefix_of;
+
+/// Whether the partition has moved on since the log's last record, and has all its replicas.
+fn is_replaced(topic: &Topic, log: &Log) -> bool {
+    log.topic_id() == Some(topic.id)
+        && topic.partition(log.topic_partition().partition).is_some_and(|it| {
+            it.replicas.contains(&it.leader)
+                && it.isr.len() == it.replicas.len()
+                && log.leader_epochs().latest().map(|it| it.epoch) < Some(it.leader_epoch)
+        })
+}
 
 impl Replicas {
     /// Brings the loaded logs online and resumes moves. Logs that the image does not assign to this
@@ -40,6 +50,13 @@ impl Replicas {
             topic.partition(name.partition).is_some_and(|p| p.replicas.contains(&self.node_id))
         });
         let Some(topic) = placed else {
+            if topic.is_some_and(|topic| is_replaced(topic, &loaded.log))
+                && self.directory_settings().deletes_replaced
+            {
+                tracing::info!("{name} was moved to other brokers; deleting its log");
+                self.retire(|| self.dirs().delete(&loaded.log));
+                return None;
+            }
             tracing::warn!(
                 "{name} is not assigned to this broker; setting its log aside as a stray log"
             );

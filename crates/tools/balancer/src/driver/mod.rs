@@ -77,7 +77,7 @@ impl Balancer {
     /// Whether this broker has to balance, or to clean up after a balancer that was disabled.
     pub fn is_due(&self) -> bool {
         (self.host)().is_some_and(|(image, config)| {
-            (Settings::is_enabled(&config) || cluster_setting(&image, BALANCER_JOURNAL).is_some())
+            (config.is_self_balancing() || cluster_setting(&image, BALANCER_JOURNAL).is_some())
                 && owner(&image) == Some(self.node_id)
         })
     }
@@ -164,7 +164,7 @@ impl Balancer {
 
     /// The entries of the report `ottla.balancer`.
     pub fn report(&self) -> Vec<(String, String)> {
-        let Some((image, _)) = (self.host)().filter(|(_, config)| Settings::is_enabled(config))
+        let Some((image, _)) = (self.host)().filter(|(_, config)| config.is_self_balancing())
         else {
             return Vec::new();
         };

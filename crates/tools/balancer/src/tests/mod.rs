@@ -54,8 +54,10 @@ fn an_invalid_value_is_a_warning_in_a_file_and_an_error_in_a_request() {
     let config = config(&[("confluent.balancer.enable", "yes"), ("confluent.balancer.other", "1")]);
     assert!(!Settings::of(&config).is_enabled);
     assert_eq!(config.warnings().iter().filter(|it| it.contains("confluent.balancer.")).count(), 2);
-    let invalid = DynamicSettings::from([("balancer.enable".to_owned(), "yes".to_owned())]);
-    assert!(config.check_broker_replacement("", invalid).is_err());
+    for (name, value) in [("enable", "yes"), ("disk.max.load", "NaN"), ("disk.max.load", "0")] {
+        let invalid = DynamicSettings::from([(format!("balancer.{name}"), value.to_owned())]);
+        assert!(config.check_broker_replacement("", invalid).is_err(), "{name}={value}");
+    }
 }
 
 #[test]
