@@ -335,6 +335,7 @@ def test_a_policy_that_a_tenant_has_no_room_for_is_not_stored(cluster: list[Ottl
     assert globex.call("PUT", "policies/%2F/all", policy("", ttl))[0] == 400
     assert globex.get("policies") == []
     globex.ok("DELETE", "queues/%2F/only")
+    ottla("tenant", "set", "globex", "--partitions", "unlimited", "--server", cluster[0].bootstrap)
 
 
 def test_connections_of_all_nodes_are_shown_only_to_who_may_see_them(cluster: list[Ottla]) -> None:

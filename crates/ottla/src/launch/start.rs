@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use config::{Mapping, ServerConfig, Sources, StaticConfig};
+use config::{Mapping, Origin, ServerConfig, Sources, StaticConfig};
 use env::{Env, Files, OsOptions, Task};
 use node::Life;
 use node::StartError;
@@ -165,16 +165,31 @@ fn prepare(
 ) -> Result<(Option<Secure>, Option<String>, StaticConfig), StartError> {
     let preparing = env.clone();
     env.block_on(async move {
+        // Until the join, the settings are those of a single node, which has a fixed ID.
+        let wanted_id = join.as_ref().and_then(|_| take_node_id(&mut settings));
         let secure = match security {
             Some(chosen) => Secure::prepare(&preparing, &mut settings, chosen).await?,
             None => None,
         };
+        if let Some((id, origin)) = wanted_id {
+            settings.set("node.id", id, origin);
+        }
         let cluster_id = match join {
             Some(address) => Some(join::join(&preparing, &address, &mut settings).await?),
             None => None,
         };
         Ok((secure, cluster_id, settings))
     })
+}
+
+fn take_node_id(settings: &mut StaticConfig) -> Option<(String, Origin)> {
+    let origin = settings
+        .origin("node.id")
+        .filter(|_| settings.origin("controller.quorum.voters") == Some(&Origin::BuiltIn))?
+        .clone();
+    let id = settings.get("node.id")?.to_owned();
+    settings.set("node.id", "1", Origin::BuiltIn);
+    Some((id, origin))
 }
 
 /// Runs a node, and `clients` once it is ready. If they fail, the node is stopped.

@@ -34,6 +34,8 @@ pub struct QueueStats {
     pub oldest_timestamp: Option<i64>,
     /// The leader drops the records that it gives up. Older releases do not report it.
     pub lacks_dead_letter_topic: bool,
+    /// The leader has not loaded the partition, so the depth can be too high.
+    pub is_estimate: bool,
 }
 
 impl Admin {
@@ -129,5 +131,6 @@ fn read(
         dead_letters_pending: own.map(|own| own.dead_letters),
         oldest_timestamp: own.map(|own| own.oldest_timestamp).filter(|time| *time >= 0),
         lacks_dead_letter_topic: own.is_some_and(|own| own.lacks_dead_letter_topic),
+        is_estimate: own.is_some_and(|own| own.is_estimate),
     }))
 }

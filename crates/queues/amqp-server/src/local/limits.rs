@@ -1,4 +1,4 @@
-//! Enforces the policy and the length limits of a queue in a topic, at the node that publishes.
+//! Enforces the length limits of a queue in a topic, at the node that publishes.
 //!
 //! Nodes measure and publish independently, so together they can exceed a limit by what each has in
 //! flight.
@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use amqp_core::arguments::Overflow;
 use amqp_core::dead_letter::Reason;
-use amqp_core::topology::Queue;
 
 use super::sizes::Sizes;
 use super::stored::Depth;
@@ -26,13 +25,11 @@ const GRACE: Duration = Duration::from_millis(10);
 const GRACE_ROUNDS: usize = 5;
 
 pub(super) struct Limits {
-    stored: Arc<Stored>,
+    pub(super) stored: Arc<Stored>,
     /// With a limit in bytes.
     sizes: Option<Sizes>,
     /// It belongs to the node's own writer, which also trims on request.
     is_system: bool,
-    /// The last definition whose dead-letter exchange the leader was found to know.
-    checked: Option<Arc<Queue>>,
 }
 
 /// What a queue can take, or has too much.
@@ -49,7 +46,6 @@ impl Limits {
         Self {
             stored: Arc::clone(stored),
             sizes: None,
-            checked: None,
             is_system: account.id == stored.node.system.id,
         }
     }
@@ -57,17 +53,6 @@ impl Limits {
     /// Whether the queue has a length limit now.
     pub(super) fn apply(&self) -> bool {
         self.stored.queue.get().settings.has_length_limit()
-    }
-
-    /// Waits until the queue's policy is in effect at its leader.
-    pub(super) async fn await_policy(&mut self) -> Result<()> {
-        let queue = self.stored.queue.get();
-        if self.checked.as_ref().is_none_or(|it| !Arc::ptr_eq(it, &queue))
-            && queue.policy.get("x-dead-letter-exchange").is_some()
-        {
-            self.checked = Some(Box::pin(self.stored.await_dead_letter_topic()).await?);
-        }
-        Ok(())
     }
 
     async fn measure(&mut self) -> Result<(Fill, Depth)> {

@@ -47,6 +47,9 @@ pub(crate) struct Reader {
 struct State {
     window: Window<Outlet>,
     limit: usize,
+    /// The newest timestamp of a record: now, and when a lock was last lost.
+    newest_ms: i64,
+    lost_ms: i64,
     /// Set when the stream has ended: by an error, or because the queue was deleted.
     end: Option<Option<Exception>>,
 }
@@ -76,8 +79,13 @@ impl Reader {
         let topics = std::slice::from_ref(&topic);
         let stream = ShareStream::open_multiplexed(&account.cluster, stream_config(&topic), topics);
         let stream = stream.or_exception()?;
-        let state =
-            State { window: Window::new(&stored.queue.get().settings), limit: 0, end: None };
+        let state = State {
+            window: Window::new(&stored.queue.get().settings),
+            limit: 0,
+            newest_ms: 0,
+            lost_ms: 0,
+            end: None,
+        };
         let reader = Arc::new(Self {
             id: stored.node.next_id(),
             node: Arc::clone(&stored.node),
@@ -156,7 +164,11 @@ impl Reader {
         }
     }
 
-    fn item(&self, record: ConsumedRecord) -> Item {
+    fn item(&self, state: &mut State, record: ConsumedRecord) -> Item {
+        state.newest_ms = state.newest_ms.max(record.timestamp);
+        if record.timestamp > state.lost_ms {
+            state.window.reused(position(record.partition, record.offset));
+        }
         let ConsumedRecord { partition, offset, delivery_count, key, value, headers, .. } = record;
         let queue = self.queue.get();
         let message = Message::from_record(&queue.name, key, value, &headers);
@@ -169,13 +181,17 @@ impl Reader {
     }
 
     fn take_event(&self, event: ShareEvent) {
-        let (window, now_ms) = (&mut self.state.lock().window, self.node.now_ms());
+        let (state, now_ms) = (&mut *self.state.lock(), self.node.now_ms());
         match event {
             ShareEvent::Records(records) => {
-                records.into_iter().for_each(|record| window.arrived(self.item(record), now_ms));
+                for record in records {
+                    let item = self.item(state, record);
+                    state.window.arrived(item, now_ms);
+                }
             }
             ShareEvent::Lost { partition: (_, index), offsets } => {
-                offsets.into_iter().for_each(|offset| window.lost(position(index, offset)));
+                state.lost_ms = state.newest_ms;
+                offsets.into_iter().for_each(|offset| state.window.lost(position(index, offset)));
             }
         }
     }
@@ -233,7 +249,8 @@ impl Reader {
                 tokio::task::yield_now().await;
                 return self.state.lock().end.clone().flatten().map_or(Ok(Vec::new()), Err);
             }
-            let mut items: Vec<Item> = records.into_iter().map(|it| self.item(it)).collect();
+            let mut items: Vec<Item> =
+                records.into_iter().map(|it| self.item(&mut self.state.lock(), it)).collect();
             items.retain(|item| self.state.lock().window.hold(item.position));
             self.advance();
             if !items.is_empty() {

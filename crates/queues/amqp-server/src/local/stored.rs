@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use amqp_core::topology::Queue;
 use amqp_core::{Code, Message, Schedule};
-use client_core::Str;
+use client_core::{QueueStats, Str};
 use env::Backoff;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -35,6 +35,8 @@ pub(crate) struct Stored {
     pub(super) roster: Mutex<Roster>,
     pub(super) deleted: watch::Sender<bool>,
     pub(super) needs_trim: AtomicBool,
+    /// The last definition whose dead-letter exchange the leader was found to know.
+    checked: Mutex<Weak<Queue>>,
     /// By account.
     writers: Mutex<BTreeMap<u64, Writer>>,
     readers: Mutex<BTreeMap<u64, Weak<Reader>>>,
@@ -60,6 +62,7 @@ impl Stored {
             roster: Mutex::default(),
             deleted: watch::Sender::new(false),
             needs_trim: AtomicBool::new(false),
+            checked: Mutex::default(),
             writers: Mutex::default(),
             readers: Mutex::default(),
         })
@@ -144,12 +147,18 @@ impl Stored {
     pub(super) async fn depth(&self) -> Result<Depth> {
         let (env, admin, queue) = (&self.node.env, &self.node.system.admin, self.queue.get());
         let (deadline, topics) = (env.now() + STATE_TIMEOUT, std::slice::from_ref(&self.topic));
+        // A length limit must not drop messages because of an estimate.
+        let is_exact =
+            |it: &QueueStats| !it.is_estimate || it.depth == 0 || !queue.settings.drops_head();
         loop {
             if *self.deleted.borrow() {
                 return Err(not_found("queue", &queue.vhost, &queue.name));
             }
             match admin.queue_stats(&self.topic, topics).await {
-                Ok(stats) if stats.len() >= queue.settings.levels().into() => {
+                Ok(stats)
+                    if stats.len() >= queue.settings.levels().into()
+                        && stats.values().all(is_exact) =>
+                {
                     let levels = stats.values().map(|it| {
                         let held = [it.in_flight, it.delayed, it.dead_letters_pending];
                         let ready = it.depth - held.into_iter().flatten().sum::<i64>();
@@ -182,16 +191,19 @@ impl Stored {
 
     /// Waits until the leader knows of the queue's dead-letter exchange. A policy reaches this node
     /// first, and the leader would drop a message that expires in between.
-    pub(super) async fn await_dead_letter_topic(&self) -> Result<Arc<Queue>> {
+    pub(super) async fn await_dead_letter_topic(&self) -> Result<()> {
         let env = &self.node.env;
         let (deadline, mut pause) =
             (env.now() + STATE_TIMEOUT, Backoff::new(STATE_POLL, 100 * STATE_POLL));
         loop {
             let queue = self.queue.get();
-            if queue.settings.dead_letter_exchange.is_none()
-                || !self.depth().await?.lacks_dead_letter_topic
+            let is_checked = self.checked.lock().as_ptr() == Arc::as_ptr(&queue);
+            if is_checked
+                || queue.policy.get("x-dead-letter-exchange").is_none()
+                || !Box::pin(self.depth()).await?.lacks_dead_letter_topic
             {
-                return Ok(queue);
+                *self.checked.lock() = Arc::downgrade(&queue);
+                return Ok(());
             }
             if env.now() >= deadline {
                 let reason = format!(

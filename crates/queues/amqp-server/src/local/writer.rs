@@ -10,6 +10,7 @@ use client_core::{
     ProducerRecord, Str,
 };
 use tokio::sync::{mpsc, watch};
+use wire::queue::header;
 
 use super::limits::Limits;
 use crate::error::from_kafka;
@@ -172,9 +173,9 @@ impl WriterTask {
 
     async fn send_taken(&mut self) {
         let Some(limits) = &mut self.limits else { return self.send(self.taken.len()).await };
-        if self.taken.iter().any(|it| it.message.is_some())
-            && let Err(error) = limits.await_policy().await
-        {
+        let can_expire =
+            self.taken.iter().flat_map(|it| &it.headers).any(|it| it.key == header::TTL_MS);
+        if can_expire && let Err(error) = limits.stored.await_dead_letter_topic().await {
             self.taken.drain(..).for_each(|it| it.ticket.finish(Outcome::Failed(error.clone())));
         } else if limits.apply() {
             Box::pin(self.send_limited()).await;

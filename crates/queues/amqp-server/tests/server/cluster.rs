@@ -83,6 +83,28 @@ fn a_dead_node_leaves_no_consumer_and_no_temporary_queue() {
     });
 }
 
+#[test]
+fn an_acknowledgement_outlives_the_session_that_it_was_sent_in() {
+    on_three_nodes(4, async |world, [_, mut consumer, mut publisher]| {
+        let (queues, mut held) = (["a", "b", "c", "d", "e", "f", "g", "h"], Vec::new());
+        for queue in queues {
+            publisher.queue(queue).await;
+            publisher.publish(queue, &["once"]).await;
+            consumer.consume(queue, 0).await.unwrap();
+            held.push(consumer.next().await);
+        }
+        for received in &held {
+            consumer.ack(received).await;
+        }
+        world.hosts[0].kill();
+        world.env.sleep(seconds(20)).await;
+        assert_eq!(consumer.deliveries().await, [""; 0]);
+        for queue in queues {
+            assert_eq!(publisher.counts(queue).await, Ok((0, 1)));
+        }
+    });
+}
+
 /// Publishes one message at a time, and returns those that were confirmed.
 async fn publish(world: &World, mut peer: Peer, name: usize) -> Vec<String> {
     let mut confirmed = Vec::new();

@@ -16,6 +16,7 @@ pub struct QueueStats {
     pub dead_letters: i64,
     pub oldest_timestamp: i64,
     pub lacks_dead_letter_topic: bool,
+    pub is_estimate: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -38,11 +39,13 @@ impl QueueStats {
         let dead_letters = r.i64()?;
         let oldest_timestamp = r.i64()?;
         let mut lacks_dead_letter_topic = false;
+        let mut is_estimate = false;
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
             match tag {
                 0 => lacks_dead_letter_topic = r.bool()?,
+                1 => is_estimate = r.bool()?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -56,6 +59,7 @@ impl QueueStats {
             dead_letters,
             oldest_timestamp,
             lacks_dead_letter_topic,
+            is_estimate,
             unknown_tagged_fields,
         })
     }
@@ -75,6 +79,11 @@ impl QueueStats {
         if self.lacks_dead_letter_topic {
             w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;
             w.bool(self.lacks_dead_letter_topic);
+            w.end_tag(&tags);
+        }
+        if self.is_estimate {
+            w.tag(&mut tags, 1, &self.unknown_tagged_fields)?;
+            w.bool(self.is_estimate);
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

@@ -7343,6 +7343,7 @@ impl Filled for extensions::queue_stats::QueueStats {
         } else {
             false
         };
+        let is_estimate = if f.present("is_estimate") { f.bool("is_estimate") } else { false };
         let unknown_tagged_fields = f.tags();
         Self {
             start_offset,
@@ -7353,6 +7354,7 @@ impl Filled for extensions::queue_stats::QueueStats {
             dead_letters,
             oldest_timestamp,
             lacks_dead_letter_topic,
+            is_estimate,
             unknown_tagged_fields,
         }
     }

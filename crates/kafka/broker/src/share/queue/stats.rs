@@ -164,7 +164,10 @@ impl Broker {
             self.shares.remove(&shared, ErrorCode::FencedStateEpoch);
         }
         let finished = stored.delivery_complete_count.max(0).into();
-        let stats = || complete(summarized(&replica, stored.start_offset, finished));
+        let stats = || QueueStats {
+            is_estimate: true,
+            ..complete(summarized(&replica, stored.start_offset, finished))
+        };
         (stored.start_offset >= 0).then(stats)
     }
 

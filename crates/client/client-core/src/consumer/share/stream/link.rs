@@ -28,6 +28,8 @@ use crate::error::Error;
 const VERSION: i16 = 2;
 const RECORD_LIMIT: i8 = 1;
 const RENEW: i8 = 4;
+/// The requests whose acknowledgements are remembered: more than are usually in flight.
+const SENT_MAX: usize = 4;
 
 /// Offsets by partition.
 pub(super) type Offsets = BTreeMap<TopicPartition, Ranges>;
@@ -85,6 +87,8 @@ pub(super) struct Link {
     pub(super) waiting: Waiting,
     /// When they are due.
     pub(super) send_at: Option<Instant>,
+    /// Those of the last requests, which may lack their response.
+    sent: VecDeque<Waiting>,
     pub(super) renew_at: Option<Instant>,
     /// After an error the next fetch waits until this time.
     pub(super) paused_until: Option<Instant>,
@@ -110,6 +114,7 @@ impl Link {
             locked: Offsets::new(),
             waiting: Waiting::new(),
             send_at: None,
+            sent: VecDeque::new(),
             renew_at: None,
             paused_until: None,
         })
@@ -328,7 +333,29 @@ impl Link {
 
     fn take_waiting(&mut self) -> Waiting {
         self.send_at = None;
+        if self.is_multiplexed() && !self.waiting.is_empty() {
+            self.sent.truncate(SENT_MAX - 1);
+            self.sent.push_front(self.waiting.clone());
+        }
         std::mem::take(&mut self.waiting)
+    }
+
+    /// Forgets the sent acknowledgements if all have their response.
+    pub(super) fn forget_confirmed(&mut self) {
+        if self.accepting.is_none()
+            && !self.is_acknowledging()
+            && self.fetching.iter().all(|it| *it == Wait::Unlimited)
+        {
+            self.sent.clear();
+        }
+    }
+
+    /// Those that are sent, and at the end of the session also the waiting ones.
+    pub(super) fn take_unconfirmed(&mut self, has_ended: bool) -> VecDeque<Waiting> {
+        if has_ended {
+            self.take_waiting();
+        }
+        std::mem::take(&mut self.sent)
     }
 
     /// Waits for all responses.

@@ -9,6 +9,7 @@ mod ranges;
 mod responses;
 mod task;
 mod trickle;
+mod unconfirmed;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use wire::{ErrorCode, Str, Uuid};
 
 use super::super::answer::{Delivered, check_session, is_flawless, is_of_session};
 use super::ShareEvent;
-use super::link::{Offsets, Reply, Wait};
+use super::link::{Link, Offsets, Reply, Wait};
 use super::ranges::Ranges;
 use super::task::{StreamTask, key_of};
 use crate::error::{Error, check};
@@ -43,6 +43,7 @@ impl StreamTask {
                 self.take_acknowledged(leader, &response, renewed)
             }
         }
+        self.links.entry(leader).and_modify(Link::forget_confirmed);
         Ok(())
     }
 
@@ -101,7 +102,7 @@ impl StreamTask {
                 match check(partition.error_code, partition.error_message.as_deref()) {
                     Ok(()) => self.acknowledge_retries.succeeded(),
                     Err(error) => {
-                        self.log_unacknowledged(&name, &error);
+                        self.unacknowledged(leader, &name, &error);
                         self.lose(leader, renewed.remove_entry(&at).into_iter().collect());
                     }
                 }
@@ -109,8 +110,10 @@ impl StreamTask {
         }
     }
 
-    fn log_unacknowledged(&mut self, topic: &Str, error: &Error) {
+    fn unacknowledged(&mut self, leader: i32, topic: &Str, error: &Error) {
         let now = self.now();
+        let sent = self.links.get_mut(&leader).map(|link| link.take_unconfirmed(false));
+        sent.into_iter().flatten().for_each(|sent| self.unconfirmed.add(sent, now));
         self.acknowledge_retries
             .failed(now, format_args!("acknowledging records of {topic}: {error}"));
     }
@@ -135,7 +138,7 @@ impl StreamTask {
         if let Err(error) =
             check(data.acknowledge_error_code, data.acknowledge_error_message.as_deref())
         {
-            self.log_unacknowledged(name, &error);
+            self.unacknowledged(leader, name, &error);
         }
         if let Err(error) = check(data.error_code, data.error_message.as_deref()) {
             if matches!(error, Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) {
@@ -152,7 +155,7 @@ impl StreamTask {
             self.pause(leader);
             return Ok(());
         }
-        let Delivered { records, missing, failed } = Delivered::read(name, data, &self.config);
+        let Delivered { mut records, missing, failed } = Delivered::read(name, data, &self.config);
         if let Some(error) = failed {
             tracing::warn!("{error}");
             self.pause(leader);
@@ -161,6 +164,10 @@ impl StreamTask {
         for (offset, kind) in missing {
             self.acknowledge(leader, (at.clone(), offset), kind, now);
         }
+        records.retain(|record| {
+            let kind = self.unconfirmed.take(record, now);
+            kind.inspect(|kind| self.acknowledge(leader, key_of(record), *kind, now)).is_none()
+        });
         // A record that comes again has lost its lock.
         let holders: Vec<i32> = self.links.keys().copied().collect();
         for holder in holders {
@@ -195,6 +202,10 @@ impl StreamTask {
         self.log_retry(leader, why);
         if let Some(mut link) = self.links.remove(&leader) {
             self.lose(leader, std::mem::take(&mut link.locked));
+            let now = self.now();
+            link.take_unconfirmed(true)
+                .into_iter()
+                .for_each(|sent| self.unconfirmed.add(sent, now));
             self.dropped.extend(link.is_multiplexed().then_some(link));
         }
         self.failed.insert(leader);

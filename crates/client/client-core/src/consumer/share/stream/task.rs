@@ -14,6 +14,7 @@ use super::super::AcknowledgeType;
 use super::super::member::Member;
 use super::super::session::{Partitions, SessionMember, leader_of};
 use super::link::{Demand, Link, Reply, Sender, Wait};
+use super::unconfirmed::Unconfirmed;
 use super::{Mail, Mailbox, ShareEvent};
 use crate::CallFuture;
 use crate::cluster::{Carrier, Cluster};
@@ -63,6 +64,7 @@ pub(super) struct StreamTask {
     pub(super) held: BTreeMap<(TopicPartition, i64), i32>,
     /// Acquired records above the limit, with their leaders.
     pub(super) surplus: VecDeque<(i32, ConsumedRecord)>,
+    pub(super) unconfirmed: Unconfirmed,
     linger: Duration,
     flushes: Vec<oneshot::Sender<()>>,
     /// Calls of `fetch_once`, which are served one after the other.
@@ -115,6 +117,7 @@ impl StreamTask {
             limit: 0,
             held: BTreeMap::new(),
             surplus: VecDeque::new(),
+            unconfirmed: Unconfirmed::default(),
             linger: Duration::ZERO,
             flushes: Vec::new(),
             single_fetches: VecDeque::new(),
@@ -258,6 +261,9 @@ impl StreamTask {
             let key = (at, offset);
             if let Some(leader) = self.held.remove(&key) {
                 self.acknowledge(leader, key, kind, now);
+            } else if self.is_multiplexed {
+                // The caller has yet to learn that the lock is lost.
+                self.unconfirmed.add([(key.0, [(offset, kind)].into())].into(), now);
             }
         }
     }
