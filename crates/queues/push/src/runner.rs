@@ -218,6 +218,7 @@ impl Session<'_> {
                 self.blamed.clear();
             }
             self.blamed.insert(key);
+            self.window.restore();
         }
         self.blamed.contains(&key)
     }

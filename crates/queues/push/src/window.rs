@@ -73,6 +73,11 @@ impl Window {
         }
     }
 
+    /// Undoes the halving for a failure that has turned out to be a record's.
+    pub(crate) fn restore(&mut self) {
+        self.size = self.size_max.min(self.size * 2);
+    }
+
     fn fail(&mut self, pause_max: Duration, now: Instant, random: &Random) {
         self.size = (self.size / 2).max(1);
         // Requests that fail during a pause were sent before it.

@@ -57,7 +57,8 @@ fn their_further_attempts_do_not_hold_up_good_records() {
         world.produce("jobs", 0..200, 200).await;
         world.until("the good records", async || target.accepted().len() == 100).await;
         let good = Vec::from_iter(target.calls().into_iter().filter(|it| it.status == 204));
-        assert!(good[99].began - good[0].began < 10 * SECOND);
+        let taken = good[99].began - good[0].began;
+        assert!(taken < 10 * SECOND, "{taken:?} for {} calls", target.calls().len());
     });
 }
 
