@@ -102,6 +102,10 @@ impl Client {
         let local = self.known_queue(&name)?;
         self.check_exclusivity(&local.queue(), exclusive)?;
         local.queue().check_same(&declaration)?;
+        if is_new && local.queue().settings.levels() > 1 {
+            // Priorities hold once the leader serves all levels.
+            Box::pin(local.ready()).await?;
+        }
         Ok((local, is_new))
     }
 

@@ -147,9 +147,12 @@ impl Stored {
     pub(super) async fn depth(&self) -> Result<Depth> {
         let (env, admin, queue) = (&self.node.env, &self.node.system.admin, self.queue.get());
         let (deadline, topics) = (env.now() + STATE_TIMEOUT, std::slice::from_ref(&self.topic));
-        // A length limit must not drop messages because of an estimate.
-        let is_exact =
-            |it: &QueueStats| !it.is_estimate || it.depth == 0 || !queue.settings.drops_head();
+        // A length limit must not drop messages because of an estimate, and a priority level that is
+        // not loaded could be overtaken.
+        let is_exact = |it: &QueueStats| {
+            !it.is_estimate
+                || (queue.settings.levels() == 1 && (it.depth == 0 || !queue.settings.drops_head()))
+        };
         loop {
             if *self.deleted.borrow() {
                 return Err(not_found("queue", &queue.vhost, &queue.name));
