@@ -61,7 +61,7 @@ def test_amqp_closes_connections_and_keeps_its_queues(stack: contextlib.ExitStac
     for body in (b"one", b"two"):
         channel.basic_publish("", "jobs", body)
     assert channel.basic_get("jobs", auto_ack=True)[2] == b"one"
-    assert has_members()
+    eventually("the server has joined its groups", has_members, True)
 
     alter(node, "_ottla_amqp", "--add-config", mark)
     eventually("connections are refused", lambda: mark in refusal(), True)

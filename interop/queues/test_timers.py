@@ -18,6 +18,8 @@ from amqp_wire import Wire
 from confluent_kafka import Producer
 from pika import spec
 
+from harness.local_cluster import retry
+
 TIMERS = int(os.environ.get("QUEUE_TIMERS", "200000"))
 HELD = int(os.environ.get("QUEUE_HELD", "30000"))
 #: Records that are finished between the others: more gaps than a share coordinator can store as ranges.
@@ -65,8 +67,13 @@ class Client:
 
     def leader(self) -> int:
         """The Kafka port of the queue's leader."""
-        metadata = self.producer.list_topics(TOPIC, WAIT_SECONDS)
-        return int(metadata.brokers[metadata.topics[TOPIC].partitions[0].leader].port)
+
+        def port() -> int | None:
+            metadata = self.producer.list_topics(TOPIC, WAIT_SECONDS)
+            partition = metadata.topics[TOPIC].partitions.get(0)
+            return int(metadata.brokers[partition.leader].port) if partition else None
+
+        return retry("the broker knows the topic", port)
 
     def report(self, phase: str, cluster: list[amqp_servers.Ottla]) -> None:
         first, *others = [self.round_trip_ms() for _ in range(50)]
