@@ -21,8 +21,14 @@ use crate::state::Shared;
 use crate::watch::Watch;
 
 const EVENT: Kind = &KindInfo::managed("", "Event", "events");
-const POLLED: [Kind; 5] =
-    [connect::connector::KIND, connect::mirror::KIND, link::KIND, job_queue::KIND, tenant::KIND];
+const POLLED: [Kind; 6] = [
+    kinds::KAFKA,
+    connect::connector::KIND,
+    connect::mirror::KIND,
+    link::KIND,
+    job_queue::KIND,
+    tenant::KIND,
+];
 const BATCHES_MAX: usize = 64;
 /// A pass with more rounds than this is a bug.
 const ROUNDS_MAX: usize = 5_000;
@@ -137,7 +143,16 @@ impl Driver {
         Ok(())
     }
 
-    /// Tells whether a pass may be no more than a periodic look at a connector, a link or the like.
+    /// Repeats an outdated discovery. Returns whether it was outdated.
+    async fn rediscover(&self, now_ms: i64) -> bool {
+        let is_outdated = now_ms - self.discovered_ms.load(Ordering::Relaxed) > DISCOVERY_MS;
+        if is_outdated && let Err(failure) = self.discover().await {
+            tracing::debug!("cannot list the API groups: {}", failure.message);
+        }
+        is_outdated
+    }
+
+    /// Tells whether a pass may be no more than a periodic look at a cluster, a connector, a link or the like.
     fn is_polling(&self, key: &Key) -> bool {
         POLLED.contains(&key.kind)
             && self.shared.lock().store.get(key).is_some_and(Object::is_observed)
@@ -145,11 +160,8 @@ impl Driver {
 
     async fn reconcile(&self, batch: Vec<Key>) {
         let now_ms = self.shared.now_ms();
-        if now_ms - self.discovered_ms.load(Ordering::Relaxed) > DISCOVERY_MS
-            && !batch.iter().all(|key| self.is_polling(key))
-            && let Err(failure) = self.discover().await
-        {
-            tracing::debug!("cannot list the API groups: {}", failure.message);
+        if !batch.iter().all(|key| self.is_polling(key)) {
+            self.rediscover(now_ms).await;
         }
         let running =
             |key| Running { key, answers: Answers::default(), events: Vec::new(), done: None };
@@ -158,6 +170,11 @@ impl Driver {
             let effects = self.round(&mut passes, now_ms);
             if effects.is_empty() {
                 break;
+            }
+            // A poll that finds work decides again, since the resource may now be Strimzi's.
+            let writes = effects.iter().any(|(_, effect)| matches!(effect, Effect::Write(..)));
+            if writes && self.rediscover(now_ms).await {
+                continue;
             }
             let answers = self.perform(&passes, &effects).await;
             for ((at, effect), answer) in effects.into_iter().zip(answers) {
