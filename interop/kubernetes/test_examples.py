@@ -20,7 +20,7 @@ from namespace import CLUSTER, Bed, Namespace, condition, delete_crds, kafka, po
 
 from harness.nodes import ROOT
 from harness.servers import output
-from harness.waiting import Failure, expect, until
+from harness.waiting import Failure, expect, succeed, until
 
 #: By kind, what a resource may name instead of becoming Ready.
 MAY_LACK = {
@@ -164,7 +164,8 @@ def test_strimzi_crds(strimzi: Path, bed: Bed) -> None:
     for crds in directories(strimzi / "crds"):
         delete_crds()
         output("kubectl", "create", "-f", crds.resolve())
-        output("kubectl", "wait", "--for=condition=Established", "crd", "--all")
+        # kubectl fails on a CRD that has no conditions yet.
+        succeed(lambda: output("kubectl", "wait", "--for=condition=Established", "crd", "--all"))
         versions = ["kubectl", "get", "crd", "--selector=app=strimzi", "-o=jsonpath={..metadata.resourceVersion}"]
         before = output(*versions)
         try:
