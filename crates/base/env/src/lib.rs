@@ -19,6 +19,7 @@ mod files;
 mod memory;
 mod network;
 mod open_files;
+mod platform;
 mod processes;
 mod program;
 mod random;
@@ -44,6 +45,7 @@ pub use network::{
     AllowedHosts, Datagrams, DetachedSocket, Layer, ListenError, ListenOptions, Listener, Network,
     Port, Socket, SocketReader, SocketWriter, layered,
 };
+pub use platform::SYSTEM_CA_FILE;
 pub use processes::Process;
 pub use program::Program;
 pub use random::Random;

@@ -1,6 +1,5 @@
 //! Finds out how much memory this process may use.
 
-use std::path::Path;
 use std::sync::LazyLock;
 
 /// The assumed memory in bytes if the system does not report it.
@@ -14,60 +13,17 @@ const SCARCE: u64 = 128 << 20;
 /// Returns the machine's memory, or the limit of this process's control group (version 2 or 1).
 pub(crate) fn os() -> u64 {
     static BYTES: LazyLock<u64> =
-        LazyLock::new(|| limit(&|path| std::fs::read_to_string(path).unwrap_or_default()));
+        LazyLock::new(|| crate::platform::memory::total().unwrap_or(UNKNOWN));
     *BYTES
-}
-
-/// The limit of a group's ancestors applies too. In a container, only the root may be mounted.
-fn limit(read: &dyn Fn(&str) -> String) -> u64 {
-    let mut bounds = Vec::from_iter(meminfo_total(&read("/proc/meminfo")));
-    let groups = read("/proc/self/cgroup");
-    for (controller, file) in [("", "memory.max"), ("memory", "memory.limit_in_bytes")] {
-        let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-        let own = lines.find(|(names, _)| names.split(',').any(|name| name == controller));
-        for group in Path::new(own.map_or("", |(_, path)| path.trim_start_matches('/'))).ancestors()
-        {
-            let path = Path::new("/sys/fs/cgroup").join(controller).join(group).join(file);
-            bounds.extend(read(&path.to_string_lossy()).trim().parse::<u64>().ok());
-        }
-    }
-    bounds.into_iter().min().unwrap_or(UNKNOWN)
 }
 
 pub(crate) fn budget(full_bytes: usize, memory: u64) -> usize {
     (full_bytes as u128 * u128::from(memory.clamp(SCARCE, AMPLE)) / u128::from(AMPLE)) as usize
 }
 
-/// Reads the `MemTotal` line, which is in KiB, and returns bytes.
-fn meminfo_total(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
-    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    kib.checked_mul(1024)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{budget, limit, meminfo_total, os};
-
-    #[test]
-    fn the_lowest_limit_above_the_process_counts() {
-        for (groups, file, expected) in [
-            ("0::/", "memory.max", 500),
-            ("0::/system.slice/ottla.service", "system.slice/ottla.service/memory.max", 500),
-            ("0::/system.slice/ottla.service", "system.slice/memory.max", 500),
-            ("0::/system.slice/ottla.service", "user.slice/memory.max", 1_024),
-            ("5:cpu:/b\n4:memory:/docker/a\n0::/", "memory/memory.limit_in_bytes", 500),
-            ("5:cpu:/b\n4:memory:/docker/a\n0::/", "memory/docker/a/memory.limit_in_bytes", 500),
-        ] {
-            let read = |path: &str| match path {
-                "/proc/meminfo" => "MemTotal: 1 kB",
-                "/proc/self/cgroup" => groups,
-                _ if path.strip_prefix("/sys/fs/cgroup/") == Some(file) => "500\n",
-                _ => "max\n",
-            };
-            assert_eq!(limit(&|path| read(path).to_owned()), expected, "{file}");
-        }
-    }
+    use super::{budget, os};
 
     #[test]
     fn budgets_shrink_in_proportion() {
@@ -76,9 +32,7 @@ mod tests {
 
     #[test]
     fn memory_is_told() {
-        let text = "MemFree: 5 kB\nMemTotal:        2048 kB\n";
-        assert_eq!(meminfo_total(text), Some(2 << 20));
-        assert_eq!(meminfo_total("MemTotal: many"), None);
         assert!(os() > 1 << 20);
+        assert_eq!(crate::platform::memory::total(), Some(os()));
     }
 }

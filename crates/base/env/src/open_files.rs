@@ -2,20 +2,37 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the soft limit to the hard limit, and returns the limit in effect; `u64::MAX` means
-/// unlimited.
+use crate::platform::process::OPEN_FILES_MAX;
+
+/// Raises the soft limit as far as the system allows, and returns the limit in effect; `u64::MAX`
+/// means unlimited.
 pub(crate) fn raise() -> u64 {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current == maximum {
-        return current.unwrap_or(u64::MAX);
+    if let Some(limit) = raised(getrlimit(Resource::Nofile), OPEN_FILES_MAX) {
+        // If the system refuses, the process continues with its present limit.
+        _ = setrlimit(Resource::Nofile, limit);
     }
-    // If the system refuses, the process continues with its present limit.
-    _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// Returns `None` if the soft limit is already at or above the hard limit or the cap.
+fn raised(Rlimit { current, maximum }: Rlimit, cap: Option<u64>) -> Option<Rlimit> {
+    let wanted = maximum.into_iter().chain(cap).min();
+    (current? < wanted.unwrap_or(u64::MAX)).then_some(Rlimit { current: wanted, maximum })
 }
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_cap_bounds_the_limit_but_never_lowers_it() {
+        let raised = |current, maximum, cap| {
+            super::raised(super::Rlimit { current: Some(current), maximum }, cap)?.current
+        };
+        assert_eq!(raised(256, None, Some(10_240)), Some(10_240));
+        assert_eq!(raised(256, Some(4_096), Some(10_240)), Some(4_096));
+        assert_eq!(raised(65_536, None, Some(10_240)), None);
+        assert_eq!(raised(1_024, Some(524_288), None), Some(524_288));
+    }
+
     #[test]
     fn the_limit_is_as_high_as_it_may_be() {
         let raised = super::raise();

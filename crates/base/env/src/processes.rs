@@ -30,15 +30,20 @@ impl Process {
 /// Returns all processes except this one that this user may see.
 pub(crate) fn all() -> Vec<Process> {
     let own = std::process::id();
-    let Ok(entries) = std::fs::read_dir("/proc") else { return Vec::new() };
-    let ids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok());
-    let look_at = |id: u32| {
-        let folder = PathBuf::from(format!("/proc/{id}"));
-        let line = std::fs::read(folder.join("cmdline")).ok()?;
-        let words = line.split(|byte| *byte == 0).filter(|word| !word.is_empty());
-        let words = words.map(|word| String::from_utf8_lossy(word).into_owned()).collect();
-        let folder = std::fs::read_link(folder.join("cwd")).unwrap_or_default();
-        Some(Process { id, words, folder })
-    };
-    ids.filter(|id| *id != own).filter_map(look_at).collect()
+    crate::platform::process::all().into_iter().filter(|process| process.id != own).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_process_is_listed_once_with_its_arguments_and_directory() {
+        let own = super::Process {
+            id: std::process::id(),
+            words: std::env::args().collect(),
+            folder: std::env::current_dir().unwrap(),
+        };
+        let all = crate::platform::process::all();
+        assert_eq!(all.iter().filter(|process| **process == own).count(), 1);
+        assert!(!super::all().contains(&own));
+    }
 }

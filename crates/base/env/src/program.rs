@@ -34,8 +34,7 @@ impl Program {
         command.env_clear().envs(variables.iter().map(|(name, value)| (*name, value)));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.process_group(0).spawn()?;
-        // When memory is short, the system ends this program rather than the one that serves.
-        _ = std::fs::write(format!("/proc/{}/oom_score_adj", child.id()), "500");
+        crate::platform::process::prefer_for_oom_kill(child.id());
         let group = Pid::from_child(&child);
         match pipes(&mut child) {
             Ok((input, output, errors)) => {

@@ -86,14 +86,9 @@ impl Random {
 }
 
 fn fill_from_os(buf: &mut [u8]) {
-    let mut filled = 0;
-    while filled < buf.len() {
-        match rustix::rand::getrandom(&mut buf[filled..], rustix::rand::GetRandomFlags::empty()) {
-            Ok(got) => filled += got,
-            Err(rustix::io::Errno::INTR) => {}
-            // Every supported kernel has this call. Without random numbers, ids would collide.
-            Err(error) => panic!("cannot read from the system's random number generator: {error}"),
-        }
+    // Every supported system has a generator. Without random numbers, ids would collide.
+    if let Err(error) = crate::platform::random::fill(buf) {
+        panic!("cannot read from the system's random number generator: {error}");
     }
 }
 

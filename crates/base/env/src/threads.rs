@@ -103,14 +103,7 @@ pub(crate) fn start_background_thread(
     name: String,
     at_end: impl FnOnce() + Send + 'static,
 ) -> io::Result<(Handle, oneshot::Sender<()>)> {
-    /// When the processors are busy, such a thread gets about a tenth of the time of others.
-    const NICENESS: i32 = 10;
-    let at_start = || {
-        // On Linux this changes only the current thread. If it fails, everything still works, but
-        // less smoothly.
-        _ = rustix::process::nice(NICENESS);
-    };
-    start_thread(name, at_start, at_end)
+    start_thread(name, crate::platform::process::lower_thread_priority, at_end)
 }
 
 /// Starts a thread with its own runtime, which ends when the returned sender is dropped. `at_start`

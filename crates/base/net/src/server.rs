@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use env::{Env, Executor, ListenOptions, Port, Task, watch};
+use env::{Env, Executor, ListenOptions, Network, Port, Task, watch};
 use tokio::sync::Notify;
 
 use crate::accept::accept;
@@ -124,7 +124,7 @@ impl Server {
         Meter(Arc::clone(&self.shared))
     }
 
-    /// Binds all listeners. Each data thread gets its own socket on every port.
+    /// Binds all listeners. On Linux, each data thread gets its own socket on every port.
     ///
     /// # Errors
     /// A TLS listener has no key, or an address cannot be bound.
@@ -238,15 +238,17 @@ fn bind(env: &Env, threads: usize, spec: ListenerSpec) -> Result<Bound, StartErr
     if needs_key && spec.tls.is_none() {
         return Err(StartError::Unsupported { listener: spec.name, protocol: spec.protocol });
     }
+    // A single acceptor hands each connection to the thread that has the fewest.
+    let sockets = if Network::balances_shared_ports() { threads.max(1) } else { 1 };
     let options = ListenOptions {
         backlog: spec.backlog,
-        reuse_port: threads > 1,
+        reuse_port: sockets > 1,
         receive_buffer: spec.receive_buffer,
         send_buffer: spec.send_buffer,
     };
     let mut address = spec.address;
     let mut ports = Vec::new();
-    for _ in 0..threads.max(1) {
+    for _ in 0..sockets {
         let port = env
             .network()
             .bind(address, &options)

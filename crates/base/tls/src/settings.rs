@@ -13,9 +13,6 @@ use crate::chain::Truststore;
 use crate::stores::{Passwords, Store, StoreError};
 use crate::{identity, p521};
 
-/// Where Linux systems keep the certificates of public authorities.
-const SYSTEM_TRUST: &str = "/etc/ssl/certs/ca-certificates.crt";
-
 /// The setting that says whether a server's name has to be in its certificate.
 const NAME_CHECK: &str = "ssl.endpoint.identification.algorithm";
 
@@ -147,7 +144,7 @@ impl Settings {
         if let Some(configured) = self.file(files, "ssl.truststore.location", read)? {
             return Ok(configured);
         }
-        let system = read(&files.read(SYSTEM_TRUST).unwrap_or_default());
+        let system = read(&files.read(env::SYSTEM_CA_FILE).unwrap_or_default());
         Ok(Truststore { is_system: true, ..system.map_err(|_| TlsError::NoTrust)? })
     }
 

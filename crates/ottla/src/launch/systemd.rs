@@ -1,6 +1,7 @@
 //! Tells systemd how the node is, where it was started by it (`Type=notify`, `WatchdogSec`).
 
 use std::io;
+#[cfg(target_os = "linux")]
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::pin::pin;
@@ -105,7 +106,10 @@ fn has_worked(before: &Usage, now: &Usage) -> bool {
 /// Connects to a socket by its path, or by its abstract name after an `@`.
 fn connect(path: &str) -> io::Result<UnixDatagram> {
     let address = match path.strip_prefix('@') {
+        #[cfg(target_os = "linux")]
         Some(name) => SocketAddr::from_abstract_name(name)?,
+        #[cfg(not(target_os = "linux"))]
+        Some(_) => return Err(io::ErrorKind::Unsupported.into()),
         None => SocketAddr::from_pathname(path)?,
     };
     let socket = UnixDatagram::unbound()?;
@@ -115,6 +119,7 @@ fn connect(path: &str) -> io::Result<UnixDatagram> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
 

@@ -236,6 +236,9 @@ fn datagrams_arrive_whole_and_those_too_many_are_counted() {
         for _ in 0..500 {
             near.send(&[7; 100], address).await.unwrap();
         }
+        if crate::platform::IS_PORTABLE && !env.is_sim() {
+            return assert_eq!(far.lost(), 0, "only Linux counts them");
+        }
         let mut received = 0;
         // A wrong count would leave this waiting.
         while received + far.lost() < 500 {

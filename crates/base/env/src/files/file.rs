@@ -147,7 +147,7 @@ impl File {
     /// from its cache: then the next read comes from the disk.
     pub fn begin_writeback(&self, offset: u64, len: u64) {
         match &self.0 {
-            Kind::Os(file) => os::begin_writeback(&file.0, offset, len),
+            Kind::Os(file) => crate::platform::files::begin_writeback(&file.0, offset, len),
             Kind::Layered(file) => file.below.begin_writeback(file.stored(offset), len),
             // On a simulated disk, data that is not synced may be lost or kept at any time, so
             // there is nothing to do.
@@ -160,7 +160,7 @@ impl File {
     /// file. The length stays as it is; [`set_len`](Self::set_len) gives back what is past it.
     pub fn reserve(&self, offset: u64, len: u64) {
         match &self.0 {
-            Kind::Os(file) => os::reserve(&file.0, offset, len),
+            Kind::Os(file) => crate::platform::files::reserve(&file.0, offset, len),
             Kind::Layered(file) => file.below.reserve(file.stored(offset), len),
             #[cfg(feature = "sim")]
             Kind::Sim(_) => {}
@@ -174,7 +174,7 @@ impl File {
     /// succeeds.
     pub fn sync_data(&self) -> io::Result<()> {
         match &self.0 {
-            Kind::Os(file) => file.0.sync_data(),
+            Kind::Os(file) => os::sync(|| file.0.sync_data()),
             Kind::Layered(file) => file.below.sync_data(),
             #[cfg(feature = "sim")]
             Kind::Sim(file) => file.sync(),
@@ -187,7 +187,7 @@ impl File {
     /// The same as [`sync_data`](Self::sync_data).
     pub fn sync_all(&self) -> io::Result<()> {
         match &self.0 {
-            Kind::Os(file) => file.0.sync_all(),
+            Kind::Os(file) => os::sync(|| file.0.sync_all()),
             Kind::Layered(file) => file.below.sync_all(),
             #[cfg(feature = "sim")]
             Kind::Sim(file) => file.sync(),

@@ -5,7 +5,7 @@
 
 mod file;
 mod lock;
-mod mounts;
+pub(crate) mod mounts;
 mod options;
 mod os;
 #[cfg(feature = "sim")]
@@ -74,6 +74,12 @@ impl Files {
     #[cfg(feature = "sim")]
     pub(crate) fn sim(files: sim::SimFiles) -> Self {
         Self(Kind::Sim(files))
+    }
+
+    /// Turns every sync of a real file or directory into a no-op, for the whole process and for
+    /// good. Only for data that is deleted when the process exits.
+    pub fn disable_sync() {
+        os::disable_sync();
     }
 
     /// Opens a file.
@@ -308,6 +314,15 @@ impl Files {
     pub fn missing_mount(&self, path: impl AsRef<Path>) -> Option<PathBuf> {
         match &self.0 {
             Kind::Os => mounts::missing(path.as_ref()),
+            #[cfg(feature = "sim")]
+            Kind::Sim(_) => None,
+        }
+    }
+
+    /// Returns the type of an existing path's file system, such as `ext4` or `apfs`, if it is known.
+    pub fn file_system_type(&self, path: impl AsRef<Path>) -> Option<String> {
+        match &self.0 {
+            Kind::Os => crate::platform::files::file_system_type(path.as_ref()),
             #[cfg(feature = "sim")]
             Kind::Sim(_) => None,
         }

@@ -3,16 +3,25 @@
 use std::io::{self, IoSlice};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::{DirEntry, Metadata, OpenOptions, Space};
+use crate::platform;
 
 /// The kernel's limit on pieces per call (`IOV_MAX`).
 const PIECES_PER_CALL_MAX: usize = 1024;
 
-/// `f_type` of ext4.
-#[cfg(target_os = "linux")]
-const EXT4: rustix::fs::FsWord = 0xEF53;
+static IS_SYNC_DISABLED: AtomicBool = AtomicBool::new(false);
+
+pub(super) fn disable_sync() {
+    IS_SYNC_DISABLED.store(true, Ordering::Relaxed);
+}
+
+/// Runs a sync call, unless syncing is disabled.
+pub(super) fn sync(call: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    if IS_SYNC_DISABLED.load(Ordering::Relaxed) { Ok(()) } else { call() }
+}
 
 pub(super) fn open(path: &Path, options: OpenOptions) -> io::Result<std::fs::File> {
     let OpenOptions { write, create, create_new, truncate, private } = options;
@@ -48,30 +57,6 @@ pub(super) fn write_vectored_at(
     Ok(())
 }
 
-pub(super) fn begin_writeback(file: &std::fs::File, offset: u64, len: u64) {
-    // When Linux is told that a range is not needed in the cache, it starts to write the range to
-    // disk, and keeps it until then. This is only a hint to make a later sync shorter: if it fails,
-    // the sync reports the error.
-    #[cfg(target_os = "linux")]
-    {
-        use std::num::NonZeroU64;
-        _ = rustix::fs::fadvise(file, offset, NonZeroU64::new(len), rustix::fs::Advice::DontNeed);
-    }
-    #[cfg(not(target_os = "linux"))]
-    let _ = (file, offset, len);
-}
-
-pub(super) fn reserve(file: &std::fs::File, offset: u64, len: u64) {
-    // Ext4 looks for room with each page that is written, unless it has set the room aside. Other
-    // file systems gain nothing, or lose compression. Without it, writes find room or tell.
-    #[cfg(target_os = "linux")]
-    if rustix::fs::fstatfs(file).is_ok_and(|system| system.f_type == EXT4) {
-        _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, offset, len);
-    }
-    #[cfg(not(target_os = "linux"))]
-    let _ = (file, offset, len);
-}
-
 pub(super) fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(path)? {
@@ -89,14 +74,13 @@ pub(super) fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
 }
 
 pub(super) fn sync_dir(path: &Path) -> io::Result<()> {
-    std::fs::File::open(path)?.sync_all()
+    let dir = std::fs::File::open(path)?;
+    sync(|| dir.sync_all())
 }
 
 pub(super) fn sync_file_system(path: &Path) -> io::Result<()> {
-    #[cfg(target_os = "linux")]
-    return Ok(rustix::fs::syncfs(std::fs::File::open(path)?)?);
-    #[cfg(not(target_os = "linux"))]
-    return std::fs::File::open(path).and(Err(io::ErrorKind::Unsupported.into()));
+    let dir = std::fs::File::open(path)?;
+    sync(|| platform::files::sync_file_system(&dir))
 }
 
 pub(super) fn metadata(path: &Path) -> io::Result<Metadata> {
@@ -119,7 +103,7 @@ pub(super) fn space(path: &Path) -> io::Result<Space> {
 
 /// The machine's start, and the folder's own number, which a copy of it does not have.
 pub(super) fn lifetime(folder: &Path) -> Option<String> {
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+    let boot = platform::files::boot_id()?;
     let stat = rustix::fs::stat(folder).ok()?;
     Some(format!("{}/{}/{}", boot.trim(), stat.st_dev, stat.st_ino))
 }

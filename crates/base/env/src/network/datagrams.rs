@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use bytes::BytesMut;
 use tokio::net::UdpSocket;
 
-use super::os;
 #[cfg(feature = "sim")]
 use super::sim;
 
@@ -76,7 +75,9 @@ impl Datagrams {
     #[must_use]
     pub fn lost(&self) -> u64 {
         match &self.0 {
-            Kind::Os(socket) => os::lost_datagrams(socket).unwrap_or_default(),
+            Kind::Os(socket) => {
+                crate::platform::network::lost_datagrams(socket).unwrap_or_default()
+            }
             #[cfg(feature = "sim")]
             Kind::Sim(port) => port.lost(),
         }

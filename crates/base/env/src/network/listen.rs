@@ -9,6 +9,7 @@ use super::os;
 #[cfg(feature = "sim")]
 use super::sim;
 use super::socket::Socket;
+use crate::platform::network::{ADDRESSES_COMMAND, port_owner_command};
 
 /// The options for binding a port.
 #[derive(Clone, Debug)]
@@ -45,14 +46,15 @@ fn cause(address: SocketAddr, source: &io::Error) -> String {
     let port = address.port();
     match source.raw_os_error().map(Errno::from_raw_os_error) {
         Some(Errno::ADDRINUSE) => format!(
-            "the port is in use; stop the process that uses it (`ss -ltunp 'sport = :{port}'` \
-             shows which) or choose another port"
+            "the port is in use; stop the process that uses it (`{}` \
+             shows which) or choose another port",
+            port_owner_command(port)
         ),
-        Some(Errno::ADDRNOTAVAIL) => {
-            "no network interface of this host has that address; use one listed by `ip address`, \
-             0.0.0.0 for all interfaces, or 127.0.0.1 for local connections only"
-                .to_owned()
-        }
+        Some(Errno::ADDRNOTAVAIL) => format!(
+            "no network interface of this host has that address; use one listed by \
+             `{ADDRESSES_COMMAND}`, 0.0.0.0 for all interfaces, or 127.0.0.1 for local connections \
+             only"
+        ),
         Some(Errno::ACCESS) => {
             format!("{source}; ports below 1024 require privileges, choose a higher port")
         }

@@ -54,6 +54,13 @@ impl Network {
         self.1.is_some()
     }
 
+    /// Whether the kernel spreads connections over the sockets that share a port. If it does not,
+    /// [`ListenOptions::reuse_port`] is of no use.
+    #[must_use]
+    pub fn balances_shared_ports() -> bool {
+        crate::platform::network::BALANCES_SHARED_PORTS
+    }
+
     /// Binds a port; 0 chooses a free one. No connection is accepted before [`Port::listen`].
     ///
     /// # Errors
@@ -131,7 +138,7 @@ impl Network {
         let unknown = "localhost".to_owned();
         #[cfg(feature = "sim")]
         let Kind::Os = &self.0 else { return unknown };
-        let name = os::host_name();
+        let name = crate::platform::network::host_name();
         let found = self.resolve(&name, 0).await.unwrap_or_default();
         if found.into_iter().any(os::is_own_to_others) {
             return name;

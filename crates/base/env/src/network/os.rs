@@ -6,17 +6,14 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::io::Errno;
-use rustix::net::{SendAncillaryBuffer, SendFlags, send, sendmsg};
+use rustix::net::{SendAncillaryBuffer, send, sendmsg};
 use socket2::{Domain, Protocol, Type};
 use tokio::io::Interest;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::listen::ListenOptions;
 use super::socket::Socket;
-
-/// The maximum number of bytes in one `sendfile` call, which limits how long a thread stays in the
-/// kernel.
-const SEND_FILE_MAX: u64 = 1 << 20;
+use crate::platform::network as platform;
 
 /// The kernel's limit on pieces per call (`IOV_MAX`).
 const PIECES_PER_CALL_MAX: usize = 1024;
@@ -48,6 +45,12 @@ fn without_ipv6(address: SocketAddr, error: &io::Error) -> Option<SocketAddr> {
 }
 
 fn bind_exactly(address: SocketAddr, options: &ListenOptions) -> io::Result<OsPort> {
+    for other in platform::shadowing_addresses(address) {
+        match bound(other, options, false) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => return Err(error),
+            _ => {}
+        }
+    }
     if options.reuse_port && address.port() != 0 {
         // Any process of the same user can share a shared port. A second server would then silently
         // get half of the connections. So first check that the port is free. A port that this
@@ -124,17 +127,6 @@ pub(super) fn bind_datagrams(
     }
 }
 
-/// Returns how many datagrams the kernel threw away because the socket's buffer was full.
-pub(super) fn lost_datagrams(socket: &tokio::net::UdpSocket) -> Option<u64> {
-    let file = if socket.local_addr().ok()?.is_ipv6() { "udp6" } else { "udp" };
-    let table = std::fs::read_to_string(format!("/proc/self/net/{file}")).ok()?;
-    let inode = rustix::fs::fstat(socket).ok()?.st_ino.to_string();
-    // sl, two addresses, state, queues, timer, retransmits, user, timeout, inode, references,
-    // pointer, drops.
-    let mut rows = table.lines().map(|line| line.split_ascii_whitespace().collect::<Vec<_>>());
-    rows.find(|row| row.get(9) == Some(&&*inode))?.get(12)?.parse().ok()
-}
-
 pub(super) async fn accept(listener: &TcpListener) -> io::Result<(Socket, SocketAddr)> {
     loop {
         match listener.accept().await {
@@ -171,12 +163,7 @@ pub(super) fn give_up_after(stream: &TcpStream, silence_max: Duration) -> io::Re
     let period = Duration::from_secs(silence_max.as_secs() / 8).max(PROBE_PERIOD_MIN);
     let keepalive = socket2::TcpKeepalive::new().with_time(period).with_interval(period);
     socket.set_tcp_keepalive(&keepalive)?;
-    // It also ends connections that wait for an answer to what they sent.
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(silence_max))?;
-    #[cfg(not(target_os = "linux"))]
-    let _ = silence_max;
-    Ok(())
+    platform::set_user_timeout(stream, silence_max)
 }
 
 /// Sends some of the pieces. With `more`, the kernel may hold back a last packet that is not full,
@@ -188,7 +175,7 @@ pub(super) fn poll_send(
     more: bool,
 ) -> Poll<io::Result<usize>> {
     let pieces = &pieces[..pieces.len().min(PIECES_PER_CALL_MAX)];
-    let flags = if more { SendFlags::MORE } else { SendFlags::empty() } | SendFlags::NOSIGNAL;
+    let flags = platform::send_flags(more);
     poll_write_with(stream, cx, || match pieces {
         // The kernel has less to look at.
         [piece] => Ok(send(stream, piece, flags)?),
@@ -196,24 +183,7 @@ pub(super) fn poll_send(
     })
 }
 
-/// Sends some of `len` bytes of a file from `offset`, without a copy.
-#[cfg(target_os = "linux")]
-pub(super) fn poll_send_file(
-    stream: &TcpStream,
-    cx: &mut Context<'_>,
-    file: &std::fs::File,
-    offset: u64,
-    len: u64,
-) -> Poll<io::Result<usize>> {
-    poll_write_with(stream, cx, || {
-        let mut offset = offset;
-        let count = len.min(SEND_FILE_MAX) as usize;
-        Ok(rustix::fs::sendfile(stream, file, Some(&mut offset), count)?)
-    })
-}
-
 /// Sends some of `len` bytes of a file from `offset`.
-#[cfg(not(target_os = "linux"))]
 pub(super) fn poll_send_file(
     stream: &TcpStream,
     cx: &mut Context<'_>,
@@ -221,10 +191,7 @@ pub(super) fn poll_send_file(
     offset: u64,
     len: u64,
 ) -> Poll<io::Result<usize>> {
-    use std::os::unix::fs::FileExt;
-    let mut buf = vec![0; len.min(SEND_FILE_MAX / 16) as usize];
-    let count = file.read_at(&mut buf, offset)?;
-    poll_send(stream, cx, &[IoSlice::new(&buf[..count])], false)
+    poll_write_with(stream, cx, || platform::send_file(stream, file, offset, len))
 }
 
 fn poll_write_with(
@@ -245,11 +212,6 @@ fn poll_write_with(
     }
 }
 
-/// Returns the machine's host name.
-pub(super) fn host_name() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
-}
-
 /// Tells whether an interface of this machine has the address and other machines can reach it
 /// there. This check is needed because a name server may give the host name to another machine, or
 /// answer to every name.
@@ -264,20 +226,10 @@ pub(super) fn is_own_to_others(address: SocketAddr) -> bool {
 pub(super) fn own_address() -> Option<IpAddr> {
     let beyond = ["198.51.100.1", "2001:db8::1"].into_iter().filter_map(|ip| ip.parse().ok());
     // Without a default route, the networks that the machine is attached to remain.
-    let routes = std::fs::read_to_string("/proc/net/route").unwrap_or_default();
-    beyond.chain(attached_networks(&routes)).find_map(|other: IpAddr| {
+    beyond.chain(platform::attached_addresses()).find_map(|other: IpAddr| {
         let socket = UdpSocket::bind(if other.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
         socket.connect((other, 9)).ok()?;
         Some(socket.local_addr().ok()?.ip()).filter(|address| !address.is_loopback())
-    })
-}
-
-/// Returns the first host address of each network in the kernel's IPv4 routing table.
-fn attached_networks(routes: &str) -> impl Iterator<Item = IpAddr> {
-    routes.lines().filter_map(|line| {
-        let network = u32::from_str_radix(line.split_whitespace().nth(1)?, 16).ok()?;
-        let network = u32::from_be_bytes(network.to_ne_bytes());
-        (network != 0).then(|| IpAddr::from((network | 1).to_be_bytes()))
     })
 }
 
@@ -286,10 +238,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn routes_name_the_attached_networks() {
-        let network = u32::from_ne_bytes([192, 0, 2, 0]);
-        let routes = format!("Iface\tDestination\neth0\t00000000\neth1\t{network:08X}\n");
-        assert_eq!(attached_networks(&routes).collect::<Vec<_>>(), [IpAddr::from([192, 0, 2, 1])]);
+    fn the_host_name_is_that_of_uname() {
+        let uname = std::process::Command::new("uname").arg("-n").output().unwrap();
+        assert_eq!(platform::host_name(), String::from_utf8(uname.stdout).unwrap().trim());
     }
 
     #[test]

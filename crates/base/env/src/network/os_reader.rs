@@ -12,8 +12,9 @@ use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
+
+use crate::platform::network::set_low_water_mark;
 
 /// A lower mark saves less than its system calls cost.
 const MARK_MIN: usize = 32 << 10;
@@ -49,7 +50,7 @@ impl OsReader {
         }
         if self.is_mark_raised {
             ready!(self.poll_readable(cx))?;
-            set_mark(self.half.as_ref(), 1)?;
+            set_low_water_mark(self.half.as_ref(), 1)?;
             self.is_mark_raised = false;
         }
         // If a read does not fill the buffer, tokio knows that the socket is empty. This saves
@@ -65,25 +66,6 @@ impl OsReader {
     fn raise_mark(&self, missing: usize) -> io::Result<()> {
         let stream = self.half.as_ref();
         let buffer = socket2::SockRef::from(stream).recv_buffer_size()?;
-        set_mark(stream, missing.min(MARK_MAX).min(buffer / BUFFER_PART))
+        set_low_water_mark(stream, missing.min(MARK_MAX).min(buffer / BUFFER_PART))
     }
-}
-
-#[cfg(target_os = "linux")]
-#[allow(unsafe_code, reason = "neither rustix nor socket2 has this option")]
-fn set_mark(stream: &TcpStream, bytes: usize) -> io::Result<()> {
-    use std::os::fd::AsRawFd;
-    let bytes = libc::c_int::try_from(bytes).map_err(io::Error::other)?;
-    let (value, size) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
-    // SAFETY: The borrowed stream keeps its descriptor open, and `value` points to `size` bytes that
-    // live until the call returns.
-    let result = unsafe {
-        libc::setsockopt(stream.as_raw_fd(), libc::SOL_SOCKET, libc::SO_RCVLOWAT, value, size)
-    };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn set_mark(_: &TcpStream, _: usize) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }

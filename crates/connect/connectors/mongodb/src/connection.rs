@@ -20,8 +20,6 @@ const SELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Applies unless the connection string has `socketTimeoutMS`.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// Without a CA file the driver would trust only its built-in roots.
-const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 pub(crate) struct Connection {
     env: Env,
@@ -143,10 +141,11 @@ impl Connection {
         options.app_name.get_or_insert_with(|| "ottla".to_owned());
         options.server_api.clone_from(&self.uri.server_api);
         if let Some(Tls::Enabled(tls)) = &mut options.tls {
-            let has_system_file = self.env.files().exists(SYSTEM_CA_FILE).unwrap_or(false);
+            // Without a CA file the driver would trust only its built-in roots.
+            let has_system_file = self.env.files().exists(env::SYSTEM_CA_FILE).unwrap_or(false);
             tls.ca_file_path = (tls.ca_file_path.take())
                 .or_else(|| self.uri.ca_file.clone())
-                .or_else(|| has_system_file.then(|| SYSTEM_CA_FILE.into()));
+                .or_else(|| has_system_file.then(|| env::SYSTEM_CA_FILE.into()));
             tls.cert_key_file_path =
                 tls.cert_key_file_path.take().or_else(|| self.uri.certificate_file.clone());
         }

@@ -17,7 +17,10 @@ pub(crate) async fn write(env: &Env, text: &mut Text) {
     text.one(&table::DISK_READ_BYTES, [], usage.disk_read_bytes);
     text.one(&table::DISK_WRITE_BYTES, [], usage.disk_write_bytes);
     text.one(&table::JVM_MEMORY_USED, ["heap", "process"], usage.resident_bytes);
-    text.one(&table::JVM_THREADS, [], usage.threads);
+    // Only Linux reports the number.
+    if usage.threads > 0 || env.is_sim() {
+        text.one(&table::JVM_THREADS, [], usage.threads);
+    }
     text.one(&table::JVM_GC_SECONDS, ["none"], 0);
     text.one(&table::JVM_GC_COUNT, ["none"], 0);
     text.one(&table::BUILD_INFO, [version], 1);

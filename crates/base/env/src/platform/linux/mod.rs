@@ -1,0 +1,8 @@
+//! Linux's own system calls, and `/proc`.
+
+pub(crate) mod files;
+pub(crate) mod memory;
+pub(crate) mod network;
+pub(crate) mod process;
+pub(crate) mod random;
+pub(crate) mod usage;

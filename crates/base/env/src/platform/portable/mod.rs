@@ -1,0 +1,9 @@
+//! Fallbacks from POSIX calls and cross-platform libraries. What they cannot find out is unknown,
+//! never guessed.
+
+pub(crate) mod files;
+pub(crate) mod memory;
+pub(crate) mod network;
+pub(crate) mod process;
+pub(crate) mod random;
+pub(crate) mod usage;
