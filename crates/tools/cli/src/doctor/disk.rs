@@ -32,6 +32,7 @@ const UNFIT: &[(&str, &str)] = &[
     ("tmpfs", "is in memory: all records are lost on reboot"),
     ("nfs", "is network-mounted: file locks and fsync may be unreliable"),
     ("nfs4", "is network-mounted: file locks and fsync may be unreliable"),
+    ("smbfs", "is network-mounted: file locks and fsync may be unreliable"),
     ("cifs", "is network-mounted: file locks and fsync may be unreliable"),
 ];
 
@@ -159,39 +160,11 @@ fn room(env: &Env, dir: &str, kept: Option<u64>, findings: &mut Findings) {
             findings.add(level, free, Some(MORE_ROOM.to_owned()));
         }
     }
-    let mounts = env.files().read("/proc/self/mounts").unwrap_or_default();
-    let kind = file_system(&String::from_utf8_lossy(&mounts), &path);
+    let kind = env.files().file_system_type(&path);
     if let Some((kind, why)) = UNFIT.iter().find(|(unfit, _)| Some(*unfit) == kind.as_deref()) {
         findings.warning(
             format!("{dir} is on a file system ({kind}) that {why}"),
             "Set log.dirs to a directory on a local disk.",
         );
-    }
-}
-
-/// Finds the type of a path's file system in the table of mounts.
-fn file_system(mounts: &str, path: &Path) -> Option<String> {
-    let mounts = mounts.lines().filter_map(|line| {
-        let mut words = line.split(' ').skip(1);
-        Some((words.next()?, words.next()?))
-    });
-    // If several have the longest matching path, the last one was mounted over the others.
-    let of_path = mounts.filter(|(mount, _)| path.starts_with(mount));
-    of_path.max_by_key(|(mount, _)| mount.len()).map(|(_, kind)| kind.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_file_system_is_that_of_the_nearest_mount() {
-        let mounts = "/dev/sda1 / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\nx /data nfs4 rw 0 0\n";
-        let kind = |path: &str| file_system(mounts, Path::new(path));
-        assert_eq!(kind("/var/lib").as_deref(), Some("ext4"));
-        assert_eq!(kind("/tmp/kafka-logs").as_deref(), Some("tmpfs"));
-        assert_eq!(kind("/database").as_deref(), Some("ext4"));
-        assert_eq!(kind("/data/0").as_deref(), Some("nfs4"));
-        assert_eq!(file_system("", Path::new("/")), None);
     }
 }
