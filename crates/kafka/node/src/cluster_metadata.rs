@@ -325,6 +325,7 @@ async fn start_controller(
     let settings = metadata::controller::Settings {
         cluster_id: resources.dirs.cluster_id().to_owned(),
         server: config.load_full(),
+        has_case_insensitive_dir: resources.dirs.is_any_case_insensitive(),
     };
     let dir = settings::metadata_dir(&settings.server);
     let files = env.files().clone();

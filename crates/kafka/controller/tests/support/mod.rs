@@ -117,8 +117,11 @@ impl Node {
         .await
         .unwrap();
         let (metadata, _publisher) = follow(env, quorum.handle().subscribe());
-        let settings =
-            Settings { cluster_id: cluster_id.clone(), server: Arc::new(server_config(settings)) };
+        let settings = Settings {
+            cluster_id: cluster_id.clone(),
+            server: Arc::new(server_config(settings)),
+            has_case_insensitive_dir: false,
+        };
         let (controller, task) =
             start(env, settings, first, quorum.handle().clone(), metadata.clone()).await;
         let introduction = introduction(env);

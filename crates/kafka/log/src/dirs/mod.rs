@@ -24,6 +24,7 @@ use crate::dirs::identity::Identity;
 use crate::dirs::locked::LockedLog;
 use crate::dirs::stray::Stray;
 use crate::format::checkpoint::OffsetCheckpoint;
+use crate::format::meta_properties::META_PROPERTIES_FILE;
 use crate::log::recovery::Known;
 use crate::log::{Log, key, load};
 use crate::{CLUSTER_METADATA, Error, LogSettings, ReplicaDirName, ReplicaKind, TopicPartition};
@@ -170,6 +171,12 @@ impl LogDirs {
     /// The cluster that the directories belong to.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
+    }
+
+    /// Whether a directory is on a file system that ignores case in file names.
+    pub fn is_any_case_insensitive(&self) -> bool {
+        let name = META_PROPERTIES_FILE.to_uppercase();
+        self.dirs.iter().any(|dir| dir.files().exists(dir.path().join(&name)).unwrap_or(false))
     }
 
     /// Whether the directories were all empty, and the cluster id is new.

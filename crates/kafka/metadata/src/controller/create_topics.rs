@@ -85,7 +85,9 @@ impl Controller {
         let mut results: CreateTopicsResult = Vec::with_capacity(request.topics.len());
         let mut usage = TenantUsage::new(&self.image);
         for topic in topics {
-            let result = self.create_topic(topic, request.is_forwarded, random, quota, &mut usage);
+            let result = self.check_case(&topic.name, &results).and_then(|()| {
+                self.create_topic(topic, request.is_forwarded, random, quota, &mut usage)
+            });
             let result = result.map(|(created, mut of_topic)| {
                 records.append(&mut of_topic);
                 created
@@ -159,6 +161,24 @@ impl Controller {
             configs: self.effective_topic_configs(&configs),
         });
         Ok((CreatedTopic { id, description }, records))
+    }
+
+    /// Rejects a topic whose partitions would have the directories of another. `earlier` has the
+    /// topics of the same request.
+    fn check_case(&self, name: &str, earlier: &CreateTopicsResult) -> Result<()> {
+        if !self.settings.has_case_insensitive_dir || self.image.topics.id(name).is_some() {
+            return Ok(());
+        }
+        let created = earlier.iter().filter(|(_, result)| result.is_ok()).map(|(name, _)| name);
+        let mut names = self.image.topics.iter().map(|topic| &topic.name).chain(created);
+        let Some(existing) = names.find(|other| other.eq_ignore_ascii_case(name)) else {
+            return Ok(());
+        };
+        let text = format!(
+            "Topic '{name}' collides with existing topic: {existing}. The file system of log.dirs \
+             is case-insensitive."
+        );
+        Err(Error::new(Reason::InvalidTopic, text))
     }
 
     fn check_new_name(&self, name: &str) -> Result<()> {

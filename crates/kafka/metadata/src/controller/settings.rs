@@ -9,6 +9,8 @@ pub struct Settings {
     pub cluster_id: String,
     /// The configuration of this node, without dynamic configurations: those are in the image.
     pub server: std::sync::Arc<ServerConfig>,
+    /// Whether a log directory of this node ignores case in file names, as is the default on macOS.
+    pub has_case_insensitive_dir: bool,
 }
 
 impl Settings {

@@ -41,7 +41,11 @@ fn settings(changed: &[(&str, &str)]) -> Settings {
         file.set(*name, *value, Origin::CommandLine);
     }
     let server = ServerConfig::new(file).expect("configuration");
-    Settings { cluster_id: "cluster".to_owned(), server: Arc::new(server) }
+    Settings {
+        cluster_id: "cluster".to_owned(),
+        server: Arc::new(server),
+        has_case_insensitive_dir: false,
+    }
 }
 
 impl World {
