@@ -1,0 +1,130 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+// A running cluster: its addresses, faults, events and clock.
+import { control } from "./control";
+import type { Fault, FaultAction, FaultMatch } from "./fault";
+import type { DevProcess, Ready } from "./process";
+
+export type Settings = Readonly<Record<string, string | number | boolean>>;
+
+/** A cluster from `start`. Each method resolves when it has taken effect, or rejects with `OttlaError`. */
+export class Cluster {
+  readonly bootstrapServers: string;
+  /** The bootstrap servers as a list, as KafkaJS takes them. */
+  readonly brokers: string[];
+  readonly schemaRegistryUrl: string;
+  readonly controlUrl: string;
+  readonly connectUrl?: string;
+  readonly restProxyUrl?: string;
+  readonly sqlUrl?: string;
+  readonly amqpUrl?: string;
+  readonly consoleUrl?: string;
+  readonly directory: string;
+  readonly pid: number;
+  readonly nodes: readonly { id: number; address: string }[];
+  private readonly server: DevProcess;
+
+  /** @internal */
+  constructor(server: DevProcess, ready: Ready) {
+    this.server = server;
+    this.bootstrapServers = ready.bootstrap_servers;
+    this.brokers = ready.bootstrap_servers.split(",");
+    this.schemaRegistryUrl = ready.schema_registry_url;
+    this.controlUrl = ready.control_url;
+    this.connectUrl = ready.connect_url;
+    this.restProxyUrl = ready.rest_proxy_url;
+    this.sqlUrl = ready.sql_url;
+    this.amqpUrl = ready.amqp_url;
+    this.consoleUrl = ready.console_url;
+    this.directory = ready.directory;
+    this.pid = ready.pid;
+    this.nodes = ready.nodes;
+  }
+
+  /** Stops the cluster and deletes its data. Rejects if it has crashed. Later calls have the same result. */
+  stop(): Promise<void> {
+    return this.server.stop();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** Returns the last 64 KiB of the server's log. */
+  logs(): string {
+    return this.server.logs();
+  }
+
+  createTopic(name: string, partitions?: number, configs: Settings = {}): Promise<void> {
+    const asText = Object.entries(configs).map(([key, value]) => [key, String(value)]);
+    return this.send("POST", "/topics", { name, partitions, configs: Object.fromEntries(asText) });
+  }
+
+  async addFault(fault: FaultMatch & FaultAction): Promise<Fault> {
+    const { id } = await control<{ id: number }>(this.controlUrl, "POST", "/faults", fault);
+    return {
+      fired: async () => (await control<{ fired: number }>(this.controlUrl, "GET", `/faults/${id}`)).fired,
+      remove: () => this.send("DELETE", `/faults/${id}`),
+    };
+  }
+
+  clearFaults(): Promise<void> {
+    return this.send("DELETE", "/faults");
+  }
+
+  /** Stops a node with a controlled shutdown. */
+  stopNode(node: number): Promise<void> {
+    return this.event("stop_node", { node });
+  }
+
+  /** Stops a node as a crash would. */
+  killNode(node: number): Promise<void> {
+    return this.event("kill_node", { node });
+  }
+
+  startNode(node: number): Promise<void> {
+    return this.event("start_node", { node });
+  }
+
+  /** Makes `node` the leader, or by default another replica. */
+  moveLeader(topic: string, partition: number, node?: number): Promise<void> {
+    return this.event("move_leader", { topic, partition, node });
+  }
+
+  moveGroupCoordinator(group: string, node?: number): Promise<void> {
+    return this.event("move_coordinator", { group, node });
+  }
+
+  moveTransactionCoordinator(transactionalId: string, node?: number): Promise<void> {
+    return this.event("move_coordinator", { transactionalId, node });
+  }
+
+  /** Removes the matching members, or all, as a session timeout would. */
+  expireMember(group: string, member?: { memberId: string } | { clientId: string }): Promise<void> {
+    return this.event("expire_member", { group, ...member });
+  }
+
+  timeOutTransaction(transactionalId: string): Promise<void> {
+    return this.event("time_out_transaction", { transactionalId });
+  }
+
+  runRetention(topic: string): Promise<void> {
+    return this.event("run_retention", { topic });
+  }
+
+  runCompaction(topic: string): Promise<void> {
+    return this.event("run_compaction", { topic });
+  }
+
+  /** Moves the server's wall clock forward, for retention and queue delays. */
+  advanceClock(milliseconds: number): Promise<void> {
+    return this.send("POST", "/clock", { advanceMs: milliseconds });
+  }
+
+  private event(event: string, fields: object): Promise<void> {
+    return this.send("POST", "/events", { event, ...fields });
+  }
+
+  private async send(method: string, path: string, fields?: object): Promise<void> {
+    await control(this.controlUrl, method, path, fields);
+  }
+}

@@ -1,0 +1,5 @@
+"""The package's exception."""
+
+
+class OttlaError(Exception):
+    """The server failed to start or stop, or a control request failed."""
