@@ -3,11 +3,12 @@
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::Sleep;
 
 use crate::processes::{self, Process};
@@ -16,7 +17,7 @@ use crate::program::Program;
 use crate::sim::{self, SimProcess};
 use crate::task::{Blocking, Task};
 use crate::termination::{self, Termination};
-use crate::threads::{OsThreads, start_background_thread};
+use crate::threads::OsThreads;
 use crate::usage::{self, Usage};
 use crate::{AllowedHosts, Clock, Files, Instant, Network, Random};
 use crate::{memory, open_files};
@@ -33,6 +34,8 @@ struct Inner {
     files: Files,
     network: Network,
     tasks: Arc<Tasks>,
+    /// The threads of all workers and separate environments that derive from the same environment.
+    derived: Arc<Mutex<Vec<Weak<Tasks>>>>,
     /// The name of the first task on the control runtime that panicked.
     broken: watch::Sender<Option<&'static str>>,
 }
@@ -91,7 +94,15 @@ impl Env {
         let (clock, random, files) = (Clock::os(), Random::os(), Files::os());
         let network = Network::os();
         let broken = watch::Sender::new(None);
-        Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken }))
+        Self(Arc::new(Inner {
+            clock,
+            random,
+            files,
+            network,
+            tasks: tasks.into(),
+            derived: Arc::default(),
+            broken,
+        }))
     }
 
     /// Creates a simulated environment with a single node, with virtual time and a seed. For
@@ -111,7 +122,15 @@ impl Env {
         process: Arc<SimProcess>,
     ) -> Self {
         let (tasks, broken) = (Tasks::Sim(process), watch::Sender::new(None));
-        Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken }))
+        Self(Arc::new(Inner {
+            clock,
+            random,
+            files,
+            network,
+            tasks: tasks.into(),
+            derived: Arc::default(),
+            broken,
+        }))
     }
 
     #[must_use]
@@ -229,16 +248,13 @@ impl Env {
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn worker(&self, name: &str) -> io::Result<Worker> {
-        Ok(match &*self.0.tasks {
-            Tasks::Os(_) => {
-                let (handle, stop) = start_background_thread(name.to_owned(), || ())?;
-                Worker { executor: Executor(Kind::Os(handle)), _stop: Some(stop) }
-            }
+        let thread = self.derive_thread(name, false)?;
+        let executor = Executor(match &*thread {
+            Tasks::Os(thread) => Kind::Os(thread.control().clone()),
             #[cfg(feature = "sim")]
-            Tasks::Sim(process) => {
-                Worker { executor: Executor(Kind::Sim(Arc::clone(process))), _stop: None }
-            }
-        })
+            Tasks::Sim(process) => Kind::Sim(Arc::clone(process)),
+        });
+        Ok(Worker { executor, _thread: thread })
     }
 
     /// Returns an environment for a part of this program that may fail without the others, such as
@@ -272,21 +288,30 @@ impl Env {
             files: self.0.files.clone(),
             network: self.0.network.restricted(hosts, setting),
             tasks: Arc::clone(&self.0.tasks),
+            derived: Arc::clone(&self.0.derived),
             broken: self.0.broken.clone(),
         }))
     }
 
-    fn on_own_thread(&self, name: &str, is_urgent: bool) -> io::Result<Self> {
-        let tasks = match &*self.0.tasks {
+    fn derive_thread(&self, name: &str, is_urgent: bool) -> io::Result<Arc<Tasks>> {
+        let tasks = Arc::new(match &*self.0.tasks {
             // A new thread inherits the priority of the one that starts it.
             Tasks::Os(_) => Tasks::Os(OsThreads::start_separate(name, is_urgent)?),
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => Tasks::Sim(Arc::clone(process)),
-        };
+        });
+        let mut derived = self.0.derived.lock();
+        derived.retain(|tasks| tasks.strong_count() > 0);
+        derived.push(Arc::downgrade(&tasks));
+        Ok(tasks)
+    }
+
+    fn on_own_thread(&self, name: &str, is_urgent: bool) -> io::Result<Self> {
+        let (tasks, derived) = (self.derive_thread(name, is_urgent)?, Arc::clone(&self.0.derived));
         let (clock, random) = (self.0.clock.clone(), self.0.random.clone());
         let (files, network) = (self.0.files.clone(), self.0.network.clone());
         let broken = watch::Sender::new(None);
-        Ok(Self(Arc::new(Inner { clock, random, files, network, tasks: tasks.into(), broken })))
+        Ok(Self(Arc::new(Inner { clock, random, files, network, tasks, derived, broken })))
     }
 
     /// Lets waiting threads use the processor. Long work must call this regularly: a kernel may let
@@ -390,7 +415,28 @@ impl Env {
     /// threads get at most `timeout` to end. Must not be called within a task. This is not needed
     /// before the process ends.
     pub fn shutdown(&self, timeout: Duration) {
-        match &*self.0.tasks {
+        self.0.tasks.shutdown(timeout);
+    }
+
+    /// Like [`shutdown`](Self::shutdown), but also ends all [workers](Self::worker) and
+    /// [separate](Self::separate) environments, as the end of the process would.
+    pub fn kill(&self, timeout: Duration) {
+        let end_derived = || {
+            // All are held first: a thread whose owner is dropped would end without being awaited.
+            let derived = std::mem::take(&mut *self.0.derived.lock());
+            let threads: Vec<_> = derived.iter().filter_map(Weak::upgrade).collect();
+            threads.iter().for_each(|thread| thread.shutdown(timeout));
+        };
+        // These end first, or they would see their owners go and stop in order.
+        end_derived();
+        self.shutdown(timeout);
+        end_derived();
+    }
+}
+
+impl Tasks {
+    fn shutdown(&self, timeout: Duration) {
+        match self {
             Tasks::Os(threads) => threads.shutdown(timeout),
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.abort_tasks(),
@@ -420,7 +466,7 @@ pub struct Executor(Kind);
 #[derive(Debug)]
 pub struct Worker {
     executor: Executor,
-    _stop: Option<oneshot::Sender<()>>,
+    _thread: Arc<Tasks>,
 }
 
 impl Worker {

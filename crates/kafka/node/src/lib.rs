@@ -36,5 +36,5 @@ pub use broker_view::BrokerView;
 pub use error::StartError;
 pub use join::join;
 pub use monitoring::{Life, MetricsPort, VisibleNames};
-pub use node::{Node, NodeOptions};
+pub use node::{HandlerFactory, Node, NodeOptions};
 pub use progress::Progress;

@@ -6,12 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use broker::Loggers;
+use broker::{Broker, BrokerHandler, Loggers};
 use config::ServerConfig;
 use env::{Env, Executor, Task};
 use ldap::LdapClient;
 use net::Server;
 use object_storage::Store;
+use replication::Cleaner;
 use requests::Identity;
 
 use crate::audit_topic::AuditTopic;
@@ -39,6 +40,9 @@ pub struct NodeOptions {
     /// The loggers of this process.
     pub loggers: Arc<Loggers>,
 }
+
+/// Makes the request handler of a broker's listeners.
+pub type HandlerFactory = Box<dyn FnOnce(Arc<Broker>) -> Arc<dyn net::Handler> + Send>;
 
 /// A node that runs.
 pub struct Node {
@@ -96,6 +100,27 @@ impl Node {
         ldap: Option<Arc<dyn LdapClient>>,
         progress: Progress,
     ) -> Result<Self, StartError> {
+        let handler: HandlerFactory = Box::new(|broker| Arc::new(BrokerHandler::new(broker)));
+        Box::pin(Self::assemble(env, options, store, ldap, progress, handler)).await
+    }
+
+    /// Like [`Node::start`], with another handler than [`BrokerHandler`], for fault injection.
+    pub async fn start_with_handler(
+        env: &Env,
+        options: NodeOptions,
+        handler: HandlerFactory,
+    ) -> Result<Self, StartError> {
+        Box::pin(Self::assemble(env, options, None, None, Progress::new(env), handler)).await
+    }
+
+    async fn assemble(
+        env: &Env,
+        options: NodeOptions,
+        store: Option<Store>,
+        ldap: Option<Arc<dyn LdapClient>>,
+        progress: Progress,
+        handler: HandlerFactory,
+    ) -> Result<Self, StartError> {
         let NodeOptions { config, cluster_id, data_threads, loggers } = options;
         let remote = RemoteStorage::open(env, &config, store)?;
         let watch = Monitoring::open(env, &config, progress).await?;
@@ -120,7 +145,7 @@ impl Node {
             ClusterMetadata::start(env, &config, &mut resources, quorum, failures.reporter())
                 .await?;
         let broker = if is_broker {
-            let given = Given { data_threads, loggers, remote };
+            let given = Given { data_threads, loggers, remote, handler };
             let starting =
                 RunningBroker::start(env, &config, &mut resources, &cluster, &watch, given);
             tokio::select! {
@@ -195,6 +220,13 @@ impl Node {
             &self.broker.as_ref()?.broker.upgrade()?,
             self.watch.port.clone(),
         ))
+    }
+
+    /// For a test server that triggers what otherwise waits for a timer. Services use
+    /// [`broker_view`](Self::broker_view).
+    pub fn broker_and_cleaner(&self) -> Option<(Arc<Broker>, Arc<Cleaner>)> {
+        let running = self.broker.as_ref()?;
+        Some((running.broker.upgrade()?, Arc::clone(&running.care.cleaner)))
     }
 
     /// The key with which the node's services vouch for the addresses of their clients.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use broker::{
-    Broker, BrokerHandler, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers,
-    MetadataLogId, ShutdownOrder, TelemetryReceiver, View,
+    Broker, BrokerParts, Introduction, KRaftVersion, Lifecycle, Loggers, MetadataLogId,
+    ShutdownOrder, TelemetryReceiver, View,
 };
 use client_core::Security;
 use config::ServerConfig;
@@ -33,6 +33,7 @@ use crate::leader_connections::{connections, fetcher_threads};
 use crate::log_tasks::LogTasks;
 use crate::metadata_listener::{MetadataListener, keep_limits, reconfigure};
 use crate::monitoring::{Monitoring, Parts, State};
+use crate::node::HandlerFactory;
 use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::tiered::{self, RemoteStorage};
@@ -49,7 +50,7 @@ pub(crate) struct RunningBroker {
     pub(crate) server: Arc<Server>,
     pub(crate) broker: std::sync::Weak<Broker>,
     replicas: Arc<Replicas>,
-    care: LogTasks,
+    pub(crate) care: LogTasks,
     shutdown: ShutdownOrder,
     broker_epoch: i64,
     tasks: Vec<Task<()>>,
@@ -60,6 +61,7 @@ pub(crate) struct Given {
     pub(crate) data_threads: Vec<Executor>,
     pub(crate) loggers: Arc<Loggers>,
     pub(crate) remote: Option<RemoteStorage>,
+    pub(crate) handler: HandlerFactory,
 }
 
 impl RunningBroker {
@@ -70,7 +72,7 @@ impl RunningBroker {
         resources: &mut Resources,
         cluster: &ClusterMetadata,
         watch: &Monitoring,
-        Given { data_threads: executors, loggers, remote }: Given,
+        Given { data_threads: executors, loggers, remote, handler }: Given,
     ) -> Result<Self, StartError> {
         let metadata = cluster.metadata.clone();
         let (backlog, collecting) = Backlog::collect(env, metadata.subscribe().await);
@@ -114,8 +116,7 @@ impl RunningBroker {
         // Others send clients here as soon as the broker is unfenced; before, it can create no topic.
         let no_listener = || StartError::Unsupported("a broker needs a listener".to_owned());
         let listeners = resources.client_server.take().ok_or_else(no_listener)?;
-        let handler = Arc::new(BrokerHandler::new(Arc::clone(&broker)));
-        let server = listen(env, config, listeners, handler).await?;
+        let server = listen(env, config, listeners, handler(Arc::clone(&broker))).await?;
         broker.report_times_of(server.meter());
         tasks.extend(replicate(env, config, &broker, broker_epoch, in_sync, fetching));
         progress.wait_for("the active controller to unfence this broker");

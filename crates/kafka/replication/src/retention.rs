@@ -94,6 +94,27 @@ impl Replicas {
     }
 }
 
+impl Partition {
+    /// Rolls the active segment of a log that is not tiered, and applies retention. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The log is closed, or its files cannot be written.
+    pub fn expire_now(&self) -> Result<(), log::Error> {
+        let now_ms = self.context.wall_ms();
+        self.roll(now_ms)?;
+        delete_old_segments(self, now_ms).map(drop)
+    }
+
+    pub(crate) fn roll(&self, now_ms: i64) -> Result<(), log::Error> {
+        let mut state = self.lock();
+        state.log.roll(now_ms)?;
+        state.flushing.want_rolled();
+        let wanted = state.next_flush(now_ms);
+        self.on_log_bounds(state, wanted);
+        Ok(())
+    }
+}
+
 /// Deletes the expired segments that lie entirely below the high watermark.
 fn delete_old_segments(partition: &Partition, now_ms: i64) -> Result<Expired, log::Error> {
     let cleanup = partition.settings().cleanup;

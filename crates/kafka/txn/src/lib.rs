@@ -25,7 +25,7 @@ pub use record::Record;
 pub use request::{
     AddPartitions, AwaitSettled, DescribeTransaction, DescribedTransaction, EndTxn, InitProducerId,
     ListTransactions, ListedTransaction, MarkerResult, MarkersWritten, ProducerIdAllocated,
-    Request, Response, VerifyPartitions, VersionChanged,
+    Request, Response, TimeOut, VerifyPartitions, VersionChanged,
 };
 pub use settings::Settings;
 pub use shard::{Shard, TRANSACTION_TOPIC};

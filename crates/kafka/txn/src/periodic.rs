@@ -5,7 +5,7 @@ use wire::Str;
 
 use crate::effect::Effect;
 use crate::record::Record;
-use crate::request::ProducerIdAllocated;
+use crate::request::{ProducerIdAllocated, Response, TimeOut};
 use crate::state::{Context, State};
 use crate::transaction::{Status, Transaction};
 
@@ -54,6 +54,22 @@ impl State {
         self.abort(&request.transactional_id, Some(request.producer_id), ctx);
     }
 
+    pub(crate) fn time_out(&mut self, request: &TimeOut, ctx: &mut Context<'_>) {
+        let current = self.settled(&request.transactional_id).ok().flatten();
+        let Some(current) = current.filter(|it| it.status == Status::Ongoing) else {
+            return ctx.out.answer(Response::TimeOut(false));
+        };
+        let next_producer_id = self.rotates(current).then_some(request.new_producer_id);
+        let next = current.fence(self.version, next_producer_id, ctx.now_ms);
+        self.write(&request.transactional_id, next, ctx);
+        ctx.out.answer_committed(Response::TimeOut(true));
+    }
+
+    /// Whether fencing the producer needs a new producer id.
+    fn rotates(&self, current: &Transaction) -> bool {
+        self.version.bumps_epoch() && current.is_epoch_exhausted()
+    }
+
     fn abort(
         &mut self,
         transactional_id: &Str,
@@ -64,7 +80,7 @@ impl State {
         if !current.is_timed_out(ctx.now_ms) {
             return;
         }
-        let rotates = self.version.bumps_epoch() && current.is_epoch_exhausted();
+        let rotates = self.rotates(current);
         if rotates && new_producer_id.is_none() {
             let transactional_id = transactional_id.clone();
             ctx.out.perform(Effect::AllocateProducerId { transactional_id });

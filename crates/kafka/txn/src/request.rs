@@ -22,6 +22,7 @@ coordinator::requests! {
     MarkersWritten(MarkersWritten) -> ();
     ProducerIdAllocated(ProducerIdAllocated) -> ();
     VersionChanged(VersionChanged) -> ();
+    TimeOut(TimeOut) -> bool;
 }
 
 /// InitProducerId (kafka-semantics 136 to 139).
@@ -150,6 +151,14 @@ pub struct ProducerIdAllocated {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VersionChanged(pub TransactionVersion);
 
+/// Aborts an open transaction as if it had timed out. The answer is whether it did.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimeOut {
+    pub transactional_id: Str,
+    /// An unused producer id, in case the epoch is exhausted.
+    pub new_producer_id: i64,
+}
+
 impl Request {
     /// The answer to a request that is wrong whatever the state of the transaction
     /// (kafka-semantics 136, 156).
@@ -174,6 +183,7 @@ impl Request {
             | Self::AwaitSettled(_)
             | Self::MarkersWritten(_)
             | Self::ProducerIdAllocated(_)
+            | Self::TimeOut(_)
             | Self::VersionChanged(_) => None,
         }
     }

@@ -133,6 +133,7 @@ fn handle(state: &mut State, request: Request, token: Token, ctx: &mut Context<'
             state.abort_with_producer_id(&request, ctx);
             ctx.out.answer(Response::ProducerIdAllocated(()));
         }
+        Request::TimeOut(request) => state.time_out(&request, ctx),
         Request::VersionChanged(request) => {
             state.version = request.0;
             ctx.out.answer(Response::VersionChanged(()));

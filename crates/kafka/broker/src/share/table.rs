@@ -167,6 +167,11 @@ impl Broker {
         self.release_shares(key, closed.unwrap_or_default());
     }
 
+    /// Has all queues check their delays and TTLs now, after a jump of the wall clock.
+    pub fn wake_queues(&self) {
+        self.shares.queues(None).iter().for_each(|queue| queue.work.notify_one());
+    }
+
     /// Ends the sessions of members that have failed, and releases their records. Returns how many.
     pub fn close_share_sessions(&self, has_failed: &dyn Fn(&str) -> bool) -> usize {
         let failed = |key: &&SessionKey| has_failed(&key.member_id);

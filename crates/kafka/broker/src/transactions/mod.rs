@@ -12,7 +12,8 @@ use config::ServerConfig;
 use coordination::{Coordinator, Origin, Settings};
 use env::Env;
 use metadata::{Image, Update, features};
-use txn::{Effect, ProducerIdAllocated, TransactionVersion, VersionChanged};
+use txn::{Effect, ProducerIdAllocated, TimeOut, TransactionVersion, VersionChanged};
+use wire::Str;
 
 use crate::state::Broker;
 
@@ -71,6 +72,14 @@ impl Broker {
                 }
             }
         }
+    }
+
+    /// Aborts an open transaction that this broker coordinates, as its timeout would. Returns false
+    /// if there is none, or if that is not possible at the moment.
+    pub async fn time_out_transaction(self: &Arc<Self>, transactional_id: &Str) -> bool {
+        let Ok(new_producer_id) = self.next_producer_id().await else { return false };
+        let request = TimeOut { transactional_id: transactional_id.clone(), new_producer_id };
+        self.transactions.call(transactional_id, request).await.unwrap_or(false)
     }
 
     /// Applies a metadata update after the replicas have: shards follow partition leadership.

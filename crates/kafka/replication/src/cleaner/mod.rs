@@ -17,6 +17,7 @@ use crate::partition::Partition;
 use crate::replicas::Replicas;
 
 mod metrics;
+mod on_demand;
 
 use metrics::Done;
 

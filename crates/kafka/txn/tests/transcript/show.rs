@@ -38,6 +38,7 @@ pub(crate) fn response(response: &Response) -> String {
         }
         Response::MarkersWritten(()) | Response::ProducerIdAllocated(()) => "ok".to_owned(),
         Response::AwaitSettled(is_settled) => format!("settled={is_settled}"),
+        Response::TimeOut(is_aborted) => format!("aborted={is_aborted}"),
         Response::VersionChanged(()) => "ok".to_owned(),
     }
 }
