@@ -14,6 +14,7 @@ use ottla::commands::completions::{self, CompletionArguments};
 use ottla::commands::connector::{self, ConnectorArguments};
 #[cfg(feature = "connectors")]
 use ottla::commands::demo::{self, DemoArguments};
+use ottla::commands::dev::{self, DevArguments};
 use ottla::commands::doctor::{self, DoctorArguments};
 use ottla::commands::install_tools::{self, InstallArguments};
 use ottla::commands::manual::{self, ManualArguments};
@@ -50,6 +51,7 @@ Run a node
   ottla start                            listen on localhost:9092, with data in your home directory
   ottla start server.properties          use an Apache Kafka configuration
   ottla demo                             explore a temporary cluster with example traffic
+  ottla dev                              start a temporary cluster for tests, with faults on demand
   ottla doctor                           diagnose problems and suggest fixes
 
 Use it
@@ -79,6 +81,7 @@ enum Command {
     Start(StartArguments),
     #[cfg(feature = "connectors")]
     Demo(DemoArguments),
+    Dev(DevArguments),
     Doctor(DoctorArguments),
     RecoverQuorum(RecoverArguments),
     Registry(RegistryArguments),
@@ -172,6 +175,7 @@ fn run(command: Command) -> ExitCode {
         Command::Start(arguments) => ended(start::run(&arguments)),
         #[cfg(feature = "connectors")]
         Command::Demo(arguments) => ended(demo::run(&arguments)),
+        Command::Dev(arguments) => ended(dev::run(&arguments)),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::RecoverQuorum(arguments) => ended(recover_quorum::run(&arguments)),
         Command::Registry(arguments) => ended(schema_registry::run(&arguments)),
@@ -242,11 +246,12 @@ fn run_container(path: &Path, words: &[String]) -> Result<(), StartError> {
 }
 
 /// How a node has ended.
-fn ended(result: Result<(), StartError>) -> ExitCode {
+fn ended(result: Result<(), impl std::fmt::Display>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("ottla: {error}");
+            // Standard error may be a pipe whose reader was killed.
+            let _ = writeln!(std::io::stderr(), "ottla: {error}");
             ExitCode::FAILURE
         }
     }

@@ -4,6 +4,7 @@ mod amqp;
 mod connect;
 mod console;
 mod container;
+mod dev;
 mod doctor;
 mod guide;
 mod moves;

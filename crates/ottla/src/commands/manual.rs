@@ -100,6 +100,7 @@ ottla kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --
 const NOT_AT_ONCE: &[&str] = &[
     "ottla start",
     "ottla demo",
+    "ottla dev",
     "ottla doctor",
     "ottla tenant",
     "ottla recover-quorum",

@@ -5,6 +5,7 @@ pub mod completions;
 pub mod connector;
 #[cfg(feature = "connectors")]
 pub mod demo;
+pub mod dev;
 pub mod doctor;
 pub mod install_tools;
 pub mod manual;

@@ -10,7 +10,7 @@ const BUDGETS: [(&str, usize); 3] = [
     ("ksql.streams.state.memory.max.bytes", 128 << 20),
 ];
 
-pub(super) fn apply(env: &Env, settings: &mut StaticConfig) {
+pub(crate) fn apply(env: &Env, settings: &mut StaticConfig) {
     if let percent @ ..100 = env.memory_budget(100) {
         let mib = env.memory() >> 20;
         tracing::info!(

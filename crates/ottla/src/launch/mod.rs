@@ -4,7 +4,7 @@ pub mod container;
 pub(crate) mod free_memory;
 pub(crate) mod greeting;
 pub(crate) mod logging;
-mod memory_defaults;
+pub(crate) mod memory_defaults;
 pub(crate) mod secure;
 pub mod server_start;
 pub mod start;

@@ -33,6 +33,7 @@ pub(super) const CRATES: &[&str] = &[
     "console",
     "controller",
     "coordination",
+    "dev_server",
     "encryption",
     "env",
     "kafka_tools",

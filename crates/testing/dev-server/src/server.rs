@@ -1,0 +1,116 @@
+//! The cluster with its control port.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use config::ServerConfig;
+use env::{Env, Port};
+use node::Loggers;
+use serde_json::{Value, json};
+use service::Service;
+use tokio::sync::{mpsc, watch};
+
+use crate::cluster::Cluster;
+use crate::control::{self, Command, Order};
+use crate::faults::Faults;
+use crate::running_node::Shared;
+use crate::settings::{self, SERVICE_NODE};
+use crate::{Error, Topic};
+
+pub struct Options {
+    /// The number of nodes; at least 1.
+    pub nodes: i32,
+    /// An empty directory, which the caller deletes after [`DevServer::close`].
+    pub directory: PathBuf,
+    /// Settings as `KEY=VALUE`.
+    pub overrides: Vec<String>,
+    pub services: &'static [Service],
+    pub loggers: Arc<Loggers>,
+}
+
+/// A temporary cluster. The futures of its methods may be dropped at any time before `close`.
+pub struct DevServer {
+    cluster: Cluster,
+    shared: Arc<Shared>,
+    control_url: String,
+    orders: mpsc::Receiver<Order>,
+    _reserved: Vec<Port>,
+}
+
+impl DevServer {
+    /// Checks the settings and takes the ports. Must be called within a task of `env`.
+    ///
+    /// # Errors
+    /// A setting is invalid, or no port is free.
+    pub fn new(env: &Env, options: Options) -> Result<Self, Error> {
+        let faults = Arc::new(Faults::new(options.nodes));
+        let (control_url, orders) = control::serve(env, Arc::clone(&faults))?;
+        let (nodes, reserved) = settings::plan(env, &options)?;
+        // Without the highest bit, the ID does not begin with a dash.
+        let id = wire::Uuid::from_halves(env.random().u64() >> 1, env.random().u64());
+        let shared = Arc::new(Shared {
+            cluster_id: id.to_string(),
+            loggers: options.loggers,
+            services: options.services,
+            faults,
+            failure: watch::Sender::new(None),
+        });
+        let cluster = Cluster::new(env, Arc::clone(&shared), nodes);
+        Ok(Self { cluster, shared, control_url, orders, _reserved: reserved })
+    }
+
+    /// The configuration of the node that hosts the services.
+    pub fn config(&self) -> &ServerConfig {
+        &self.cluster.nodes[0].config
+    }
+
+    /// Starts the nodes, creates the topics, and returns all addresses as a JSON object.
+    ///
+    /// # Errors
+    /// The start timed out, or a topic was rejected. See also [`failed`](Self::failed).
+    pub async fn start(&mut self, topics: &[Topic]) -> Result<Value, Error> {
+        self.cluster.start_all().await?;
+        for topic in topics {
+            topic.create(&self.cluster).await?;
+        }
+        let nodes = self.cluster.nodes.iter();
+        let servers: Vec<_> = nodes.clone().map(|node| node.address.to_string()).collect();
+        let nodes: Vec<_> = nodes.map(|it| json!({"id": it.id, "address": it.address})).collect();
+        let mut addresses =
+            json!({"bootstrap_servers": servers.join(","), "control_url": self.control_url});
+        for (key, url) in &self.cluster.node(SERVICE_NODE)?.urls {
+            addresses[key] = json!(url);
+        }
+        addresses["nodes"] = json!(nodes);
+        Ok(addresses)
+    }
+
+    /// Executes control requests one at a time, each to its end even if its client has gone.
+    pub async fn serve(&mut self) {
+        while let Some((command, reply)) = self.orders.recv().await {
+            let cluster = &mut self.cluster;
+            _ = reply.send(match command {
+                Command::Event(event) => Box::pin(event.apply(cluster)).await,
+                Command::CreateTopic(topic) => topic.create(cluster).await,
+                Command::AdvanceClock(clock) => cluster.advance_clock(clock.advance_ms).map(
+                    |ahead_ms| json!({"now_ms": cluster.env.clock().wall_ms(), "ahead_ms": ahead_ms}),
+                ),
+            });
+        }
+    }
+
+    /// Waits until a node fails to start or to continue, other than by an event.
+    pub fn failed(&self) -> impl Future<Output = Error> + use<> {
+        let mut failure = self.shared.failure.subscribe();
+        async move {
+            let failed = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+            let Some((node, reason)) = failed else { return std::future::pending().await };
+            Error::NodeFailed { node, reason }
+        }
+    }
+
+    /// Kills the nodes, so that nothing writes to the directory any more.
+    pub async fn close(mut self) {
+        self.cluster.kill_all().await;
+    }
+}

@@ -1,0 +1,65 @@
+//! The topics of `--topic` and `POST /topics`.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use client_core::NewTopic;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use wire::Str;
+
+use crate::Error;
+use crate::cluster::Cluster;
+
+/// A topic to create.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Topic {
+    name: String,
+    partitions: Option<i32>,
+    configs: Option<BTreeMap<String, Value>>,
+}
+
+impl FromStr for Topic {
+    type Err = String;
+
+    /// Parses `NAME[:PARTITIONS]`.
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, count) = text.split_once(':').map_or((text, None), |(a, b)| (a, Some(b)));
+        let parse = |count: &str| {
+            let number = count.parse().ok().filter(|count: &i32| *count > 0);
+            number.ok_or_else(|| format!("'{count}' is not a number of partitions"))
+        };
+        Ok(Self { name: name.to_owned(), partitions: count.map(parse).transpose()?, configs: None })
+    }
+}
+
+impl Topic {
+    /// Returns when every node knows the topic.
+    pub(crate) async fn create(&self, cluster: &Cluster) -> Result<Value, Error> {
+        let Self { name, partitions, configs } = self;
+        let configs = configs.iter().flatten().map(|(key, value)| {
+            let text = match value {
+                Value::String(text) => text.clone(),
+                Value::Number(_) | Value::Bool(_) => value.to_string(),
+                _ => {
+                    return Err(Error::Invalid(format!(
+                        "{key} must be a string, number or boolean"
+                    )));
+                }
+            };
+            Ok((Str::copy_from(key), Str::from(text)))
+        });
+        let topic = NewTopic {
+            name: Str::copy_from(name),
+            partitions: *partitions,
+            configs: configs.collect::<Result<_, _>>()?,
+            ..NewTopic::default()
+        };
+        for (_, result) in cluster.admin()?.create_topics(vec![topic]).await? {
+            let id = result?;
+            cluster.until_all_see("the new topic", |it| it.topics.by_id(id).is_some()).await?;
+        }
+        Ok(json!({"name": name, "partitions": cluster.topic(name)?.partition_count()}))
+    }
+}
