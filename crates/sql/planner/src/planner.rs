@@ -18,7 +18,7 @@ use crate::state::StateLayout;
 use crate::statement::Outcome;
 use crate::{
     Catalog, Command, CommandPlan, Explanation, Facts, InsertPlan, LocalPlan, PullPlan,
-    QueryDefinition, Settings, Source, TopicFacts, statement,
+    QueryDefinition, Settings, Source, TopicFacts, statement, undeclared,
 };
 
 /// What a server gives to all of its queries.
@@ -197,6 +197,29 @@ impl Planner<'_> {
             }
         }
         reject!("The provided statement does not run a ksql query")
+    }
+
+    /// Returns the undeclared topic in a query's FROM, with its CREATE STREAM statement if one is
+    /// possible.
+    ///
+    /// # Errors
+    /// As [`Self::plan`].
+    pub fn undeclared_source(
+        &self,
+        statement: &Statement,
+    ) -> Result<Option<(Source, Option<String>)>> {
+        let Statement::Query(query) = statement else { return Ok(None) };
+        match &query.from.relation {
+            Relation::Named { name, written } if self.catalog.source(name).is_none() => {
+                let context = self.context()?;
+                let source = undeclared::source(&context, written)?;
+                Ok(source.map(|source| {
+                    let declaration = undeclared::declaration(&context, &source);
+                    (source, declaration)
+                }))
+            }
+            _ => Ok(None),
+        }
     }
 
     /// Prepares to write rows to a stream or table.

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use schema::json::{self, Dialect, Json};
 use sql_format::FormatKind;
-use sql_syntax::SourceKind;
+use sql_syntax::{SourceKind, quote_name, quote_string};
 use sql_types::{Field, SqlType};
 
 use crate::error::Result;
 use crate::format::{Encoding, Part};
 use crate::planner::Context;
 use crate::schemas::{self, ROWVAL};
-use crate::source::ROWKEY;
+use crate::source::{ROWKEY, is_system_column};
 use crate::{Column, Role, Source};
 
 /// Members beyond these, in one object, are not inferred.
@@ -57,6 +57,46 @@ pub(crate) fn source(context: &Context<'_>, topic: &str) -> Result<Option<Source
         ttl_ms: None,
         query_id: None,
     }))
+}
+
+/// Returns the CREATE STREAM statement for what [`source`] inferred, with a name that is not taken.
+/// It leaves out the columns that Schema Registry has, and JSON members with reserved names.
+///
+/// There is none if the schemas have a reserved name, or the same name in the key and the value.
+pub(crate) fn declaration(context: &Context<'_>, source: &Source) -> Option<String> {
+    let Source { topic, key, value, .. } = source;
+    let is_in_value = |name: &str| value.fields.iter().any(|field| field.name == name);
+    let has_clash = if key.is_wrapped() {
+        key.fields.iter().any(|field| is_in_value(&field.name))
+    } else {
+        is_in_value(ROWKEY)
+    };
+    let has_reserved = |part: &Encoding| {
+        part.uses_registry() && part.fields.iter().any(|field| is_system_column(&field.name))
+    };
+    if (key.uses_registry() && has_clash) || has_reserved(key) || has_reserved(value) {
+        return None;
+    }
+    let mut name = topic.to_ascii_uppercase().replace(['-', '.'], "_");
+    while context.catalog.source(&name).is_some() {
+        name.push_str("_STREAM");
+    }
+    let declared = source.columns.iter().filter_map(|column| {
+        let (encoding, role) = if column.role == Role::Key { (key, " KEY") } else { (value, "") };
+        (!encoding.uses_registry() && !is_system_column(&column.name))
+            .then(|| format!("  {} {}{role}", quote_name(&column.name), column.sql_type))
+    });
+    let declared = declared.collect::<Vec<_>>().join(",\n");
+    let columns = if declared.is_empty() { declared } else { format!(" (\n{declared}\n)") };
+    let is_bare = value.uses_registry() && !value.is_wrapped();
+    Some(format!(
+        "CREATE STREAM {}{columns} WITH (KAFKA_TOPIC={}, KEY_FORMAT='{}', VALUE_FORMAT='{}'{});",
+        quote_name(&name),
+        quote_string(topic),
+        key.format_name(),
+        value.format_name(),
+        if is_bare { ", WRAP_SINGLE_VALUE=false" } else { "" }
+    ))
 }
 
 fn encoding(context: &Context<'_>, topic: &str, part: Part) -> Result<Encoding> {

@@ -8,19 +8,12 @@ use rustyline::error::ReadlineError;
 use rustyline::history::{FileHistory, History};
 use rustyline::{CompletionType, Config, Context, Editor};
 use serde_json::{Value, json};
-use sql_syntax::{quote_name, split, tokenize};
+use sql_syntax::{KEYWORDS, quote_name, split, tokenize};
 
 use crate::Error;
 use crate::session::Session;
 
 const HISTORY_MAX: usize = 1_000;
-const KEYWORDS: &str = "ADVANCE ALTER ARRAY ASSERT BEGINNING BETWEEN BIGINT BOOLEAN BYTES CASE CAST \
-    CHANGES CONNECTOR CONNECTORS CREATE DATE DAYS DECIMAL DEFINE DELETE DESCRIBE DOUBLE DROP EMIT \
-    EXISTS EXPLAIN EXTENDED FINAL FROM FULL FUNCTION FUNCTIONS GRACE GROUP HAVING HOPPING HOURS INSERT \
-    INTEGER INTO JOIN KAFKA_TOPIC KEY_FORMAT LEFT LIMIT MINUTES ORDER PARTITION PARTITIONS PAUSE \
-    PERIOD PRIMARY PRINT PROPERTIES QUERIES REPLACE RESUME RETENTION ROWTIME SECONDS SELECT SESSION \
-    SHOW SINK SIZE SOURCE STREAM STREAMS STRING STRUCT TABLE TABLES TERMINATE TIMESTAMP TOPIC TOPICS \
-    TUMBLING TYPES VALUES VALUE_FORMAT WHERE WINDOW WINDOWEND WINDOWSTART WITH WITHIN";
 
 /// Reads and runs statements until `exit` or Ctrl-D.
 pub(crate) fn run(session: &mut Session) -> Result<(), Error> {

@@ -218,11 +218,18 @@ pub(super) async fn explain_statement(
     session.user.check_names(snapshot, statement).await?;
     let (settings, mut facts) = (session.settings(snapshot)?, facts::empty(&session.user));
     let text = format!("{statement};");
-    let explain = |planner: &Planner<'_>| planner.explain(statement, &text);
-    let explanation = session.plan((&snapshot.catalog, &settings), &mut facts, explain).await?;
+    let explain = |planner: &Planner<'_>| {
+        Ok((planner.explain(statement, &text)?, planner.undeclared_source(statement)?))
+    };
+    let (explanation, undeclared) =
+        session.plan((&snapshot.catalog, &settings), &mut facts, explain).await?;
     let kind = if matches!(statement, Statement::Query(_)) { "PUSH" } else { "PERSISTENT" };
     let mut description = explained(&explanation, ("", &text), kind);
     description["overriddenProperties"] = json!(session.properties());
+    if let Some((source, declaration)) = undeclared {
+        description["undeclaredSource"] =
+            json!({"fields": fields(&source.columns), "statement": declaration});
+    }
     Ok(entity("queryDescription", json!({"queryDescription": description})))
 }
 
