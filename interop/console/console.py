@@ -125,4 +125,13 @@ def demo_problems(console: str) -> list[str]:
         with urllib.request.urlopen(f"{console}/api/topics/{topic}/records?from=earliest&limit=1", timeout=30) as answer:
             if text not in answer.read().decode():
                 problems.append(f"{topic} is not decoded with its schema")
+    dead_letters = call(console, "GET", "queues/case-review/records?dead_letters=true")["records"]
+    if len({record["state"] for record in dead_letters}) < 2:
+        problems.append("case-review lacks dead letters of both causes")
+    states = [query["state"] for query in call(console, "GET", "sql")["queries"]]
+    if states != ["RUNNING"] * 2:
+        problems.append(f"the SQL queries are {states}")
+    for topic, text in [("revenue", "travel-mug"), ("declined-payments", "declined")]:
+        if text not in str(call(console, "POST", "sql/statements", {"sql": f"SELECT * FROM `{topic}`;"})):
+            problems.append(f"{topic} has no results")
     return problems

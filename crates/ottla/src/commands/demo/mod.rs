@@ -1,5 +1,6 @@
 //! `ottla demo`: a temporary node with the traffic of an online shop.
 
+mod queue;
 mod records;
 mod setup;
 mod workload;
@@ -16,7 +17,8 @@ use node::StartError;
 use crate::launch::greeting::Greeting;
 use crate::launch::start::{Beginning, LogFormat, serve_with};
 
-/// Starts a temporary cluster with example topics, schemas, traffic and connectors.
+/// Starts a temporary cluster with example topics, schemas, traffic, connectors, SQL queries and a
+/// queue.
 ///
 /// It listens only on localhost, on the default ports or, where those are taken, on free ones. Its
 /// data is in a temporary directory that is deleted on exit. No other cluster is touched.
@@ -41,6 +43,8 @@ enum Error {
     Delivery(#[from] std::sync::Arc<client_core::Error>),
     #[error(transparent)]
     File(#[from] std::io::Error),
+    #[error(transparent)]
+    Queue(#[from] queue_admin::Error),
     #[error("{target}: {reason}")]
     Http { target: String, reason: String },
 }
@@ -119,10 +123,14 @@ impl Demo {
             ("rest.proxy.listeners", url(self.rest)),
             ("connect.listeners", url(self.connect)),
             ("connect.offset.flush.interval.ms", "2000".to_owned()),
-            ("ksql.listeners", url(self.sql)),
+            // Retention deletes whole segments, also of the topics that SQL creates.
+            ("log.roll.ms", "600000".to_owned()),
             ("metrics.listeners", url(self.metrics)),
         ] {
             settings.set(name, value, Origin::CommandLine);
+        }
+        if cfg!(feature = "sql") {
+            settings.set("ksql.listeners", url(self.sql), Origin::CommandLine);
         }
         settings
     }
@@ -144,8 +152,8 @@ impl Demo {
         let _ = writeln!(
             std::io::stdout(),
             "\nThe demo is running: open http://127.0.0.1:{}\n\
-             Two consumer groups lag and one connector fails on purpose. Ctrl+C stops it and deletes \
-             its data.",
+             On purpose, two consumer groups lag, a connector fails and a queue has dead letters.\n\
+             Ctrl+C stops the demo and deletes its data.",
             self.console
         );
         workload::run(self, env, schemas).await

@@ -1,4 +1,5 @@
-//! Creates the demo's topics, schemas and connectors, and a few minutes of earlier records.
+//! Creates the demo's topics, schemas, queue, connectors and SQL queries, and a few minutes of
+//! earlier records.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use web::{HeaderMap, Method};
 use wire::Str;
 
 use super::records::{CUSTOMER_SCHEMA, SchemaIds, Shop, order_schema, payment_schema};
-use super::{Demo, Error};
+use super::{Demo, Error, queue};
 
 /// Names and partition counts.
 const TOPICS: [(&str, i32); 7] = [
@@ -27,6 +28,7 @@ const TOPICS: [(&str, i32); 7] = [
 pub(super) const EARLIER_ORDERS: i64 = 2_400;
 const EARLIER_MS: i64 = 300_000;
 pub(super) const ACCESS_LOG: &str = "access.log";
+const SQL: &str = include_str!("shop.sql");
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) async fn prepare(demo: &Demo, env: &Env) -> Result<SchemaIds, Error> {
@@ -52,24 +54,28 @@ pub(super) async fn prepare(demo: &Demo, env: &Env) -> Result<SchemaIds, Error> 
     let offset = GroupOffset { offset: 0, leader_epoch: -1, metadata: Str::new() };
     let offsets = (0..TOPICS[0].1).map(|index| ((Str::from("orders"), index), offset.clone()));
     admin.alter_group_offsets(&Str::from("nightly-report"), &offsets.collect()).await?;
+    queue::create(&admin).await?;
     create_connectors(demo, env).await?;
+    if cfg!(feature = "sql") {
+        let script = json!({"ksql": SQL, "streamsProperties": {"auto.offset.reset": "earliest"}});
+        post(env, demo.sql, "/ksql", &script).await?;
+    }
     Ok(schemas)
 }
 
-/// Short segments and retention bound the disk space of a demo that is left running.
+/// A short retention bounds the disk space of a demo that is left running.
 fn topic((name, partitions): (&'static str, i32)) -> NewTopic {
-    let retention = match name {
+    let (setting, value) = match name {
         "customers" => ("cleanup.policy", "compact"),
         "page-views" | "access-log" => ("retention.ms", "3600000"),
         _ => ("retention.ms", "21600000"),
     };
-    let configs = [retention, ("segment.ms", "600000")];
     NewTopic {
         name: Str::from_static(name),
         partitions: Some(partitions),
         replication_factor: Some(1),
         assignment: Vec::new(),
-        configs: configs.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
+        configs: std::iter::once((setting.into(), value.into())).collect(),
     }
 }
 

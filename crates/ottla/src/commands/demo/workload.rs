@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client_core::{
     BoxFuture, Cluster, Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig,
-    ProducerRecord, ShareConsumer,
+    ProducerRecord,
 };
 use env::{Env, OpenOptions};
 use futures_util::future::select_all;
@@ -13,10 +13,10 @@ use wire::Str;
 
 use super::records::{SchemaIds, Shop};
 use super::setup::{ACCESS_LOG, EARLIER_ORDERS};
-use super::{Demo, Error};
+use super::{Demo, Error, queue};
 
-const TICK: Duration = Duration::from_millis(250);
-const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const TICK: Duration = Duration::from_millis(250);
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A group, its topics, its member count, and the most records that a member takes in one tick.
 const GROUPS: [(&str, &[&str], usize, usize); 3] = [
@@ -35,7 +35,7 @@ pub(super) async fn run(demo: &Demo, env: &Env, schemas: SchemaIds) -> Result<In
         Box::pin(produce(demo.client(env, "checkout")?, shop(), Shop::purchase, 45.0)),
         Box::pin(produce(demo.client(env, "storefront")?, shop(), Shop::visit, 260.0)),
         Box::pin(detect_fraud(demo.client(env, "fraud-detector")?, shop())),
-        Box::pin(review_alerts(demo.client(env, "case-review")?)),
+        Box::pin(queue::consume(demo.client(env, queue::NAME)?)),
         Box::pin(write_access_log(demo, env, shop())),
     ];
     for (group, topics, members, records_max) in GROUPS {
@@ -57,7 +57,7 @@ fn events(env: &Env, per_second: f64) -> u64 {
 
 /// Visitors may delete topics or change their configs, so errors of single requests do not end the
 /// demo.
-fn tolerate<T>(result: Result<T, impl std::fmt::Display>) -> Option<T> {
+pub(super) fn tolerate<T>(result: Result<T, impl std::fmt::Display>) -> Option<T> {
     result.inspect_err(|error| tracing::warn!("demo client: {error}")).ok()
 }
 
@@ -112,18 +112,6 @@ async fn detect_fraud(cluster: Cluster, shop: Shop) -> Result<Infallible, Error>
             }
         }
         env.sleep(TICK).await;
-    }
-}
-
-/// Works through the fraud alerts as a queue, in a share group.
-async fn review_alerts(cluster: Cluster) -> Result<Infallible, Error> {
-    let config = ConsumerConfig { group_id: Some("case-review".into()), ..Default::default() };
-    let mut alerts = ShareConsumer::new(&cluster, config, true)?;
-    alerts.subscribe(&["fraud-alerts".into()]);
-    loop {
-        tolerate(alerts.poll(POLL_TIMEOUT).await);
-        alerts.take_acknowledged();
-        cluster.env().sleep(TICK).await;
     }
 }
 
