@@ -3,13 +3,54 @@
 import { expect, seen } from "../browser.mjs";
 import { post } from "./records.mjs";
 
+const editorOf = (page) => page.getByRole("textbox", { name: "SQL statements" });
+const sourcesOf = (page) => page.getByRole("region", { name: "Sources" });
+
 /** Typed over a colored selection, Chromium itself would add an inline style, which the page's policy blocks. */
 async function type(page, text) {
-  const editor = page.getByRole("textbox", { name: "SQL statements" });
+  const editor = editorOf(page);
   await editor.press("ControlOrMeta+a");
   await editor.press("Backspace");
   await page.keyboard.insertText(text);
 }
+
+async function hasText(page, expected) {
+  const text = (await editorOf(page).locator(".cm-line").allTextContents()).join("\n");
+  expect(text === expected, `the editor has ${text} instead of ${expected}`);
+}
+
+/** Types a text, the part before `|` last, and waits for suggestions. */
+async function suggest(page, text) {
+  const [before, after] = text.split("|");
+  await type(page, after);
+  await page.keyboard.press("ControlOrMeta+Home");
+  await page.keyboard.insertText(before);
+  if (before.endsWith(" ")) await page.keyboard.press("Control+Space");
+  await page.locator(".cm-tooltip-autocomplete:not(.cm-tooltip-autocomplete-disabled)").waitFor();
+}
+
+export async function completes(page, text, expected) {
+  await suggest(page, text);
+  await page.keyboard.press("Tab");
+  await hasText(page, expected);
+}
+
+const COMPLETIONS = [
+  ["sel|", "SELECT"],
+  ["SELECT * FROM sal|", "SELECT * FROM SALES"],
+  ["SELECT * FROM web-|", "SELECT * FROM `web-hits`"],
+  ["SELECT * FROM `web|x`;", "SELECT * FROM `web-hits`;"],
+  ["DROP TABLE |", "DROP TABLE PER_ITEM"],
+  ["SELECT ucas|", "SELECT UCASE("],
+  ["SELECT 1-it| FROM sales", "SELECT 1-ITEM FROM sales"],
+  ["SELECT p.| FROM sales s JOIN per_item AS p", "SELECT p.ITEM FROM sales s JOIN per_item AS p"],
+  ["SELECT * FROM sales; SELECT ';', /* ; */ | FROM per_item", "SELECT * FROM sales; SELECT ';', /* ; */ ITEM FROM per_item"],
+  ["SELECT gro| FROM `web-hits`", "SELECT `GROUP` FROM `web-hits`"],
+  ["SELECT `gro| FROM `web-hits`", "SELECT `GROUP` FROM `web-hits`"],
+  ["SELECT geo->| FROM `web-hits`", "SELECT geo->`THE CITY` FROM `web-hits`"],
+  ["SELECT img| FROM `web-hits`", "SELECT `<IMG SRC=``X``>` FROM `web-hits`"],
+];
+const HIT = { "<img src=`x`>": "<b>ad</b>", group: 7, geo: { "the city": "Ulm" } };
 
 const SETUP = `CREATE STREAM sales (id BIGINT, item STRING) WITH (kafka_topic='sales', partitions=1, value_format='JSON');
 CREATE TABLE per_item AS SELECT item, COUNT(*) AS n FROM sales GROUP BY item;
@@ -36,6 +77,58 @@ export const tasks = ({ look, isOttla }) => isOttla && {
     await page.keyboard.press("Control+Enter");
     const text = await page.getByRole("alert").innerText();
     expect(/Line: 2, Col: 8/.test(text) && /ITEM/.test(text), text);
+  },
+  "complete names with the keyboard": async (page) => {
+    await post(page, "topics", { name: "web-hits" });
+    await post(page, "topics/web-hits/records", { value: { text: JSON.stringify(HIT) } });
+    await page.goto("/sql");
+    await seen(sourcesOf(page), "web-hits");
+    await seen(sourcesOf(page), "PER_ITEM");
+    for (const [text, expected] of COMPLETIONS) await completes(page, text, expected);
+    await suggest(page, "SELECT | FROM `web-hits`");
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("ArrowDown");
+    await page.getByRole("option", { name: "<IMG SRC=`X`>", selected: true }).waitFor();
+    await look(page, "sql-completion");
+    await page.keyboard.press("Enter");
+    await page.keyboard.press("Control+Enter");
+    await seen(page, "<b>ad</b>");
+    await suggest(page, "sel|");
+    await page.keyboard.press("Enter");
+    await hasText(page, "sel\n");
+    await page.keyboard.press("Tab");
+    await page.locator("button:focus", { hasText: "Run" }).waitFor();
+  },
+  "insert a column from the list of sources": async (page, hand) => {
+    await hand.click("link", "SQL");
+    await type(page, "SELECT ");
+    await hand.click("button", "web-hits");
+    await hand.click("button", "THE CITY STRING");
+    await page.keyboard.insertText(" FROM `web-hits`;");
+    await hand.click("button", "Run");
+    await seen(page, "Ulm");
+  },
+  "declare a stream on a topic with a schema": async (page, hand) => {
+    await hand.click("link", "SQL");
+    await hand.click("button", "payments");
+    await page.getByRole("button", { name: "AMOUNT INTEGER" }).waitFor();
+    await hand.click("button", "CREATE STREAM");
+    await seen(editorOf(page), "'AVRO'");
+    await look(page, "sql-declaration");
+    await hand.click("button", "Run");
+    await page.getByRole("button", { name: "Query PAYMENTS", exact: true }).waitFor();
+  },
+  "run every example of a stream, a table and a topic": async (page) => {
+    await page.goto("/sql");
+    for (const [name, count, text] of [["SALES", 4, "quince"], ["PER_ITEM", 2, "quince"], ["web-hits", 4, "<b>ad</b>"]]) {
+      await sourcesOf(page).getByRole("button", { name, exact: true }).click();
+      const examples = page.getByRole("group", { name: `Examples for ${name}` }).getByRole("button");
+      for (let nth = 0; nth < count; nth += 1) {
+        // The earlier rows are gone by the time of the response.
+        await Promise.all([page.waitForResponse("**/sql/stream"), examples.nth(nth).click()]);
+        await seen(page.getByRole("table", { name: "Result" }), text);
+      }
+    }
   },
   "find a query in the topology, and pause it": async (page, hand) => {
     await page.goto("/flow?q=per_item");

@@ -24,6 +24,7 @@ pub(crate) mod reset;
 pub(crate) mod roles;
 pub(crate) mod settings;
 pub(crate) mod sql;
+pub(crate) mod sql_names;
 pub(crate) mod storage;
 pub(crate) mod streams_topology;
 pub(crate) mod tenants;

@@ -82,13 +82,18 @@ pub(crate) async fn catalog_in_use(console: &Console, snapshot: &ClusterSnapshot
     catalog(console, snapshot).await.unwrap_or_default()
 }
 
-async fn catalog(console: &Console, snapshot: &ClusterSnapshot) -> Result<Catalog, Error> {
-    let request = json!({"ksql": "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW QUERIES EXTENDED;"});
+/// Runs statements that list or describe, and returns the array of their entities.
+pub(super) async fn describe(console: &Console, statements: &str) -> Result<Value, Error> {
+    let request = json!({"ksql": statements});
     let mut server = session(console)?.server;
     let entities =
         tokio::time::timeout(LISTING_TIMEOUT, server.call("/ksql", Some(&request))).await;
+    Ok(entities.map_err(|_| Error::new(504, "the SQL server did not respond in time"))??)
+}
+
+async fn catalog(console: &Console, snapshot: &ClusterSnapshot) -> Result<Catalog, Error> {
     let entities =
-        entities.map_err(|_| Error::new(504, "the SQL server did not respond in time"))??;
+        describe(console, "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW QUERIES EXTENDED;").await?;
     let sources: Vec<_> =
         items(&entities).flat_map(|entity| items(&entity["sourceDescriptions"])).collect();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -118,14 +123,32 @@ async fn catalog(console: &Console, snapshot: &ClusterSnapshot) -> Result<Catalo
     })
 }
 
+/// The columns of a source, or the fields of a struct.
+pub(super) fn columns(description: &Value) -> Value {
+    let column = |field: &Value| {
+        json!({
+            "name": field["name"],
+            "type": type_name(&field["schema"]),
+            "is_key": field["type"] == "KEY",
+            "fields": columns(&field["schema"]),
+        })
+    };
+    items(&description["fields"]).map(column).collect()
+}
+
 fn source(description: &Value) -> Value {
-    let column = |field: &Value| json!({"name": field["name"], "type": type_name(&field["schema"]), "is_key": field["type"] == "KEY"});
+    // The query of a source table reads it, and has no sink.
+    let own = items(&description["readQueries"]).filter(|query| query["sinks"][0].is_null());
+    let is_maintained =
+        own.chain(items(&description["writeQueries"])).any(|query| query["state"] == "RUNNING");
     json!({
         "name": description["name"],
         "type": description["type"],
         "topic": description["topic"],
         "value_format": description["valueFormat"],
-        "columns": items(&description["fields"]).map(column).collect::<Vec<_>>(),
+        "is_windowed": !description["windowType"].is_null(),
+        "is_materialized": description["type"] == "TABLE" && is_maintained,
+        "columns": columns(description),
     })
 }
 

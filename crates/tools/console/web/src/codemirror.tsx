@@ -10,7 +10,8 @@ import { Compartment, type Extension } from "@codemirror/state";
 import { EditorView, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import type { JSX } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useImperativeHandle, useLayoutEffect, useRef } from "preact/hooks";
+import { completion } from "./codemirror-completion";
 import { type EditorProps, LINE_HEIGHT } from "./editor";
 
 const LANGUAGES = { json: json(), protobuf: StreamLanguage.define(protobuf), sql: StreamLanguage.define(standardSQL), text: [] };
@@ -52,7 +53,7 @@ export function CodeMirror(props: EditorProps): JSX.Element {
       if (docChanged && !state.doc.eq(state.toText(latest.current.value))) latest.current.onChange(state.doc.toString());
     });
     const keys = keymap.of([...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"), ...historyKeymap]);
-    const all = [lineNumbers(), history(), bracketMatching(), indentOnInput(), EditorView.lineWrapping, syntaxHighlighting(COLORS), keys, report, options.of(extensions(props))];
+    const all = [lineNumbers(), history(), bracketMatching(), indentOnInput(), EditorView.lineWrapping, syntaxHighlighting(COLORS), completion(latest), keys, report, options.of(extensions(props))];
     const view = new EditorView({ root, parent: root, doc: props.value, extensions: all });
     editor.current = { view, options };
     return () => view.destroy();
@@ -62,5 +63,13 @@ export function CodeMirror(props: EditorProps): JSX.Element {
     const view = editor.current?.view;
     if (view && !view.state.doc.eq(view.state.toText(props.value))) view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: props.value } });
   }, [props.value]);
+  useImperativeHandle(props.handle ?? null, () => ({
+    focus: () => editor.current?.view.focus(),
+    insert: (text) => {
+      const view = editor.current?.view;
+      view?.dispatch(view.state.replaceSelection(text), { scrollIntoView: true });
+      view?.focus();
+    },
+  }), []);
   return <div ref={host} />;
 }

@@ -1,21 +1,57 @@
-// The SQL editor with live results, the persistent queries, and the streams and tables.
+// The SQL editor with live results, the persistent queries, and the sources that queries can read.
 
 import "./sql.css";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
-import { Editor } from "../editor";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Editor, type EditorHandle } from "../editor";
 import { Button, Card, Heading, Title, Trouble, useData } from "../ui";
-import { type Catalog, Queries, Sources } from "./sql/catalog";
+import { complete } from "./sql/completion";
+import { examples } from "./sql/examples";
+import { Explorer } from "./sql/explorer";
+import { Queries, type Query } from "./sql/queries";
 import { Results } from "./sql/results";
 import { useRun } from "./sql/run";
+import { type Names, type Source, useVocabulary, type Vocabulary } from "./sql/sources";
 
 const DRAFT = "sql-draft";
 
+/** The source of this name. A topic is described again whenever it is opened. */
+function useSource(name: string | undefined, { sources, describe }: Vocabulary): Source | undefined {
+  const source = sources.find((known) => known.name === name);
+  const [described, setDescribed] = useState<Source>();
+  useEffect(() => {
+    let isWanted = true;
+    if (source) void describe(source, true).then((result) => isWanted && setDescribed(result));
+    return () => void (isWanted = false);
+  }, [source?.name, describe]);
+  return source?.type === "TOPIC" && described?.name === name ? described : source;
+}
+
+function Examples({ open, vocabulary, onRun }: { open: Source | undefined; vocabulary: Vocabulary; onRun: (sql: string) => void }): JSX.Element {
+  const chosen = open ?? vocabulary.sources.find(({ topic }) => !topic.endsWith("ksql_processing_log"));
+  const source = chosen?.problem === undefined ? chosen : undefined;
+  const title = source ? `Examples for ${source.name}` : "Examples";
+  return (
+    <div class="sql-examples" role="group" aria-label={title}>
+      <span class="quiet">{title}:</span>
+      {examples(source, vocabulary).map((example) => <Button key={example.title} small onClick={() => onRun(example.sql)}>{example.title}</Button>)}
+    </div>
+  );
+}
+
 export function SqlPage(): JSX.Element {
-  const { data, error, reload } = useData<Catalog>("sql", 3000);
+  const { data, error, reload } = useData<{ sources: Source[]; queries: Query[] }>("sql", 3000);
+  const names = useData<Names>("sql/names", 30_000);
+  const vocabulary = useVocabulary(data?.sources, names.data);
+  const [openName, setOpenName] = useState<string>();
+  const open = useSource(openName, vocabulary);
+  const editor = useRef<EditorHandle>(null);
   const [sql, setSql] = useState(() => sessionStorage.getItem(DRAFT) ?? "SHOW TOPICS;");
   const [fromBeginning, setFromBeginning] = useState(true);
-  const { run, start, stop } = useRun(reload);
+  const { run, start, stop } = useRun(() => {
+    reload();
+    names.reload();
+  });
   const edit = (text: string): void => {
     sessionStorage.setItem(DRAFT, text);
     setSql(text);
@@ -25,27 +61,34 @@ export function SqlPage(): JSX.Element {
     start(text, fromBeginning);
     scrollTo(0, 0);
   };
+  const propose = (text: string): void => {
+    edit(text);
+    editor.current?.focus();
+    scrollTo(0, 0);
+  };
+  const empty = names.error ? "The sources are not available." : names.data ? "There are no topics that you can see." : "Loading…";
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) start(sql, fromBeginning);
   };
   return (
     <>
       <Title><Heading text="SQL" /></Title>
-      <Trouble error={error} has />
-      <div class="stack">
+      <Trouble error={error ?? names.error} has={data !== undefined} />
+      <div class="sql-page">
         <Card>
           <div class="stack" onKeyDown={onKeyDown}>
-            <Editor label="SQL statements" language="sql" value={sql} onChange={edit} rows={6} />
+            <Editor label="SQL statements" language="sql" value={sql} onChange={edit} rows={11} handle={editor} complete={(text, at, isExplicit) => complete(vocabulary, text, at, isExplicit)} />
             <div class="sql-actions">
               {run?.isRunning ? <Button icon="stop" onClick={stop}>Stop</Button> : <Button icon="play" variant="main" onClick={() => start(sql, fromBeginning)}>Run</Button>}
               <label><input type="checkbox" checked={fromBeginning} onChange={(event) => setFromBeginning(event.currentTarget.checked)} /> Read from the beginning</label>
-              <span class="quiet">Ctrl+Enter runs all statements.</span>
+              <span class="quiet wide">Ctrl+Enter runs all statements. Ctrl+Space suggests, Tab accepts.</span>
             </div>
+            <Examples open={open} vocabulary={vocabulary} onRun={query} />
           </div>
         </Card>
-        {run && <Results run={run} />}
-        {data && <Queries queries={data.queries} onChange={reload} />}
-        {data && <Sources sources={data.sources} onQuery={query} />}
+        <Explorer vocabulary={vocabulary} empty={empty} open={open} onOpen={setOpenName} onInsert={(text) => editor.current?.insert(text)} onEdit={propose} onRun={query} />
+        {run && <div class="stack"><Results run={run} /></div>}
+        {data && <div class="stack sql-queries"><Queries queries={data.queries} onChange={reload} /></div>}
       </div>
     </>
   );

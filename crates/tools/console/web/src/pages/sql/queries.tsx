@@ -1,10 +1,11 @@
-// The persistent queries with their lag and errors, and the streams and tables.
+// The persistent queries with their lag and errors.
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { Button, Card, type Column, count, Destroy, Menu, type MenuItem, Notice, Properties, send, setQuery, SidePanel, State, Table, to, toast, type Tone, useAddress } from "../../ui";
+import { Card, type Column, count, Destroy, Menu, type MenuItem, Notice, Properties, send, setQuery, SidePanel, State, Table, to, toast, type Tone, useAddress } from "../../ui";
+import { quoted } from "./sources";
 
-interface Query {
+export interface Query {
   id: string;
   state: string;
   sql: string;
@@ -19,22 +20,8 @@ interface Query {
   sink_topics: string[];
 }
 
-interface Source {
-  name: string;
-  type: string;
-  topic: string;
-  value_format: string;
-  columns: { name: string; type: string; is_key: boolean }[];
-}
-
-export interface Catalog {
-  sources: Source[];
-  queries: Query[];
-}
-
 const TONES: Record<string, Tone | undefined> = { RUNNING: "good", PAUSED: "quiet", ERROR: "bad" };
 
-const quoted = (name: string): string => `\`${name.replaceAll("`", "``")}\``;
 const capitalized = (word: string): string => word.slice(0, 1) + word.slice(1).toLowerCase();
 const stateOf = ({ state }: Query): JSX.Element => <State tone={TONES[state] ?? "warn"}>{capitalized(state)}</State>;
 const links = (topics: string[]): JSX.Element[] => topics.map((topic, at) => <span key={topic}>{at > 0 && ", "}<a href={to("topics", topic)}>{topic}</a></span>);
@@ -79,22 +66,5 @@ export function Queries({ queries, onChange }: { queries: Query[]; onChange: () 
       {selected && <QueryDetails query={selected} />}
       {ending !== undefined && <Destroy title={`Terminate ${ending}?`} name={ending} verb="Terminate" action={() => control("TERMINATE", ending)} what="The query stops for good, and its state is deleted. What it has written stays." onDone={onChange} onClose={() => setEnding(undefined)} />}
     </>
-  );
-}
-
-export function Sources({ sources, onQuery }: { sources: Source[]; onQuery: (sql: string) => void }): JSX.Element {
-  const listed = ({ columns }: Source): string => columns.map(({ name, type, is_key }) => `${name} ${type}${is_key ? " KEY" : ""}`).join(", ");
-  const columns: Column<Source>[] = [
-    { id: "name", title: "Name", by: ({ name }) => name, show: ({ name }) => <span class="name">{name}</span> },
-    { id: "type", title: "Type", by: ({ type }) => type, show: ({ type }) => capitalized(type) },
-    { id: "topic", title: "Topic", wide: true, by: ({ topic }) => topic, show: ({ topic }) => links([topic]) },
-    { id: "format", title: "Format", wide: true, by: (source) => source.value_format, show: (source) => source.value_format },
-    { id: "columns", title: "Columns", wide: true, main: true, show: (source) => <span title={listed(source)}>{listed(source)}</span> },
-    { id: "actions", title: "Actions", actions: true, show: ({ name }) => <Button small icon="play" label={`Query ${name}`} onClick={() => onQuery(`SELECT * FROM ${quoted(name)} EMIT CHANGES;`)} /> },
-  ];
-  return (
-    <Card flush title="Streams and tables">
-      <Table name="Streams and tables" localSort sort="name" columns={columns} rows={sources} id={({ name }) => name} empty="No streams or tables. CREATE STREAM declares one on a topic." />
-    </Card>
   );
 }

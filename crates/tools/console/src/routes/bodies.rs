@@ -1,0 +1,125 @@
+//! The JSON Schemas of request and response bodies, for the OpenAPI document.
+
+use serde_json::{Value, json};
+
+use crate::operations;
+
+/// Who gets alerts.
+fn receiver() -> Value {
+    let text = json!({"type": "string"});
+    json!({
+        "type": "object",
+        "required": ["channel"],
+        "properties": {
+            "id": {"type": "integer"},
+            "channel": {"type": "string", "enum": ["webhook", "slack", "pagerduty"]},
+            "url": text,
+            "key": text,
+        },
+    })
+}
+
+/// The key or value of a record to produce.
+fn record_data() -> Value {
+    let (text, integer) = (json!({"type": "string"}), json!({"type": "integer"}));
+    json!({
+        "description": "one of these; null or omitted means no value",
+        "type": ["object", "null"],
+        "properties": {
+            "text": text,
+            "base64": text,
+            "schema": {"type": "object", "required": ["id", "json"], "properties": {"id": integer, "json": text}},
+            "subject": {"type": "object", "required": ["json"], "properties": {
+                "json": text, "subject": text, "version": integer, "message": text,
+            }},
+        },
+    })
+}
+
+fn reset_target() -> Value {
+    let integer = json!({"type": "integer"});
+    json!({
+        "description": "earliest, latest, or one of these",
+        "anyOf": [{"type": "string"}, {"type": "object", "properties": {
+            "offset": integer, "time": integer, "shift": integer}}],
+    })
+}
+
+/// The schemas by the names that the routes use.
+pub(crate) fn schemas() -> Value {
+    let mut all = resource_schemas();
+    for (name, schema) in operations::schemas() {
+        all[name] = schema;
+    }
+    all
+}
+
+fn resource_schemas() -> Value {
+    let text = json!({"type": "string"});
+    let integer = json!({"type": "integer"});
+    let data = record_data();
+    let object = |required: &[&str], properties: Value| json!({"type": "object", "required": required, "properties": properties});
+    json!({
+        "Error": object(&["error_code", "message"], json!({"error_code": integer, "message": text})),
+        "Response": {"type": "object"},
+        "NewTopic": object(&["name"], json!({
+            "name": text, "partitions": integer, "replicas": integer,
+            "settings": {"type": "object", "additionalProperties": text},
+        })),
+        "PartitionCount": object(&["count"], json!({"count": integer})),
+        "ConfigChanges": {"type": "object", "additionalProperties": {"type": ["string", "null"]}},
+        "NewRecord": object(&[], json!({
+            "partition": integer, "key": data, "value": data, "time_ms": integer,
+            "headers": {"type": "array", "items": {"type": "array", "items": text}},
+        })),
+        "Acl": object(
+            &["principal", "permission", "operation", "resource", "name", "pattern", "host"],
+            json!({"principal": text, "permission": text, "operation": text, "resource": text,
+                   "name": text, "pattern": text, "host": text}),
+        ),
+        "Password": object(&["password"], json!({"password": text})),
+        "RoleAssignment": object(
+            &["principal", "role"],
+            json!({"principal": text, "role": text, "scope": {"type": ["string", "null"]}}),
+        ),
+        "Quotas": object(&["entity", "values"], json!({
+            "entity": {"type": "object"}, "values": {"type": "object"},
+        })),
+        "Reassignment": object(&["aim"], json!({
+            "aim": {
+                "description": "one of these",
+                "anyOf": [{"const": "spread"}, {"type": "object", "properties": {
+                    "empty": integer,
+                    "copies": object(&["topic", "count"], json!({"topic": text, "count": integer})),
+                }}],
+            },
+            "rate": integer, "preview": {"type": "boolean"},
+        })),
+        "Receiver": receiver(),
+        "AgentPermissions": object(&["may_change"], json!({"may_change": {"type": "boolean"}})),
+        "Alerts": object(&[], json!({
+            "lag_seconds": integer, "except_groups": {"type": "array", "items": text},
+            "disk_percent": integer, "connectors": {"type": "boolean"},
+            "partitions": {"type": "boolean"},
+            "quiet": object(&["from", "to", "zone"], json!({"from": text, "to": text, "zone": text})),
+            "receivers": {"type": "array", "items": receiver()},
+        })),
+        "ChatRequest": object(&[], json!({
+            "messages": {"type": "array", "items": {"type": "object"}}, "question": text,
+            "decision": object(&["id", "approved"], json!({"id": text, "approved": {"type": "boolean"}})),
+        })),
+        "RecordList": object(&["records"], json!({"records": {
+            "description": "pairs of partition and offset",
+            "type": "array", "items": {"type": "array", "items": integer},
+        }})),
+        "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
+        "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
+        "QueueChange": object(&[], json!({
+            "preview": {"type": "boolean"}, "dead_letters": {"type": "boolean"},
+        })),
+        "ResendRequest": object(&[], json!({"topic": text})),
+        "OffsetReset": object(&["to"], json!({
+            "to": reset_target(), "topic": text, "partition": integer, "preview": {"type": "boolean"},
+        })),
+    })
+}

@@ -1,0 +1,72 @@
+//! The routes of consumer groups and queues.
+
+use web::api::Route;
+
+use super::{asking, change, get, text};
+use crate::api::{groups, queues, reset, streams_topology};
+use crate::call::Action;
+
+pub(super) const ROUTES: &[Route<Action>] = &[
+    get("/api/groups", |call| Box::pin(groups::list(call)), "List groups with their lag"),
+    get(
+        "/api/groups/{group}",
+        |call| Box::pin(groups::show(call)),
+        "Get a group: members, offsets, and lag in records and time",
+    ),
+    get(
+        "/api/groups/{group}/topology",
+        |call| Box::pin(streams_topology::show(call)),
+        "Get the topology of a streams group: its topics, processors and state stores",
+    ),
+    change(
+        ("DELETE", "/api/groups/{group}"),
+        |call| Box::pin(groups::delete(call)),
+        "Delete a group that has no active members",
+        None,
+        "",
+    ),
+    change(
+        ("POST", "/api/groups/{group}/offsets"),
+        |call| Box::pin(reset::reset(call)),
+        "Reset a group's offsets, or preview the reset",
+        Some("OffsetReset"),
+        "Response",
+    ),
+    get(
+        "/api/queues",
+        |call| Box::pin(queues::list(call)),
+        "List queues with their depth, records in flight, oldest age and dead letters",
+    ),
+    change(
+        ("POST", "/api/queues"),
+        |call| Box::pin(queues::create(call)),
+        "Create a queue with its topic and its dead letter topic",
+        Some("NewQueue"),
+        "",
+    ),
+    get(
+        "/api/queues/{queue}",
+        |call| Box::pin(queues::show(call)),
+        "Get a queue with its partitions, settings and push subscription",
+    ),
+    asking(
+        "/api/queues/{queue}/records",
+        |call| Box::pin(queues::peek(call)),
+        "Get a queue's oldest unfinished records, without acquiring them",
+        &[text("dead_letters", "true for its dead letters instead")],
+    ),
+    change(
+        ("POST", "/api/queues/{queue}/redrive"),
+        |call| Box::pin(queues::redrive(call)),
+        "Move a queue's dead letters back into it",
+        Some("QueueChange"),
+        "Response",
+    ),
+    change(
+        ("POST", "/api/queues/{queue}/purge"),
+        |call| Box::pin(queues::purge(call)),
+        "Discard a queue's unfinished records, or its dead letters",
+        Some("QueueChange"),
+        "Response",
+    ),
+];

@@ -1,0 +1,90 @@
+//! The console's HTTP API, with one table of routes per area.
+
+mod assistants;
+mod bodies;
+mod cluster;
+mod groups;
+mod monitoring;
+mod records;
+mod security;
+mod sql;
+mod topics;
+
+use std::sync::LazyLock;
+
+use web::api::{About, Parameter, Route};
+
+pub(crate) use self::bodies::schemas;
+use crate::call::Action;
+use crate::operations;
+
+/// All operations.
+pub(crate) static ROUTES: LazyLock<Vec<Route<Action>>> = LazyLock::new(|| {
+    let areas = [
+        topics::ROUTES,
+        records::ROUTES,
+        groups::ROUTES,
+        cluster::ROUTES,
+        monitoring::ROUTES,
+        security::ROUTES,
+        assistants::ROUTES,
+        sql::ROUTES,
+        operations::ROUTES,
+    ];
+    areas.into_iter().flatten().map(|route| Route { ..*route }).collect()
+});
+
+const FAILS: &[u16] = &[400, 403, 404, 409, 502, 503, 504];
+
+pub(crate) const fn get(
+    path: &'static str,
+    action: Action,
+    summary: &'static str,
+) -> Route<Action> {
+    asking(path, action, summary, &[])
+}
+
+const fn asking(
+    path: &'static str,
+    action: Action,
+    summary: &'static str,
+    query: &'static [Parameter],
+) -> Route<Action> {
+    let about = About { summary, query, takes: None, gives: "Response", fails: FAILS };
+    Route { method: "GET", path, action, about }
+}
+
+/// An operation that changes something, with a body of the schema `takes`.
+pub(crate) const fn change(
+    (method, path): (&'static str, &'static str),
+    action: Action,
+    summary: &'static str,
+    takes: Option<&'static str>,
+    gives: &'static str,
+) -> Route<Action> {
+    Route { method, path, action, about: About { summary, query: &[], takes, gives, fails: FAILS } }
+}
+
+const fn text(name: &'static str, about: &'static str) -> Parameter {
+    Parameter { name, kind: "string", about }
+}
+
+const fn number(name: &'static str, about: &'static str) -> Parameter {
+    Parameter { name, kind: "integer", about }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::call::JSON;
+
+    #[test]
+    fn the_description_names_only_schemas_that_exist() {
+        let text = web::api::describe("Ottla Console", JSON, &ROUTES, schemas());
+        let known = schemas();
+        for name in text.split("#/components/schemas/").skip(1) {
+            let name = name.split('"').next().unwrap();
+            assert!(known.get(name).is_some(), "{name}");
+        }
+    }
+}

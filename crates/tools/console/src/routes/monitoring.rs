@@ -1,0 +1,61 @@
+//! The routes of health, topology, metrics and alerts.
+
+use web::api::{Parameter, Route};
+
+use super::{asking, change, get, number, text};
+use crate::api::{alerts, flow, history, metrics, overview};
+use crate::call::Action;
+
+const METRICS: &[Parameter] = &[
+    number("range", "how many seconds back, up to 86400; the default is 900"),
+    text("topic", "the metrics of this topic"),
+    text("group", "the metrics of this consumer group"),
+    text("broker", "the metrics of this broker"),
+    text("connector", "the metrics of this connector"),
+    text("by", "topic, group, broker or connector: one series for each of them"),
+    text("metric", "the metric for `by`, such as records_in or lag"),
+];
+
+pub(super) const ROUTES: &[Route<Action>] = &[
+    get(
+        "/api/overview",
+        |call| Box::pin(overview::show(call)),
+        "Get cluster health and suggested fixes",
+    ),
+    asking(
+        "/api/flow",
+        |call| Box::pin(flow::show(call)),
+        "Get the data flow between producers, topics and consumers; small nodes are collapsed",
+        &[
+            text("search", "only what is connected to names that contain this text"),
+            text("internal", "true includes internal topics"),
+        ],
+    ),
+    asking(
+        "/api/history",
+        |call| Box::pin(history::show(call)),
+        "Get the last day's throughput or a group's lag, in two-minute steps",
+        &[text("topic", "only this topic"), text("group", "the lag of this consumer group")],
+    ),
+    asking(
+        "/api/metrics",
+        |call| Box::pin(metrics::show(call)),
+        "Get throughput, latency and lag over time, of the cluster or one of its resources",
+        METRICS,
+    ),
+    get("/api/alerts", |call| Box::pin(alerts::show(call)), "Get alert rules and receivers"),
+    change(
+        ("PUT", "/api/alerts"),
+        |call| Box::pin(alerts::change(call)),
+        "Update alerts; omitted URLs and keys are kept",
+        Some("Alerts"),
+        "",
+    ),
+    change(
+        ("POST", "/api/alerts/test"),
+        |call| Box::pin(alerts::test(call)),
+        "Send a test alert to a receiver",
+        Some("Receiver"),
+        "",
+    ),
+];

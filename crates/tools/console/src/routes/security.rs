@@ -1,0 +1,72 @@
+//! The routes of users, ACLs, roles, quotas, tenants and the audit log.
+
+use web::api::Route;
+
+use super::{change, get};
+use crate::api::{access, audit, authorization, roles, tenants};
+use crate::call::Action;
+
+pub(super) const ROUTES: &[Route<Action>] = &[
+    get("/api/audit", |call| Box::pin(audit::show(call)), "Get the name of the audit topic"),
+    get(
+        "/api/permissions",
+        |call| Box::pin(authorization::show(call)),
+        "Get the user's permissions on the cluster",
+    ),
+    get("/api/tenants", |call| Box::pin(tenants::list(call)), "List tenants with their limits"),
+    get("/api/access", |call| Box::pin(access::show(call)), "List ACLs, SCRAM users and quotas"),
+    change(
+        ("POST", "/api/access/rules"),
+        |call| Box::pin(access::allow(call)),
+        "Create an ACL",
+        Some("Acl"),
+        "",
+    ),
+    change(
+        ("DELETE", "/api/access/rules"),
+        |call| Box::pin(access::take_back(call)),
+        "Delete an ACL",
+        Some("Acl"),
+        "",
+    ),
+    change(
+        ("POST", "/api/access/roles"),
+        |call| Box::pin(roles::grant(call)),
+        "Grant a role, or add a member to a custom role",
+        Some("RoleAssignment"),
+        "",
+    ),
+    change(
+        ("DELETE", "/api/access/roles"),
+        |call| Box::pin(roles::revoke(call)),
+        "Revoke a role, or remove a member from a custom role",
+        Some("RoleAssignment"),
+        "",
+    ),
+    get(
+        "/api/session",
+        |_| Box::pin(async { roles::session() }),
+        "Show the user of single sign-on",
+    ),
+    change(
+        ("PUT", "/api/access/users/{user}"),
+        |call| Box::pin(access::set_user(call)),
+        "Create a SCRAM user, or change its password",
+        Some("Password"),
+        "",
+    ),
+    change(
+        ("DELETE", "/api/access/users/{user}"),
+        |call| Box::pin(access::delete_user(call)),
+        "Delete a user's SCRAM credentials",
+        None,
+        "",
+    ),
+    change(
+        ("PUT", "/api/access/quotas"),
+        |call| Box::pin(access::set_quotas(call)),
+        "Alter the quotas of a user, client ID or IP address",
+        Some("Quotas"),
+        "",
+    ),
+];

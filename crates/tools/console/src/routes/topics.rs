@@ -1,0 +1,60 @@
+//! The routes of topics and their configs.
+
+use web::api::Route;
+
+use super::{change, get};
+use crate::api::{policies, settings, topics};
+use crate::call::Action;
+
+const TOPIC: &str = "/api/topics/{topic}";
+
+pub(super) const ROUTES: &[Route<Action>] = &[
+    get(
+        "/api/topics",
+        |call| Box::pin(topics::list(call)),
+        "List topics with their consumer groups and lag",
+    ),
+    change(
+        ("POST", "/api/topics"),
+        |call| Box::pin(topics::create(call)),
+        "Create a topic",
+        Some("NewTopic"),
+        "Response",
+    ),
+    get(
+        TOPIC,
+        |call| Box::pin(topics::show(call)),
+        "Get a topic with its partitions and consumer groups",
+    ),
+    change(
+        ("DELETE", TOPIC),
+        |call| Box::pin(topics::delete(call)),
+        "Delete a topic and its records",
+        None,
+        "",
+    ),
+    change(
+        ("PUT", "/api/topics/{topic}/partitions"),
+        |call| Box::pin(topics::add_partitions(call)),
+        "Increase the partition count",
+        Some("PartitionCount"),
+        "",
+    ),
+    get(
+        "/api/topics/{topic}/settings",
+        |call| Box::pin(settings::of_topic(call)),
+        "Get a topic's configs and their sources",
+    ),
+    change(
+        ("PATCH", "/api/topics/{topic}/settings"),
+        |call| Box::pin(settings::change_topic(call)),
+        "Alter a topic's configs; null resets one",
+        Some("ConfigChanges"),
+        "",
+    ),
+    get(
+        "/api/topic-policies",
+        |call| Box::pin(policies::list(call)),
+        "List the cleanup policy and retention of all topics",
+    ),
+];

@@ -1,0 +1,33 @@
+// Queries that are valid for a source. None of them changes anything.
+
+import type { Source, Vocabulary } from "./sources";
+
+export interface Example {
+  title: string;
+  sql: string;
+}
+
+export const follow = (source: Source, { quote }: Vocabulary): string => `SELECT * FROM ${quote(source.name)} EMIT CHANGES;`;
+
+function counts(source: Source, { quote }: Vocabulary): Example[] {
+  const column = source.columns?.find(({ type, is_key }) => !is_key && (type === "STRING" || type === "BOOLEAN"));
+  if (!column || source.is_windowed || source.type === "TABLE") return [];
+  const [by, total] = [quote(column.name), column.name === "RECORDS" ? "TOTAL" : "RECORDS"];
+  const counted = `COUNT(*) AS ${total}\nFROM ${quote(source.name)}`;
+  // Only a topic can be aggregated by a pull query.
+  const end = source.type === "TOPIC" ? `ORDER BY ${total} DESC\nLIMIT 10` : "EMIT CHANGES";
+  return [
+    { title: `Count by ${column.name}`, sql: `SELECT ${by}, ${counted}\nGROUP BY ${by}\n${end};` },
+    { title: "Count per minute", sql: `SELECT ${by}, FROM_UNIXTIME(WINDOWSTART) AS MINUTE_START, ${counted}\nWINDOW TUMBLING (SIZE 1 MINUTE)\nGROUP BY ${by}\nEMIT CHANGES;` },
+  ];
+}
+
+export function examples(source: Source | undefined, vocabulary: Vocabulary): Example[] {
+  if (!source) return [{ title: "List topics", sql: "SHOW TOPICS;" }, { title: "List functions", sql: "SHOW FUNCTIONS;" }];
+  const canPull = source.type !== "TABLE" || source.is_materialized;
+  return [
+    ...(canPull ? [{ title: "Ten rows", sql: `SELECT * FROM ${vocabulary.quote(source.name)} LIMIT 10;` }] : []),
+    { title: "Follow live", sql: follow(source, vocabulary) },
+    ...counts(source, vocabulary),
+  ];
+}
