@@ -20,7 +20,9 @@ impl Node {
             "encryption" => {
                 format!("encryption.key.file={}/{name}/ottla.keys\n", env!("CARGO_TARGET_TMPDIR"))
             }
-            _ if page.starts_with("sql") => "ksql.listeners=http://127.0.0.1:0\n".to_owned(),
+            _ if page.starts_with("sql") || ["README", "quickstart"].contains(&page) => {
+                "ksql.listeners=http://127.0.0.1:0\n".to_owned()
+            }
             _ => String::new(),
         };
         Self::with(Process::start_with(&name, &more), Vec::new())
