@@ -32,10 +32,14 @@ pub fn of_query(name: &str) -> Option<Instance<'_>> {
     by_prefix(name, SQL_PREFIX, SQL.title)
 }
 
-/// The service that may read with this group.
-pub fn of_group(id: &str) -> Option<Instance<'_>> {
-    let queue = is_of_amqp(id).then_some(Instance { title: AMQP.title, tenant: None });
-    queue.or_else(|| of_query(id)).or_else(|| by_prefix(id, SINK_GROUP_PREFIX, CONNECT.title))
+/// The services that may read with this group. The name alone does not tell: `connect-x.amqp.y` is of
+/// the connector `x.amqp.y`, or of a queue in the tenant `connect-x`.
+pub fn of_group(id: &str, is_share_group: bool) -> impl Iterator<Item = Instance<'_>> {
+    // An exchange reads a topic with the consumer group `EXCHANGE:TOPIC`.
+    let is_amqp = is_of_amqp(id) && (is_share_group || id.contains(':'));
+    let job = of_query(id).or_else(|| by_prefix(id, SINK_GROUP_PREFIX, CONNECT.title));
+    let amqp = is_amqp.then_some(Instance { title: AMQP.title, tenant: None });
+    amqp.into_iter().chain(job.filter(|_| !is_share_group))
 }
 
 fn by_prefix<'a>(name: &'a str, prefix: &str, title: &'static str) -> Option<Instance<'a>> {
@@ -54,12 +58,16 @@ mod tests {
             ("connect-archive", Some((CONNECT.title, None))),
             ("acme.connect-archive", Some((CONNECT.title, Some("acme")))),
             ("acme._confluent-ksql-default_query_1", Some((SQL.title, Some("acme")))),
-            ("amqp.connect-jobs", Some((AMQP.title, None))),
-            ("acme.amqp.jobs", Some((AMQP.title, None))),
+            ("connect-x.amqp.y", Some((CONNECT.title, None))),
+            ("acme.amqp.events:orders", Some((AMQP.title, None))),
             ("reconnect-users", None),
             ("connect-team.connect-a", Some((CONNECT.title, Some("connect-team")))),
         ] {
-            assert_eq!(of_group(id).map(|it| (it.title, it.tenant)), expected, "{id}");
+            assert!(of_group(id, false).map(|it| (it.title, it.tenant)).eq(expected), "{id}");
         }
+        for id in ["amqp.connect-jobs", "acme.amqp.jobs", "connect-x.amqp.y"] {
+            assert!(of_group(id, true).map(|it| it.title).eq([AMQP.title]), "{id}");
+        }
+        assert_eq!(of_group("connect-x.amqp.y:z", false).count(), 2);
     }
 }

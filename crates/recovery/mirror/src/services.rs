@@ -59,8 +59,13 @@ impl Services {
     }
 
     /// Whether a copied service may read with this group. Then no filter leaves the group out.
+    pub(crate) fn reads_with(&self, id: &str, is_share_group: bool) -> bool {
+        jobs::of_group(id, is_share_group).any(|it| self.instances.contains(&it.to_string()))
+    }
+
+    /// [`reads_with`](Self::reads_with) for a group of which only the name is known.
     pub(crate) fn needs_group(&self, id: &str) -> bool {
-        jobs::of_group(id).is_some_and(|it| self.instances.contains(&it.to_string()))
+        self.reads_with(id, false) || self.reads_with(id, true)
     }
 
     pub(crate) fn has_connectors(&self) -> bool {

@@ -104,8 +104,9 @@ impl Plan {
                 .groups
                 .iter()
                 .filter(|it| it.offsets.iter().any(|it| *it.topic == *topic.name));
-            let instances =
-                readers.filter_map(|it| of_group(&it.id)).chain(of_topic(&topic.name, topic.row));
+            let instances = readers
+                .filter_map(|it| of_group(&it.id, it.is_share_group))
+                .chain(of_topic(&topic.name, topic.row));
             incomplete.extend(instances.map(|it| (it, format!("topic {}", topic.name))));
         }
         for FailedTopic { name, .. } in &self.latest().contents.failed {
@@ -138,6 +139,6 @@ fn of_topic(name: &str, row: Option<&SystemTopic>) -> Option<String> {
 }
 
 /// AMQP serves its other queues without one that has failed.
-fn of_group(id: &str) -> Option<String> {
-    jobs::of_group(id).filter(|it| it.title != AMQP.title).map(|it| it.to_string())
+fn of_group(id: &str, is_share_group: bool) -> Option<String> {
+    jobs::of_group(id, is_share_group).find(|it| it.title != AMQP.title).map(|it| it.to_string())
 }

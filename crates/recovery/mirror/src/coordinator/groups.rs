@@ -81,7 +81,7 @@ impl Groups {
         let has_connectors = context.store.with(&context.name, |it| it.services.has_connectors());
         for group in offsets::groups(source.cluster).await.during("list the source's groups")? {
             let id = &group.group_id;
-            let forced = context.store.with(&context.name, |state| decided_by_state(state, id));
+            let forced = context.store.with(&context.name, |state| decided_by_state(state, &group));
             if forced.map_or_else(|| filter.accepts(id), Ok)? {
                 wanted.push(group);
             } else if forced.is_none()
@@ -196,11 +196,12 @@ async fn record(context: &Context, latest: &Readings) -> Result<Vec<String>, Err
 
 /// Whether a group is copied, if the link's filter has no say. The offsets of a query are one unit with
 /// its statement and its changelogs.
-fn decided_by_state(state: &LinkState, id: &str) -> Option<bool> {
+fn decided_by_state(state: &LinkState, group: &ListedGroup) -> Option<bool> {
+    let id = group.group_id.as_str();
     if state.group_has_left(id) {
         return Some(false);
     }
-    let is_needed = state.services.needs_group(id);
+    let is_needed = state.services.reads_with(id, offsets::is_share_group(group));
     (is_needed || id.contains(SQL_PREFIX)).then_some(is_needed)
 }
 
