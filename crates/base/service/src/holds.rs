@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Env, Instant};
-use metadata::{Image, ResourceType};
+use metadata::Image;
 use node::BrokerView;
 use parking_lot::Mutex;
 use system_topics::settings::{MIRROR_LINK, RESTORE_MARK};
@@ -31,11 +31,10 @@ pub enum Hold {
 
 impl Hold {
     pub fn of(image: &Image, topic: &str) -> Option<Self> {
-        let value = |key| image.configs.value(ResourceType::Topic, topic, key).map(|it| it.trim());
-        if let Some(link) = value(MIRROR_LINK).filter(|link| !link.is_empty()) {
+        if let Some(link) = image.configs.mirror_link(topic) {
             return Some(Self::Mirror { topic: topic.to_owned(), link: link.to_owned() });
         }
-        (value(RESTORE_MARK) == Some("0")).then(|| Self::Restore { topic: topic.to_owned() })
+        image.configs.is_being_restored(topic).then(|| Self::Restore { topic: topic.to_owned() })
     }
 
     /// The message for a client of the service with this title.

@@ -124,12 +124,14 @@ impl ConfigsImage {
         Some(link.trim()).filter(|link| !link.is_empty())
     }
 
+    pub fn is_being_restored(&self, topic: &str) -> bool {
+        let mark = self.value(ResourceType::Topic, topic, system_topics::settings::RESTORE_MARK);
+        mark.is_some_and(|it| it.trim() == "0")
+    }
+
     /// Whether a mirror link or a restore is filling the topic, and sets the offsets of its groups.
     pub fn is_being_copied(&self, topic: &str) -> bool {
-        self.mirror_link(topic).is_some()
-            || self
-                .value(ResourceType::Topic, topic, system_topics::settings::RESTORE_MARK)
-                .is_some_and(|it| it == "0")
+        self.mirror_link(topic).is_some() || self.is_being_restored(topic)
     }
 
     /// Returns all resources with their configurations. The order has no meaning, but is the same
