@@ -62,12 +62,19 @@ async fn read_at(cluster: &Cluster, broker: i32) -> Result<Vec<Group>, Error> {
 }
 
 /// The deliveries of a share group need ClusterAction, without which its start offsets have to do.
+/// Other servers may deny them by not offering these APIs, or by fencing all but the partition's leader.
 pub(crate) fn if_permitted<T>(
     group: &str,
     result: Result<T, client_core::Error>,
 ) -> Result<Option<T>, client_core::Error> {
     match result {
-        Err(error) if !error.may_pass() => {
+        Err(
+            error @ (client_core::Error::Refused {
+                code: ErrorCode::ClusterAuthorizationFailed | ErrorCode::FencedLeaderEpoch,
+                ..
+            }
+            | client_core::Error::Unsupported(_)),
+        ) => {
             tracing::warn!(
                 "share group {group} may repeat acknowledged records after the restore: {error}"
             );
@@ -112,4 +119,20 @@ pub(crate) async fn restore(cluster: &Cluster, group: &Group) -> Result<(), Erro
         )),
         error => Error::about(format!("group {id}"), error),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_denial_becomes_a_warning() {
+        let after = |code: ErrorCode| if_permitted::<()>("g", check(code.code(), None));
+        assert!(matches!(after(ErrorCode::ClusterAuthorizationFailed), Ok(None)));
+        for code in
+            [ErrorCode::FencedStateEpoch, ErrorCode::InvalidRequest, ErrorCode::NotCoordinator]
+        {
+            assert!(after(code).is_err(), "{code}");
+        }
+    }
 }

@@ -13,7 +13,12 @@ pub(super) async fn read(cluster: &Cluster) -> Result<Vec<Group>, Error> {
     let mut groups = Vec::new();
     for group in Admin::new(cluster).list_groups(&[], &[Str::from_static("share")]).await? {
         let id = group.group_id;
-        let offsets = match start_offsets(cluster, &id).await {
+        let mut found = start_offsets(cluster, &id).await;
+        if matches!(found, Err(client_core::Error::Refused { .. })) {
+            // The group or a topic may have been deleted between the requests.
+            found = start_offsets(cluster, &id).await;
+        }
+        let offsets = match found {
             Err(client_core::Error::Refused { code: ErrorCode::GroupIdNotFound, .. }) => continue,
             found => found.map_err(|error| Error::about(format!("group {id}"), error))?,
         };
