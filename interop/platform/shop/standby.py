@@ -110,9 +110,7 @@ def check_offsets(*sides: Side) -> None:
     """The three sink connectors have committed everything, and every group has the same lag on both sides."""
     first, second = ({it["group"]: it["lag"] for it in json.loads(side.ottla("group --format json"))} for side in sides)
     sinks = [lag for group, lag in second.items() if group.endswith(("connect-lake", "connect-reports"))]
-    # A queue that is not served counts the transaction markers behind its waiting jobs as lag.
-    waiting = {"renewals", "_ottla_amqp_delayed"}
-    differing = [group for group in first.keys() & second.keys() - waiting if first[group] != second[group]]
+    differing = [group for group in first.keys() & second.keys() if first[group] != second[group]]
     expect(sinks == [0, 0, 0] and not differing, f"the lags are {first} and {second}")
 
 

@@ -193,19 +193,24 @@ pub(crate) struct Deliveries {
     ranges: Vec<(i64, i64, i8, i16)>,
     /// In Base64.
     checkpoint: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    progress: Option<i64>,
 }
 
 impl From<client_core::Deliveries> for Deliveries {
-    fn from(client_core::Deliveries { ranges, checkpoint }: client_core::Deliveries) -> Self {
-        Self { ranges, checkpoint: checkpoint.map(|it| STANDARD.encode(it)) }
+    fn from(
+        client_core::Deliveries { ranges, checkpoint, progress }: client_core::Deliveries,
+    ) -> Self {
+        Self { ranges, checkpoint: checkpoint.map(|it| STANDARD.encode(it)), progress }
     }
 }
 
 impl From<Deliveries> for client_core::Deliveries {
-    fn from(Deliveries { ranges, checkpoint }: Deliveries) -> Self {
+    fn from(Deliveries { ranges, checkpoint, progress }: Deliveries) -> Self {
         Self {
             ranges,
             checkpoint: checkpoint.and_then(|it| STANDARD.decode(it).ok()).map(Bytes::from),
+            progress,
         }
     }
 }

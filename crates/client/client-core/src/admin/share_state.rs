@@ -7,8 +7,10 @@ use bytes::Bytes;
 use wire::extension::tag::QUEUE_CHECKPOINT;
 use wire::messages::read_share_group_state_response::PartitionResult;
 use wire::messages::{
-    FindCoordinatorRequest, ReadShareGroupStateRequest, WriteShareGroupStateRequest,
-    read_share_group_state_request as reading, write_share_group_state_request as writing,
+    FindCoordinatorRequest, ReadShareGroupStateRequest, ReadShareGroupStateSummaryRequest,
+    WriteShareGroupStateRequest, read_share_group_state_request as reading,
+    read_share_group_state_summary_request as summarizing,
+    write_share_group_state_request as writing,
 };
 use wire::{ErrorCode, Str, Uuid};
 
@@ -29,17 +31,30 @@ pub struct Deliveries {
     pub ranges: Vec<(i64, i64, i8, i16)>,
     /// A queue's checkpoint: its generation and end offset in eight bytes each, and its body.
     pub checkpoint: Option<Bytes>,
+    /// The number of finished offsets from 0 on, if the ranges do not show them all: those in the
+    /// checkpoint, and transaction markers. Only the lag depends on it.
+    pub progress: Option<i64>,
 }
 
 impl Deliveries {
     /// Keeps what holds for a copy of the log that ends at `end`. Later offsets get other records there.
     pub fn truncate(&mut self, end: i64) {
+        // The first unfinished record must stay in the lag.
+        self.progress = self.progress.map(|it| (it - self.finished_from(end)).min(end - 1));
         self.ranges.retain_mut(|(first, last, ..)| {
             *last = (*last).min(end - 1);
             first <= last
         });
         let end_of = |it: &Bytes| Some(i64::from_be_bytes(*it.get(8..)?.first_chunk()?));
-        self.checkpoint.take_if(|it| end_of(it).is_none_or(|own| own > end));
+        if self.checkpoint.take_if(|it| end_of(it).is_none_or(|own| own > end)).is_some() {
+            self.progress = None;
+        }
+    }
+
+    /// The number of finished offsets in the ranges, from `offset` on.
+    fn finished_from(&self, offset: i64) -> i64 {
+        let finished = self.ranges.iter().filter(|it| FINISHED.contains(&it.2));
+        finished.map(|it| (it.1 + 1 - it.0.max(offset)).max(0)).sum()
     }
 }
 
@@ -52,7 +67,10 @@ impl Admin {
         partition: i32,
     ) -> CallFuture<'a, (i64, Deliveries)> {
         Box::pin(async move {
-            let (_, state) = self.share_state(group, topic_id, partition).await?;
+            let coordinator = self.share_coordinator(group, topic_id, partition).await?;
+            // In this order, the progress counts no record that is unfinished in the state.
+            let (epoch, progress) = read_progress(&coordinator, group, topic_id, partition).await?;
+            let state = read_state(&coordinator, group, topic_id, partition).await?;
             let (mut start, mut ranges) = (state.start_offset.max(0), Vec::new());
             for it in state.state_batches {
                 if it.first_offset <= start && FINISHED.contains(&it.delivery_state) {
@@ -68,10 +86,12 @@ impl Admin {
             }
             let tag =
                 state.unknown_tagged_fields.as_slice().iter().find(|it| it.0 == QUEUE_CHECKPOINT);
-            Ok((
-                start,
-                Deliveries { ranges, checkpoint: tag.map(|it| Bytes::copy_from_slice(&it.1)) },
-            ))
+            let checkpoint = tag.map(|it| Bytes::copy_from_slice(&it.1));
+            let mut deliveries = Deliveries { ranges, checkpoint, progress: None };
+            if epoch == state.state_epoch && progress > start + deliveries.finished_from(start) {
+                deliveries.progress = Some(progress);
+            }
+            Ok((start, deliveries))
         })
     }
 
@@ -88,7 +108,8 @@ impl Admin {
             }
             let layout = self.cluster.snapshot(Some(std::slice::from_ref(topic))).await?;
             let topic_id = layout.topics.get(topic).map_or(Uuid::ZERO, |it| it.id);
-            let (coordinator, state) = self.share_state(group, topic_id, *partition).await?;
+            let coordinator = self.share_coordinator(group, topic_id, *partition).await?;
+            let state = read_state(&coordinator, group, topic_id, *partition).await?;
             for write in writes(&state, deliveries) {
                 let topics = vec![writing::WriteStateData {
                     topic_id,
@@ -110,40 +131,75 @@ impl Admin {
         })
     }
 
-    /// Returns the coordinator too.
-    async fn share_state(
+    async fn share_coordinator(
         &self,
         group: &Str,
         topic_id: Uuid,
         partition: i32,
-    ) -> Result<(Connection, PartitionResult), Error> {
-        let missing = || Error::refused(ErrorCode::CoordinatorNotAvailable.code(), None);
+    ) -> Result<Connection, Error> {
         let coordinator_keys = vec![format!("{group}:{topic_id}:{partition}").into()];
         let request =
             FindCoordinatorRequest { key_type: SHARE_KEY, coordinator_keys, ..Default::default() };
         let found = self.cluster.call(&request).await?.coordinators.pop().ok_or_else(missing)?;
         check(found.error_code, found.error_message.as_deref())?;
-        let coordinator = self.cluster.broker(found.node_id).await?;
-        let partitions = vec![reading::PartitionData {
-            partition,
-            leader_epoch: NO_LEADER_EPOCH,
-            ..Default::default()
-        }];
-        let topics = vec![reading::ReadStateData { topic_id, partitions, ..Default::default() }];
-        let request =
-            ReadShareGroupStateRequest { group_id: group.clone(), topics, ..Default::default() };
-        let mut results = coordinator.call(&request).await?.results;
-        let state = results.pop().and_then(|mut it| it.partitions.pop()).ok_or_else(missing)?;
-        check(state.error_code, state.error_message.as_deref())?;
-        Ok((coordinator, state))
+        self.cluster.broker(found.node_id).await
     }
+}
+
+fn missing() -> Error {
+    Error::refused(ErrorCode::CoordinatorNotAvailable.code(), None)
+}
+
+async fn read_state(
+    coordinator: &Connection,
+    group: &Str,
+    topic_id: Uuid,
+    partition: i32,
+) -> Result<PartitionResult, Error> {
+    let partitions = vec![reading::PartitionData {
+        partition,
+        leader_epoch: NO_LEADER_EPOCH,
+        ..Default::default()
+    }];
+    let topics = vec![reading::ReadStateData { topic_id, partitions, ..Default::default() }];
+    let request =
+        ReadShareGroupStateRequest { group_id: group.clone(), topics, ..Default::default() };
+    let mut results = coordinator.call(&request).await?.results;
+    let state = results.pop().and_then(|mut it| it.partitions.pop()).ok_or_else(missing)?;
+    check(state.error_code, state.error_message.as_deref())?;
+    Ok(state)
+}
+
+/// Returns the state epoch, and the number of finished offsets from 0 on.
+async fn read_progress(
+    coordinator: &Connection,
+    group: &Str,
+    topic_id: Uuid,
+    partition: i32,
+) -> Result<(i32, i64), Error> {
+    let partitions = vec![summarizing::PartitionData {
+        partition,
+        leader_epoch: NO_LEADER_EPOCH,
+        ..Default::default()
+    }];
+    let topics =
+        vec![summarizing::ReadStateSummaryData { topic_id, partitions, ..Default::default() }];
+    let request =
+        ReadShareGroupStateSummaryRequest { group_id: group.clone(), topics, ..Default::default() };
+    let mut results = coordinator.call(&request).await?.results;
+    let summary = results.pop().and_then(|mut it| it.partitions.pop()).ok_or_else(missing)?;
+    check(summary.error_code, summary.error_message.as_deref())?;
+    Ok((
+        summary.state_epoch,
+        summary.start_offset.saturating_add(summary.delivery_complete_count.into()),
+    ))
 }
 
 /// A checkpoint replaces the ranges of its own write, so it has one for itself.
 fn writes(state: &PartitionResult, deliveries: &Deliveries) -> Vec<writing::PartitionData> {
     let &PartitionResult { partition, state_epoch, start_offset, .. } = state;
-    let finished = deliveries.ranges.iter().filter(|it| FINISHED.contains(&it.2));
-    let finished: i64 = finished.map(|it| (it.1 + 1 - it.0.max(start_offset)).max(0)).sum();
+    let counted = deliveries.progress.map_or(0, |it| it - start_offset);
+    let finished = deliveries.finished_from(start_offset).max(counted);
     let empty = writing::PartitionData {
         partition,
         state_epoch,
@@ -176,10 +232,12 @@ mod tests {
     #[test]
     fn nothing_beyond_the_end_of_a_copy_stays_finished() {
         let checkpoint = Some([1_i64, 6].map(i64::to_be_bytes).concat().into());
-        let mut deliveries = Deliveries { ranges: vec![(2, 7, 2, 1), (9, 9, 2, 1)], checkpoint };
+        let mut deliveries =
+            Deliveries { ranges: vec![(2, 7, 2, 1), (9, 9, 2, 1)], checkpoint, progress: Some(8) };
         deliveries.truncate(6);
         assert!(deliveries.checkpoint.is_some());
+        assert_eq!(deliveries.progress, Some(5));
         deliveries.truncate(5);
-        assert_eq!(deliveries, Deliveries { ranges: vec![(2, 4, 2, 1)], checkpoint: None });
+        assert_eq!(deliveries, Deliveries { ranges: vec![(2, 4, 2, 1)], ..Deliveries::default() });
     }
 }
