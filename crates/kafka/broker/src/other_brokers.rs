@@ -16,7 +16,7 @@ use wire::{ErrorCode, Request, Response};
 
 use crate::end_offset::RemoteEndOffset;
 use crate::liveness::Probes;
-use crate::share::{RemoteDeadLetters, StateRequests};
+use crate::share::{RemoteConsumers, RemoteDeadLetters, StateRequests};
 use crate::state::Broker;
 use crate::transactions::marker_request::RemoteMarkers;
 use crate::transactions::membership_request::RemoteMembership;
@@ -54,6 +54,7 @@ pub(crate) struct RemoteRequests {
     pub(crate) share_states: StateRequests,
     pub(crate) dead_letters: Waiting<RemoteDeadLetters>,
     pub(crate) end_offsets: Waiting<RemoteEndOffset>,
+    pub(crate) consumers: Waiting<RemoteConsumers>,
     pub(crate) probes: Probes,
 }
 

@@ -175,6 +175,15 @@ impl Sessions {
         self.sessions.contains_key(key)
     }
 
+    /// Whether a group has a session on a multiplexed connection.
+    pub fn has_multiplexed(&self, group_id: &Str) -> bool {
+        let first = SessionKey { group_id: group_id.clone(), member_id: Str::new() };
+        let mut connections = self.multiplexed.keys().filter_map(|it| self.by_connection.get(it));
+        connections.any(|keys| {
+            keys.range(&first..).take_while(|it| it.group_id == *group_id).any(|it| self.has(it))
+        })
+    }
+
     /// Makes a connection multiplexed, unless it has had sessions before. Returns whether it is.
     pub fn multiplex(&mut self, connection: u64) -> bool {
         if !self.by_connection.contains_key(&connection) {

@@ -28,6 +28,9 @@ pub(crate) async fn handle(
     if !share::is_enabled(&request.image) {
         return refused(ErrorCode::UnsupportedVersion, None);
     }
+    if let Err((error, text)) = request.broker.check_unconsumed(&group_id).await {
+        return refused(error, Some(text));
+    }
     let (allowed, denied): (Vec<_>, Vec<_>) = message
         .topics
         .into_iter()

@@ -56,8 +56,13 @@ async fn end_shares(request: &Request, wanted: &BTreeSet<Str>) -> BTreeMap<Str, 
     if !share::is_enabled(&request.image) {
         return failed;
     }
+    for group_id in wanted {
+        if let Err((error, _)) = request.broker.check_unconsumed(group_id).await {
+            failed.insert(group_id.clone(), error);
+        }
+    }
     let groups = &request.broker.groups;
-    let asked = wanted.iter().map(|group_id| {
+    let asked = wanted.iter().filter(|it| !failed.contains_key(*it)).map(|group_id| {
         let delete = DeleteStates { group_id: group_id.clone(), topics: None };
         (group_id, groups.call(group_id, delete))
     });

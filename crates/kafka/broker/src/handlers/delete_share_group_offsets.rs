@@ -21,6 +21,9 @@ pub(crate) async fn handle(
     if !share::is_enabled(&request.image) {
         return refused(ErrorCode::UnsupportedVersion, None);
     }
+    if let Err((error, text)) = request.broker.check_unconsumed(&group_id).await {
+        return refused(error, Some(text));
+    }
     let topics = message.topics.into_iter().map(|topic| topic.topic_name);
     let (topics, denied): (Vec<Str>, Vec<Str>) =
         topics.partition(|topic| request.may(Operation::Read, Resource::Topic(topic)));

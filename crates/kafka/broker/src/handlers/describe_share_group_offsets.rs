@@ -7,7 +7,7 @@ use ::share::coordinator::{ReadSummary, Summary};
 use group::ListStates;
 use requests::{Operation, Resource};
 use wire::extension::Extension;
-use wire::extensions::QueueStatsRequest;
+use wire::extensions::{QueueStats, QueueStatsRequest};
 use wire::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
     describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
@@ -152,6 +152,12 @@ async fn describe_topic(
             let key = ShareKey { group_id: group_id.clone(), topic_id, partition: index };
             let tags = broker.queue_stats(&key, &summary).and_then(|stats| stats.to_tags().ok());
             partition.unknown_tagged_fields = tags.unwrap_or_default();
+        }
+        // Consumers protect their group also while its state cannot be read.
+        if with_stats && summary.is_none() && broker.shares.sessions().has_multiplexed(group_id) {
+            let stats =
+                QueueStats { start_offset: NONE, has_consumers: true, ..QueueStats::default() };
+            partition.unknown_tagged_fields = stats.to_tags().unwrap_or_default();
         }
         partitions.push(partition);
     }

@@ -87,6 +87,7 @@ impl Broker {
         let delete = |key: &ShareKey| Delete { key: key.clone(), exists: self.exists(key) };
         let keys = partitions.map(|(topic_id, index)| key(group_id, topic_id, index)).collect();
         let results = ask_coordinators(self, keys, delete, Attempts::LONG).await;
+        self.shares.unattended.recheck(&self.image(), group_id);
         results.into_iter().find_map(|(_, result)| result.err().map(|(error, _)| error))
     }
 }

@@ -22,7 +22,9 @@ mod walk;
 pub(crate) use acknowledge::{AckResult, PartitionAcks, PendingAcks};
 pub(crate) use fetch::{FetchAsk, Found};
 pub(crate) use persister::{Attempts, ask_coordinators};
-pub(crate) use queue::{RemoteDeadLetters, check_dead_letter_topic, record_states};
+pub(crate) use queue::{
+    RemoteConsumers, RemoteDeadLetters, check_dead_letter_topic, record_states,
+};
 pub(crate) use settings::is_enabled;
 pub(crate) use state::{StateCall, coordinator, state_key};
 pub(crate) use state_request::StateRequests;

@@ -17,6 +17,7 @@ pub struct QueueStats {
     pub oldest_timestamp: i64,
     pub lacks_dead_letter_topic: bool,
     pub is_estimate: bool,
+    pub has_consumers: bool,
     pub unknown_tagged_fields: TaggedFields,
 }
 
@@ -40,12 +41,14 @@ impl QueueStats {
         let oldest_timestamp = r.i64()?;
         let mut lacks_dead_letter_topic = false;
         let mut is_estimate = false;
+        let mut has_consumers = false;
         let mut unknown_tagged_fields = TaggedFields::new();
         for _ in 0..r.tag_count()? {
             let (tag, end) = r.tag()?;
             match tag {
                 0 => lacks_dead_letter_topic = r.bool()?,
                 1 => is_estimate = r.bool()?,
+                2 => has_consumers = r.bool()?,
                 _ => unknown_tagged_fields.push(tag, r.tag_value(end)?),
             }
             r.end_tag(tag, end)?;
@@ -60,6 +63,7 @@ impl QueueStats {
             oldest_timestamp,
             lacks_dead_letter_topic,
             is_estimate,
+            has_consumers,
             unknown_tagged_fields,
         })
     }
@@ -84,6 +88,11 @@ impl QueueStats {
         if self.is_estimate {
             w.tag(&mut tags, 1, &self.unknown_tagged_fields)?;
             w.bool(self.is_estimate);
+            w.end_tag(&tags);
+        }
+        if self.has_consumers {
+            w.tag(&mut tags, 2, &self.unknown_tagged_fields)?;
+            w.bool(self.has_consumers);
             w.end_tag(&tags);
         }
         w.end_tags(tags, &self.unknown_tagged_fields);

@@ -7344,6 +7344,8 @@ impl Filled for extensions::queue_stats::QueueStats {
             false
         };
         let is_estimate = if f.present("is_estimate") { f.bool("is_estimate") } else { false };
+        let has_consumers =
+            if f.present("has_consumers") { f.bool("has_consumers") } else { false };
         let unknown_tagged_fields = f.tags();
         Self {
             start_offset,
@@ -7355,6 +7357,7 @@ impl Filled for extensions::queue_stats::QueueStats {
             oldest_timestamp,
             lacks_dead_letter_topic,
             is_estimate,
+            has_consumers,
             unknown_tagged_fields,
         }
     }

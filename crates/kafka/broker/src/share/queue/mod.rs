@@ -5,7 +5,9 @@
 //! forwards undeliverable records: `letter` builds them, `target` writes them. `unattended` serves
 //! `queue.topics` without consumers, and `trim` deletes their finished records. `timers` does the
 //! I/O of the timer index, in a `timer_file`. `stats`, `peek` and `limits` report to operators.
+//! `consumers` rejects resets and deletions under AMQP consumers.
 
+mod consumers;
 mod dead_letters;
 mod deliver;
 mod letter;
@@ -22,6 +24,7 @@ mod timers;
 mod trim;
 mod unattended;
 
+pub(crate) use consumers::RemoteConsumers;
 pub(super) use deliver::{Delivery, Wanted};
 pub(crate) use peek::record_states;
 pub(super) use served::Served;

@@ -150,7 +150,9 @@ impl Broker {
             Some(Access::Done(settings)) => settings,
             _ => QueueSettings::of(&image, &self.config(), &key.group_id).machine,
         };
+        let has_consumers = self.shares.sessions().has_multiplexed(&key.group_id);
         let complete = |stats| QueueStats {
+            has_consumers,
             lacks_dead_letter_topic: !settings.has_dead_letters,
             ..complete(&replica, stats)
         };

@@ -11,6 +11,7 @@ use std::time::Duration;
 use env::{Backoff, Env};
 use group::{GROUP_TOPIC, KeepStates};
 use metadata::{Image, ResourceType};
+use parking_lot::Mutex;
 use share::session::TopicIdPartition;
 use tokio::sync::Notify;
 use wire::{Str, Uuid, queue};
@@ -35,6 +36,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 pub(in crate::share) struct Unattended {
     is_started: AtomicBool,
     changed: Arc<Notify>,
+    /// The groups whose state was deleted here. The next recheck takes them out of turn.
+    deleted: Mutex<BTreeSet<Str>>,
 }
 
 /// A topic in the `queue.topics` of a group.
@@ -61,15 +64,24 @@ impl Unattended {
         self.changed.notify_one();
     }
 
+    /// Has the state of a group initialized again, if it has `queue.topics`.
+    pub(in crate::share) fn recheck(&self, image: &Image, group_id: &Str) {
+        if has_topics(image, group_id) {
+            self.deleted.lock().insert(group_id.detach());
+        }
+    }
+
     /// Starts the task if this group needs it.
     pub(in crate::share) fn start_for(&self, broker: &Arc<Broker>, image: &Image, group_id: &str) {
-        let has_topics =
-            image.configs.value(ResourceType::Group, group_id, queue::TOPICS).is_some();
-        if has_topics && !self.is_started.swap(true, Ordering::Relaxed) {
+        if has_topics(image, group_id) && !self.is_started.swap(true, Ordering::Relaxed) {
             let task = run(Arc::downgrade(broker), broker.env.clone(), Arc::clone(&self.changed));
             drop(broker.env.spawn("unattended queues", task));
         }
     }
+}
+
+fn has_topics(image: &Image, group_id: &str) -> bool {
+    image.configs.value(ResourceType::Group, group_id, queue::TOPICS).is_some()
 }
 
 async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
@@ -91,6 +103,8 @@ async fn run(weak: Weak<Broker>, env: Env, changed: Arc<Notify>) {
             full_at = env.now() + INTERVAL;
             pending.extend((turn..turn + RECHECKS).filter_map(|nth| nth.checked_rem(all.len())));
             turn += RECHECKS;
+            let deleted = std::mem::take(&mut *broker.shares.unattended.deleted.lock());
+            pending.extend((0..all.len()).filter(|place| deleted.contains(&all[*place].group_id)));
             for kept in pending.iter().filter_map(|place| all.get(*place)) {
                 initialized.remove(&kept.key());
             }
