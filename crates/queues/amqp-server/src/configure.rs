@@ -51,20 +51,21 @@ impl Node {
                 }
                 return self.configure_topic(topic, false).await.or_exception();
             }
-            self.open_transit(&queue).await.or_exception()?;
+            if queue.settings.dead_letter_exchange.is_some() {
+                self.open_transit(&queue.vhost).await.or_exception()?;
+            }
             alter_group(admin, topic, changes).await.or_exception()?;
             self.env.sleep(FIRST_PAUSE * (1 << round)).await;
         }
         Err(Code::InternalError.because(format!("share group {topic} does not keep its settings")))
     }
 
-    /// Creates the transit topic of a tenant, if this queue needs it.
-    pub(crate) async fn open_transit(&self, queue: &Queue) -> std::result::Result<(), Error> {
-        if queue.settings.dead_letter_exchange.is_none() || names::tenant_of(&queue.vhost).is_none()
-        {
+    /// Creates the transit topic of a tenant. The other virtual hosts have theirs from the start.
+    pub(crate) async fn open_transit(&self, vhost: &str) -> std::result::Result<(), Error> {
+        if names::tenant_of(vhost).is_none() {
             return Ok(());
         }
-        dead_letters::open(self, &dead_letters::transit_topic(&queue.vhost)).await
+        dead_letters::open(self, &dead_letters::transit_topic(vhost)).await
     }
 
     async fn own_settings(

@@ -14,7 +14,6 @@ use env::Backoff;
 use futures_util::future::join_all;
 use wire::Uuid;
 
-use crate::dead_letters;
 use crate::error::{OrException, Result};
 use crate::node::Node;
 
@@ -34,12 +33,9 @@ pub(crate) async fn set(node: &Arc<Node>, policy: &Policy) -> Result<bool> {
         return Err(Code::PreconditionFailed.because(reason));
     }
     node.catalog.check_room(vhost)?;
-    if names::tenant_of(vhost).is_some() && policy.arguments.get("x-dead-letter-exchange").is_some()
-    {
+    if policy.arguments.get("x-dead-letter-exchange").is_some() {
         // The tenant's limits may leave no room for the topic.
-        Box::pin(dead_letters::open(node, &dead_letters::transit_topic(vhost)))
-            .await
-            .or_exception()?;
+        Box::pin(node.open_transit(vhost)).await.or_exception()?;
     }
     write(node, vhost, change).await.map(|()| is_new)
 }

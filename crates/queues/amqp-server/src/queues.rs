@@ -183,7 +183,9 @@ impl Client {
         topic: &Str,
     ) -> std::result::Result<Uuid, client_core::Error> {
         let Node { system, config, cleanup, .. } = &*self.node;
-        self.node.open_transit(queue).await?;
+        if queue.settings.dead_letter_exchange.is_some() {
+            self.node.open_transit(&queue.vhost).await?;
+        }
         let settings = Some((&*self.vhost, &queue.settings));
         topics::configure_group(&system.admin, config, topic, settings).await?;
         let (account, partitions) = (&self.account, queue.settings.levels().into());

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp_core::arguments::Settings;
 use amqp_core::{Exception, Message};
 use client_core::{
     BoxFuture, Cluster, Delivered, Delivery, Error, Header, Producer, ProducerConfig,
@@ -42,6 +43,14 @@ impl Entry {
 
     pub(crate) fn header(name: &'static str, value: impl ToString) -> Header {
         Header { key: name.into(), value: Some(value.to_string().into()) }
+    }
+
+    /// Whether the leader may dead-letter or drop the message, without asking this node.
+    fn may_be_given_up(&self, queue: &Settings) -> bool {
+        self.message.is_some()
+            && (queue.message_ttl_ms.is_some()
+                || queue.delivery_limit.is_some()
+                || self.headers.iter().any(|it| it.key == header::TTL_MS))
     }
 }
 
@@ -173,9 +182,9 @@ impl WriterTask {
 
     async fn send_taken(&mut self) {
         let Some(limits) = &mut self.limits else { return self.send(self.taken.len()).await };
-        let can_expire =
-            self.taken.iter().flat_map(|it| &it.headers).any(|it| it.key == header::TTL_MS);
-        if can_expire && let Err(error) = limits.stored.await_dead_letter_topic().await {
+        let queue = limits.stored.queue.get();
+        let may_be_given_up = self.taken.iter().any(|it| it.may_be_given_up(&queue.settings));
+        if may_be_given_up && let Err(error) = limits.stored.await_dead_letter_topic().await {
             self.taken.drain(..).for_each(|it| it.ticket.finish(Outcome::Failed(error.clone())));
         } else if limits.apply() {
             Box::pin(self.send_limited()).await;
