@@ -1,6 +1,7 @@
 """A node whose AMQP clients log in, and whose administrator is anonymous at the PLAINTEXT listener."""
 
 import pathlib
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
@@ -51,6 +52,12 @@ class WithUsers(Ottla):
 
     def has_logged(self, text: str) -> bool:
         return text in self.log.read_text(errors="replace")
+
+
+def notes(node: Ottla, words: str) -> str:
+    """What a successful command prints on stderr."""
+    command = [str(node.binary()), *words.split(), "--server", node.bootstrap]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stderr
 
 
 def result(action: Callable[[], object]) -> str:

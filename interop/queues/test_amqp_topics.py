@@ -10,7 +10,7 @@ import pika
 import pytest
 from amqp_servers import running
 from amqp_setup import connect, drained
-from amqp_users import WithUsers, result
+from amqp_users import WithUsers, notes, result
 from confluent_kafka import Consumer, TopicPartition
 from test_push import numbered, produce
 
@@ -80,7 +80,10 @@ def test_the_owner_decides(node: WithUsers) -> None:
     eventually("the sink continues", lambda: result(lambda: bob.basic_publish("out", "", "again")), "ok")
     assert drained(bob, "q", 1) == ["again"]
 
-    node.cli("user delete ann")
+    node.add_user("eve")
+    assert "warning" not in notes(node, "user delete eve")
+    warnings = notes(node, "user delete ann")
+    assert "'in' in vhost '/' cannot read topic orders" in warnings and "'out' in vhost '/' cannot write" in warnings
     node.add_user("ann", "amqp.", "orders")
     produce(node.bootstrap, "orders", [{"value": "waits"}])
     for verb in ("read", "write"):

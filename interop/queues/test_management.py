@@ -20,10 +20,12 @@ import pytest
 from amqp_servers import Ottla, is_listening
 from amqp_setup import certificate, secure_node
 from amqp_tenants import AUTHORIZER, PLAIN
+from amqp_users import notes
 from management_steps import DURABLE, STEPS, Api, message, policy, take
 
 from harness import browser, install
-from harness.local_cluster import LocalCluster, ottla
+from harness.eventually import eventually
+from harness.local_cluster import LocalCluster, error_of, ottla
 from harness.nodes import CACHE, ROOT, free_port, fresh
 from harness.waiting import expect, succeed, until
 
@@ -214,6 +216,12 @@ def test_commands(node: Ottla, tmp_path: pathlib.Path) -> None:
     with connect(node.amqp_port) as connection:
         connection.channel().basic_consume("mail", print, consumer_tag="postman")
         assert "postman" in run("list consumers")
+    run("declare exchange later --type x-delayed-message x-delayed-type=fanout")
+    api(node).ok("POST", "exchanges/%2F/later/publish", message("", "", headers={"x-delay": 3_600_000}))
+    until("the exchange has it", lambda: "later x-delayed-message 1" in " ".join(run("list exchanges").split()))
+    assert "DEAD LETTERS" in run("list queues")
+    assert "in no queue: 1;" in notes(node, "queue")
+    run("delete exchange later --execute")
 
 
 def test_the_list_of_queues_has_consumers_and_nothing_internal(tmp_path: pathlib.Path) -> None:
@@ -309,22 +317,62 @@ def test_a_policy_changes_the_live_queues_of_another_node(cluster: list[Ottla], 
         assert [it["payload"] for it in admin.ok("POST", "queues/%2F/live/get", take(9))] == ["kept"]
 
 
-def test_no_message_expires_before_the_dead_letter_exchange_of_its_policy_applies(cluster: list[Ottla]) -> None:
-    admin, queues = api(cluster[0], "root"), [f"many-{nth}" for nth in range(60)]
+@pytest.mark.parametrize("ttl_of", ["policy", "argument"])
+def test_no_message_expires_before_the_dead_letter_exchange_applies(cluster: list[Ottla], ttl_of: str) -> None:
+    arguments, ttl = ({}, {"message-ttl": 1}) if ttl_of == "policy" else ({"x-message-ttl": 1}, {})
+    path, rescued = f"policies/%2F/{ttl_of}", f"rescued-{ttl_of}"
+    admin, queues = api(cluster[0], "root"), [f"{ttl_of}-{nth}" for nth in range(60)]
     with connect(cluster[1].amqp_port, "root") as connection, ThreadPoolExecutor() as pool:
         channel, sent = connection.channel(), 0
         channel.confirm_delivery()
-        channel.queue_declare("rescued")
+        channel.queue_declare(rescued)
         for name in queues:
-            channel.queue_bind(channel.queue_declare(name).method.queue, "amq.fanout")
-        ttl = {"message-ttl": 1, "dead-letter-exchange": "", "dead-letter-routing-key": "rescued"}
-        setting = pool.submit(admin.ok, "PUT", "policies/%2F/many", policy("^many-", ttl))
-        until("the policy is known", lambda: api(cluster[1], "root").call("GET", "policies/%2F/many")[0] == 200)
+            channel.queue_bind(channel.queue_declare(name, arguments=arguments).method.queue, "amq.direct", ttl_of)
+        definition = {**ttl, "dead-letter-exchange": "", "dead-letter-routing-key": rescued}
+        setting = pool.submit(admin.ok, "PUT", path, policy(f"^{ttl_of}-", definition))
+        until("the policy is known", lambda: api(cluster[1], "root").call("GET", path)[0] == 200)
         while not sent or not setting.done():
-            channel.basic_publish("amq.fanout", "", b"confirmed")
+            channel.basic_publish("amq.direct", ttl_of, b"confirmed")
             sent += len(queues)
         setting.result()
-    until("all are dead letters", lambda: admin.get("queues/%2F/rescued").get("messages") == sent)
+    until("all are dead letters", lambda: admin.get(f"queues/%2F/{rescued}").get("messages") == sent)
+
+
+@pytest.mark.parametrize("user", ["root", "acme/admin"])
+def test_delayed_messages_and_waiting_dead_letters_are_counted(cluster: list[Ottla], user: str) -> None:
+    admin, quorum = api(cluster[0], user), {"x-queue-type": "quorum"}
+
+    def shows(path: str, field: str, count: int) -> None:
+        eventually(f"{field} of {path}", lambda: admin.get(path).get(field), count, seconds=30)
+
+    with connect(cluster[1].amqp_port, user) as connection:
+        channel = connection.channel()
+        for exchange, added, total in (("later", 3, 3), ("latest", 1, 1), ("later", 2, 5)):
+            channel.exchange_declare(exchange, "x-delayed-message", arguments={"x-delayed-type": "fanout"})
+            for delay in [1] + [3_600_000] * added:
+                channel.basic_publish(exchange, "", b"", pika.BasicProperties(headers={"x-delay": delay}))
+            shows(f"exchanges/%2F/{exchange}", "messages_delayed", total)
+        keeping = {"x-dead-letter-exchange": "amq.topic", "x-dead-letter-strategy": "at-least-once"}
+        retrying = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 600_000, "x-delayed-retry-max": 600_000}
+        channel.queue_declare("keeps", durable=True, arguments=quorum | keeping | retrying)
+        channel.confirm_delivery()
+        for requeue in (False, False, True):
+            channel.basic_publish("", "keeps", b"")
+            channel.basic_reject(until("a message", lambda: channel.basic_get("keeps")[0]).delivery_tag, requeue)
+        shows("queues/%2F/keeps", "messages_dlx", 2)
+        shows("queues/%2F/keeps", "messages_delayed", 1)
+        channel.queue_bind(channel.queue_declare("takes").method.queue, "amq.topic", "keeps")
+        shows("queues/%2F/takes", "messages", 2)
+        assert admin.get("queues/%2F/keeps")["messages_dlx"] == 0
+
+
+def test_the_operator_sees_the_consumers_of_a_tenant(cluster: list[Ottla]) -> None:
+    options = ["acme.amqp.busy", "--server", cluster[0].bootstrap]
+    with connect(cluster[0].amqp_port, "acme/admin") as connection:
+        channel = connection.channel()
+        channel.basic_consume(channel.queue_declare("busy").method.queue, print)
+        assert "belongs to the AMQP server" in error_of(lambda: ottla("queue", "delete", "--execute", *options))
+        assert json.loads(ottla("queue", "show", "--format", "json", *options))["consumers"] == 1
 
 
 def test_a_policy_that_a_tenant_has_no_room_for_is_not_stored(cluster: list[Ottla]) -> None:

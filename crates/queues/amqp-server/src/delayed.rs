@@ -25,7 +25,7 @@ use crate::ticket::{Outcome, Ticket};
 
 const VHOST: &str = "amqp.vhost";
 /// Absent in a postponed dead letter.
-const EXCHANGE: &str = "amqp.delayed.exchange";
+pub(crate) const EXCHANGE: &str = "amqp.delayed.exchange";
 /// The whole delay, from the record's timestamp.
 const DELAY_MS: &str = "amqp.delay.ms";
 /// A message that waits longer is written again after this time. A topic is deleted from its start,
@@ -51,7 +51,7 @@ impl Drop for Reading {
     }
 }
 
-fn topic(vhost: &str) -> Str {
+pub(crate) fn topic(vhost: &str) -> Str {
     relay::topic(system_topics::AMQP_DELAYED, vhost)
 }
 
@@ -149,9 +149,19 @@ async fn discover(node: &Arc<Node>, readers: &mut BTreeMap<Str, Reading>) {
     }
 }
 
+/// A tenant can write any header, but this keeps it inside its virtual host.
+pub(crate) fn vhost_of(record: &ConsumedRecord) -> Option<&str> {
+    text(record, VHOST).filter(|vhost| topic(vhost) == record.topic)
+}
+
+/// The time from a record's timestamp until it is routed or written again.
+pub(crate) fn stay_ms(record: &ConsumedRecord) -> i64 {
+    let ms = text(record, header::DELAY_MS).and_then(|it| it.parse::<i64>().ok());
+    ms.unwrap_or(0).clamp(0, STAY_MS_MAX)
+}
+
 fn release(node: &Arc<Node>, record: ConsumedRecord, ticket: Ticket) {
-    // A tenant can write any header, but this keeps it inside its virtual host.
-    let Some(vhost) = text(&record, VHOST).filter(|vhost| topic(vhost) == record.topic) else {
+    let Some(vhost) = vhost_of(&record) else {
         node.statistics.dropped(Loss::Unroutable, 1);
         return ticket.finish(Outcome::Stored);
     };

@@ -6,7 +6,7 @@ use client_core::{Admin, BoxFuture, ErrorCode};
 use wire::Str;
 
 use crate::describe::all_settings;
-use crate::{Error, Queue, settings};
+use crate::{Error, Queue, amqp, settings};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -27,7 +27,7 @@ impl Deletion {
         Box::pin(async move {
             let name = &queue.name;
             queue.check_complete()?;
-            if queue.is_amqp {
+            if queue.is_amqp || amqp::has_queue(admin, &queue.group()).await? {
                 let text = format!(
                     "{name} belongs to the AMQP server; delete it with an AMQP client or \
                      `ottla queue amqp delete`"

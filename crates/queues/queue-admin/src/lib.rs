@@ -16,7 +16,7 @@ mod redrive;
 mod settings;
 mod warnings;
 
-pub use amqp::count_amqp_consumers;
+pub use amqp::{count_amqp_consumers, count_amqp_delayed, warnings_about_owner};
 pub use create::{NewQueue, Source, create, update};
 pub use delete::Deletion;
 pub use describe::{PartitionDepth, Queue, describe, list};

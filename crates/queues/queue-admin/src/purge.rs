@@ -28,7 +28,7 @@ impl Purge {
                     queue.settings.owns(topic) && other_user(admin, queue, topic).await?.is_none();
             }
             let is_pushing = queue.push.is_some() && !queue.settings.is_true("push.paused");
-            if !deletes_records && (queue.consumers != Some(0) || is_pushing) {
+            if !deletes_records && (queue.consumers > Some(0) || is_pushing) {
                 return Err(is_active(queue));
             }
             let spans = reader::spans(admin, &queue.topic_names()).await?;

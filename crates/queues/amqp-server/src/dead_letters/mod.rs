@@ -13,7 +13,7 @@ use amqp_core::dead_letter::{Reason, dead_letter, is_cycle};
 use amqp_core::topology::{Queue, Route};
 use tokio::sync::mpsc;
 
-pub(crate) use retry::resume;
+pub(crate) use retry::{resume, source};
 pub(crate) use transit::{Origins, TOPIC, open, read_transit, transit_topic};
 
 use crate::node::Node;

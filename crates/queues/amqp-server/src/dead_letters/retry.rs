@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use amqp_core::Message;
 use amqp_core::dead_letter::Reason;
-use amqp_core::topology::Route;
+use amqp_core::topology::{Queue, Route};
 use client_core::ConsumedRecord;
 use wire::Uuid;
 
@@ -67,6 +67,12 @@ fn postpone(node: &Arc<Node>, DeadLetter { queue, message, reason, progress, tic
     delayed::write(node, &queue.vhost, pause_ms, entry);
 }
 
+/// The queue that a postponed dead letter has left, unless that is deleted.
+pub(crate) fn source(node: &Node, vhost: &str, record: &ConsumedRecord) -> Option<Arc<Queue>> {
+    let id = relay::ids(record, QUEUE).pop()?;
+    node.catalog.read().queue_by_id(id).filter(|queue| queue.vhost == *vhost).cloned()
+}
+
 /// Takes up a postponed dead letter with the queue's current policy.
 pub(crate) fn resume(
     node: &Node,
@@ -75,9 +81,7 @@ pub(crate) fn resume(
     (message, pause_ms): (Message, i64),
     ticket: Ticket,
 ) {
-    let queue =
-        relay::ids(record, QUEUE).pop().and_then(|id| node.catalog.read().queue_by_id(id).cloned());
-    let Some(queue) = queue.filter(|queue| queue.vhost == *vhost) else {
+    let Some(queue) = source(node, vhost, record) else {
         node.statistics.dropped(Loss::QueueDeleted, 1);
         return ticket.finish(Outcome::Stored);
     };

@@ -3,9 +3,11 @@
 use amqp_core::definitions::{ExchangeDefinition, Object, export};
 use amqp_core::policy::Subject;
 use amqp_core::topology::Exchange;
+use client_core::Str;
 use serde_json::{Value as Json, json};
 use web::Response;
 
+use super::waiting::{self, Holder};
 use super::{Call, Failure, Result, body_with, lists, saved};
 use crate::account::Operation;
 use crate::queues::Client;
@@ -40,8 +42,27 @@ pub(super) async fn rows(call: &Call) -> Result<Vec<Json>> {
     Ok(rows)
 }
 
+/// Adds `messages_delayed` to the delayed exchanges, unless the request does without numbers.
+async fn measure(call: &Call, rows: &mut [Json]) -> Option<()> {
+    let mut counts = None;
+    for row in rows {
+        if row["type"] != "x-delayed-message" || call.flag("disable_stats") {
+            continue;
+        }
+        let vhost = call.host(row["vhost"].as_str()?).ok()?;
+        if counts.is_none() {
+            counts = waiting::count(&call.node, &vhost).await;
+        }
+        let holder = Holder::Exchange(vhost, Str::copy_from(row["name"].as_str()?));
+        row["messages_delayed"] = counts.as_ref()?.get(&holder).copied().unwrap_or(0).into();
+    }
+    Some(())
+}
+
 pub(super) async fn list(call: Call) -> Result<Response> {
-    lists::list(&call, rows(&call).await?)
+    let mut rows = rows(&call).await?;
+    measure(&call, &mut rows).await;
+    lists::list(&call, rows)
 }
 
 /// Returns the exchange that the path names.
@@ -54,7 +75,9 @@ pub(super) async fn find(call: &Call, operation: Operation) -> Result<(Client, E
 
 pub(super) async fn show(call: Call) -> Result<Response> {
     let (client, exchange) = find(&call, Operation::Describe).await?;
-    lists::one(&call, Some(row(&call, &client.vhost, &exchange)))
+    let mut row = row(&call, &client.vhost, &exchange);
+    measure(&call, std::slice::from_mut(&mut row)).await;
+    lists::one(&call, Some(row))
 }
 
 pub(super) async fn declare(call: Call) -> Result<Response> {

@@ -23,6 +23,7 @@ mod policies;
 mod queues;
 mod rates;
 mod routes;
+mod waiting;
 
 use std::sync::Arc;
 
@@ -57,6 +58,7 @@ pub(crate) struct State {
     directory: directory::Directory,
     questions: peers::OpenQuestions,
     rates: rates::Rates,
+    waiting: waiting::Indexes,
     /// A permit for each request that is being worked on. Further ones wait.
     room: Arc<Semaphore>,
     /// The same for large bodies, from before they are read.
@@ -65,9 +67,9 @@ pub(crate) struct State {
 
 impl Default for State {
     fn default() -> Self {
-        let (directory, questions, rates) = Default::default();
+        let (directory, questions, rates, waiting) = Default::default();
         let [room, uploads] = [REQUESTS_MAX, UPLOADS_MAX].map(|it| Arc::new(Semaphore::new(it)));
-        Self { directory, questions, rates, room, uploads }
+        Self { directory, questions, rates, waiting, room, uploads }
     }
 }
 

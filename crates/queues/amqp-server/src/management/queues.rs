@@ -17,6 +17,7 @@ use web::Response;
 use super::directory::Question;
 use super::lists::{Selection, one};
 use super::rates::with_rates;
+use super::waiting::{self, Holder};
 use super::{Call, Failure, Result, body_with, clients, merged, node_name, peers, saved};
 use crate::account::Operation;
 use crate::exchanges::reserved;
@@ -78,25 +79,33 @@ async fn stats(node: &Node, topic: &Str, deadline: Instant) -> Option<Vec<QueueS
     }
 }
 
+fn queue_of(call: &Call, row: &Json) -> Option<Arc<Queue>> {
+    let vhost = call.host(row["vhost"].as_str()?).ok()?;
+    call.node.catalog.read().queue(&vhost, row["name"].as_str()?).cloned()
+}
+
 async fn depth(
     call: &Call,
     row: &Json,
     exclusive: &BTreeMap<String, [u64; 3]>,
     deadline: Instant,
 ) -> Option<Json> {
-    let (node, vhost) = (&call.node, call.host(row["vhost"].as_str()?).ok()?);
-    let queue = node.catalog.read().queue(&vhost, row["name"].as_str()?).cloned()?;
+    let (node, queue) = (&call.node, queue_of(call, row)?);
     let id = queue.id.to_string();
     let (counts, more) = if let Some(topic) = queue.topic() {
         let stats = stats(node, topic, deadline).await?;
         let sum = |of: fn(&QueueStats) -> Option<i64>| stats.iter().filter_map(of).sum::<i64>();
         let (all, unacked) = (sum(|it| Some(it.depth)), sum(|it| it.in_flight));
-        let ready = all - unacked - sum(|it| it.delayed) - sum(|it| it.dead_letters_pending);
+        let (delayed, given_up) = (sum(|it| it.delayed), sum(|it| it.dead_letters_pending));
+        let ready = all - unacked - delayed - given_up;
         let published = with_rates(node, &id, [("publish", sum(|it| it.end_offset))]);
-        ([all, ready.max(0), unacked], json!({"message_stats": published}))
+        (
+            [all, ready.max(0), unacked],
+            json!({"message_stats": published, "messages_delayed": delayed, "messages_dlx": given_up}),
+        )
     } else {
         let [ready, unacked, consumers] = exclusive.get(&id)?.map(|it| it as i64);
-        ([ready + unacked, ready, unacked], json!({"consumers": consumers}))
+        ([ready + unacked, ready, unacked], json!({"consumers": consumers, "messages_dlx": 0}))
     };
     Some(merged(more, with_rates(node, &id, COUNTS.into_iter().zip(counts))))
 }
@@ -122,6 +131,26 @@ pub(super) async fn measure(call: &Call, rows: &mut [Json]) -> Result<()> {
     Ok(())
 }
 
+/// Like [`measure`], with the postponed dead letters. Totals do without them, since they cost more.
+async fn measure_fully(call: &Call, rows: &mut [Json]) -> Result<()> {
+    measure(call, rows).await?;
+    let mut postponed = None;
+    for row in rows {
+        let queue = queue_of(call, row).filter(|it| it.settings.keeps_dead_letters);
+        let Some((queue, given_up)) = queue.zip(row["messages_dlx"].as_i64()) else { continue };
+        if postponed.is_none() {
+            postponed = Some(waiting::count(&call.node, &queue.vhost).await);
+        }
+        if let Some(Some(counts)) = &postponed {
+            row["messages_dlx"] =
+                (given_up + counts.get(&Holder::Queue(queue.id)).unwrap_or(&0)).into();
+        } else if let Some(fields) = row.as_object_mut() {
+            fields.remove("messages_dlx");
+        }
+    }
+    Ok(())
+}
+
 /// Adds up measured rows. `scope` tells the sum from the user's others.
 pub(super) fn totals<'a>(
     call: &Call,
@@ -139,11 +168,11 @@ pub(super) async fn list(call: Call) -> Result<Response> {
     let mut rows = rows(&call, call.arguments.first()).await?;
     // Only the rows of the page are measured, unless their order may depend on it.
     if call.query.get("sort").is_some_and(|key| key != "name") {
-        measure(&call, &mut rows).await?;
+        measure_fully(&call, &mut rows).await?;
         return super::lists::list(&call, rows);
     }
     let mut selection = Selection::new(&call, rows)?;
-    measure(&call, &mut selection.rows).await?;
+    measure_fully(&call, &mut selection.rows).await?;
     selection.respond(&call)
 }
 
@@ -158,7 +187,7 @@ pub(super) async fn find(call: &Call, operation: Operation) -> Result<(Client, A
 pub(super) async fn show(call: Call) -> Result<Response> {
     let (_, queue) = find(&call, Operation::Describe).await?;
     let (mut row, mut consumers) = (row(&call, &queue), Vec::new());
-    measure(&call, std::slice::from_mut(&mut row)).await?;
+    measure_fully(&call, std::slice::from_mut(&mut row)).await?;
     if row["consumers"] != 0 {
         consumers = clients::gather(&call, call.arguments.first(), None).await?.consumers;
         consumers.retain(|it| it["queue"]["name"] == *queue.name);

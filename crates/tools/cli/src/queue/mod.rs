@@ -203,7 +203,9 @@ async fn warn_of(context: &mut Context<'_>, name: &str) {
 }
 
 async fn describe(context: &mut Context<'_>, name: &str) -> Result<Queue, Error> {
-    queue_admin::describe(&context.admin, name).await.map_err(failed)
+    let mut queue = queue_admin::describe(&context.admin, name).await.map_err(failed)?;
+    queue_admin::count_amqp_consumers(&context.admin, std::slice::from_mut(&mut queue)).await;
+    Ok(queue)
 }
 
 fn failed(error: queue_admin::Error) -> Error {

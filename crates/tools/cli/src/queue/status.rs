@@ -22,7 +22,19 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         Format::Table if queues.is_empty() => {
             note(context, "no queues; create one with: ottla queue create NAME")
         }
-        Format::Table => summary(context, &queues),
+        Format::Table => {
+            summary(context, &queues)?;
+            if queues.iter().any(|queue| queue.is_amqp)
+                && let Some(count @ 1..) = queue_admin::count_amqp_delayed(&context.admin).await
+            {
+                let text = format!(
+                    "delayed AMQP messages and waiting dead letters, which are in no queue: {count}; \
+                     see `ottla queue amqp list exchanges` and `list queues`"
+                );
+                note(context, &text)?;
+            }
+            Ok(())
+        }
     }
 }
 
@@ -68,8 +80,7 @@ fn duration(ms: i64) -> String {
 }
 
 pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
-    let mut queue = describe(context, name).await?;
-    queue_admin::count_amqp_consumers(&context.admin, std::slice::from_mut(&mut queue)).await;
+    let queue = describe(context, name).await?;
     if context.format == Format::Json {
         return Ok(context.terminal.say(format!("{:#}", json!(queue)))?);
     }

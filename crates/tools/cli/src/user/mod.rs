@@ -17,6 +17,7 @@ use wire::Str;
 
 use super::Context;
 use super::authorization::super_users;
+use super::backup::warn;
 use super::show::{Cell, titled_table};
 
 pub(super) use create::{check_name, parse_bytes};
@@ -232,5 +233,8 @@ async fn delete(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         Err(error) => return Err(error.into()),
     };
     context.terminal.complain(format!("deleted user {name}{left}"));
+    for warning in queue_admin::warnings_about_owner(&context.admin, name).await {
+        warn(context, &warning);
+    }
     Ok(())
 }

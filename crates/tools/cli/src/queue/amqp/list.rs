@@ -28,9 +28,12 @@ impl Listed {
             Self::Vhosts => ("vhosts", "name default_queue_type messages description"),
             Self::Queues => (
                 "queues",
-                "vhost name type ready=messages_ready unacked=messages_unacknowledged consumers policy",
+                "vhost name type ready=messages_ready unacked=messages_unacknowledged \
+                 delayed=messages_delayed dead_letters=messages_dlx consumers policy",
             ),
-            Self::Exchanges => ("exchanges", "vhost name type policy arguments"),
+            Self::Exchanges => {
+                ("exchanges", "vhost name type delayed=messages_delayed policy arguments")
+            }
             Self::Bindings => {
                 ("bindings", "vhost source destination type=destination_type routing_key arguments")
             }
