@@ -123,14 +123,16 @@ impl Demo {
             ("rest.proxy.listeners", url(self.rest)),
             ("connect.listeners", url(self.connect)),
             ("connect.offset.flush.interval.ms", "2000".to_owned()),
+            // Without a SQL server, the console would use the default port, which another node may have.
+            (
+                if cfg!(feature = "sql") { "ksql.listeners" } else { "console.sql.url" },
+                url(self.sql),
+            ),
             // Retention deletes whole segments, also of the topics that SQL creates.
             ("log.roll.ms", "600000".to_owned()),
             ("metrics.listeners", url(self.metrics)),
         ] {
             settings.set(name, value, Origin::CommandLine);
-        }
-        if cfg!(feature = "sql") {
-            settings.set("ksql.listeners", url(self.sql), Origin::CommandLine);
         }
         settings
     }
