@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use broker::{Broker, BrokerHandler};
 use env::Env;
@@ -31,9 +31,15 @@ pub(crate) struct Injector {
 impl Injector {
     pub(crate) fn factory(env: &Env, faults: &Arc<Faults>) -> HandlerFactory {
         let (env, faults) = (env.clone(), Arc::clone(faults));
-        Box::new(|broker| {
+        Box::new(move |broker| {
             let handler = Arc::new(BrokerHandler::new(Arc::clone(&broker)));
-            Arc::new(Self { env, broker, handler, faults })
+            let injector = Arc::new(Self { env: env.clone(), broker, handler, faults });
+            let weak = Arc::downgrade(&injector);
+            drop(env.spawn("fault injector", async move {
+                let _until_the_node_ends = injector;
+                std::future::pending::<()>().await;
+            }));
+            Arc::new(WeakInjector(weak))
         })
     }
 
@@ -127,9 +133,7 @@ impl Injector {
             (_, None) => exchange.pass(),
         }
     }
-}
 
-impl Handler for Injector {
     fn call(&self, connection: &Arc<Connection>, frame: Bytes) -> Call {
         if connection.listener() != CLIENT_LISTENER {
             return self.handler.call(connection, frame);
@@ -149,24 +153,38 @@ impl Handler for Injector {
             call => call,
         }
     }
+}
+
+/// The server's reference to the injector. The broker holds its server's meter, and so its handler:
+/// a strong reference would keep the files of every stopped node open.
+struct WeakInjector(Weak<Injector>);
+
+impl Handler for WeakInjector {
+    fn call(&self, connection: &Arc<Connection>, frame: Bytes) -> Call {
+        let stopped = || Reply::close("the node has stopped").into();
+        self.0.upgrade().map_or_else(stopped, |it| it.call(connection, frame))
+    }
 
     fn connected(&self, peer: SocketAddr, listener: &str) -> Box<dyn Any + Send + Sync> {
-        self.handler.connected(peer, listener)
+        let Some(injector) = self.0.upgrade() else { return Box::new(()) };
+        injector.handler.connected(peer, listener)
     }
 
     fn disconnected(&self, connection: &Connection) {
-        self.handler.disconnected(connection);
+        if let Some(injector) = self.0.upgrade() {
+            injector.handler.disconnected(connection);
+        }
     }
 
     fn request_bytes_max(&self, connection: &Connection, api_key: i16) -> usize {
-        self.handler.request_bytes_max(connection, api_key)
+        self.0.upgrade().map_or(0, |it| it.handler.request_bytes_max(connection, api_key))
     }
 
     fn is_known(&self, connection: &Connection) -> bool {
-        self.handler.is_known(connection)
+        self.0.upgrade().is_some_and(|it| it.handler.is_known(connection))
     }
 
     fn estimate(&self, api_key: i16, api_version: i16, length: usize) -> usize {
-        self.handler.estimate(api_key, api_version, length)
+        self.0.upgrade().map_or(0, |it| it.handler.estimate(api_key, api_version, length))
     }
 }
