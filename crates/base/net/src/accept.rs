@@ -117,7 +117,7 @@ fn refuse(shared: &Arc<Shared>, shard: &Shard, listener: usize, socket: Socket, 
 }
 
 async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
-    let (id, peer) = (registration.id, socket.peer_address());
+    let (id, peer, local) = (registration.id, socket.peer_address(), socket.local_address().ok());
     let name = Arc::clone(&shared.listeners[registration.member.listener]);
     let (halves, tls) = match &shared.tls[registration.member.listener] {
         None => (socket.split(), None),
@@ -131,8 +131,17 @@ async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
     let state = shared.handler.connected(peer, &name);
     let (listener, requests) = (Arc::clone(&name), Arc::clone(&shared.requests));
     let (deadlines, transfers) = (Arc::clone(&registration.shard.deadlines), Transfers::default());
-    let context =
-        Arc::new(Connection { id, listener, peer, state, tls, requests, deadlines, transfers });
+    let context = Arc::new(Connection {
+        id,
+        listener,
+        peer,
+        local,
+        state,
+        tls,
+        requests,
+        deadlines,
+        transfers,
+    });
     let mut served = Served::new(halves, context, Arc::clone(&shared), registration);
     let end = serve(&shared, &mut served).await;
     report(&shared, &served, &end);

@@ -62,6 +62,7 @@ pub struct Connection {
     pub(crate) id: u64,
     pub(crate) listener: Arc<str>,
     pub(crate) peer: SocketAddr,
+    pub(crate) local: Option<SocketAddr>,
     pub(crate) state: Box<dyn Any + Send + Sync>,
     pub(crate) requests: Arc<RequestMemory>,
     pub(crate) tls: Option<tls::Peer>,
@@ -103,6 +104,12 @@ impl Connection {
     #[must_use]
     pub fn peer_address(&self) -> SocketAddr {
         self.peer
+    }
+
+    /// The address that the client connected to; `None` if the connection closed at once.
+    #[must_use]
+    pub fn local_address(&self) -> Option<SocketAddr> {
+        self.local
     }
 
     /// Charges `bytes` that [`Handler::estimate`] could not know of. This does not wait: if less is

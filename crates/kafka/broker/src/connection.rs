@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use requests::{ClientConnection, Groups};
 use wire::ApiKey;
 
+use crate::address::ClientLocation;
 use crate::dispatch;
 use crate::request::Request;
 use crate::schemas::ProduceOrder;
@@ -34,6 +35,8 @@ pub(crate) struct ConnectionState {
     pub(crate) produce_order: OnceLock<ProduceOrder>,
     /// Set on a multiplexed connection: the groups of its user at the last ping.
     pub(crate) multiplexed: OnceLock<Mutex<Groups>>,
+    /// Initialized by the first response that has the address of a cluster's only broker.
+    pub(crate) location: OnceLock<ClientLocation>,
 }
 
 impl BrokerHandler {
@@ -99,6 +102,7 @@ impl Handler for BrokerHandler {
             last_asked: LastAsked::new(self.broker.env.now()),
             produce_order: OnceLock::new(),
             multiplexed: OnceLock::new(),
+            location: OnceLock::new(),
         })
     }
 

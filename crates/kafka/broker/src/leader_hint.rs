@@ -5,6 +5,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::address;
 use crate::request::Request;
 
 /// The leader of a partition as this broker knows it.
@@ -99,8 +100,7 @@ impl LeaderHints {
     ) -> Vec<T> {
         let known = self.named.iter().filter_map(|id| {
             let broker = request.image.cluster.broker(*id)?;
-            let endpoint = broker.endpoint(&request.listener)?;
-            let (host, port) = (endpoint.host.clone(), i32::from(endpoint.port));
+            let (host, port) = address::of(broker, request)?;
             Some(build(*id, host, port, broker.rack.clone()))
         });
         known.collect()

@@ -3,6 +3,7 @@
 //! `dispatch` maps each API to its handler and required permissions. `handlers/` converts to and
 //! from wire types. `error_map` is the single mapping from engine errors to Kafka error codes.
 
+mod address;
 mod authorization;
 mod auto_create;
 mod broker_settings;

@@ -12,6 +12,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use super::metadata::cluster_operations;
+use crate::address;
 use crate::request::Request;
 
 /// `EndpointType`: brokers.
@@ -38,11 +39,11 @@ pub(crate) async fn handle(
         .values()
         .filter(|broker| message.include_fenced_brokers || !broker.fenced)
         .filter_map(|broker| {
-            let endpoint = broker.endpoint(&request.listener)?;
+            let (host, port) = address::of(broker, &request)?;
             Some(DescribeClusterBroker {
                 broker_id: broker.id,
-                host: endpoint.host.clone(),
-                port: i32::from(endpoint.port),
+                host,
+                port,
                 rack: broker.rack.clone(),
                 is_fenced: broker.fenced && request.version >= 2,
                 ..DescribeClusterBroker::default()

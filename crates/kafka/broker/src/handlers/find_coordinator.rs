@@ -10,6 +10,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str};
 
+use crate::address;
 use crate::auto_create::AutoCreation;
 use crate::request::Request;
 use crate::share;
@@ -113,14 +114,10 @@ fn find_in(internal: &'static str, request: &Request, key: &Str) -> Found {
         .filter(|partition| partition.has_leader())
         .and_then(|partition| request.image.cluster.broker(partition.leader))
         .filter(|broker| !broker.fenced);
-    match leader.and_then(|broker| Some((broker.id, broker.endpoint(&request.listener)?))) {
-        Some((node_id, endpoint)) => Found {
-            error: ErrorCode::None,
-            refused: false,
-            node_id,
-            host: endpoint.host.clone(),
-            port: i32::from(endpoint.port),
-        },
+    match leader.and_then(|broker| Some((broker.id, address::of(broker, request)?))) {
+        Some((node_id, (host, port))) => {
+            Found { error: ErrorCode::None, refused: false, node_id, host, port }
+        }
         None => unavailable,
     }
 }

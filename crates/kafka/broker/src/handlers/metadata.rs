@@ -15,6 +15,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Str, Uuid};
 
+use crate::address;
 use crate::auto_create::AutoCreation;
 use crate::once::each_once;
 use crate::request::Request;
@@ -174,11 +175,11 @@ fn brokers(request: &Request, still_shown: &[i32]) -> Vec<MetadataResponseBroker
     let registered = request.image.cluster.brokers.values();
     let shown = registered.filter(|broker| !broker.fenced || still_shown.contains(&broker.id));
     let reachable = shown.filter_map(|broker| {
-        let endpoint = broker.endpoint(&request.listener)?;
+        let (host, port) = address::of(broker, request)?;
         Some(MetadataResponseBroker {
             node_id: broker.id,
-            host: endpoint.host.clone(),
-            port: i32::from(endpoint.port),
+            host,
+            port,
             rack: broker.rack.clone(),
             ..MetadataResponseBroker::default()
         })
