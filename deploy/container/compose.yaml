@@ -28,7 +28,7 @@ services:
       - data:/var/lib/kafka/data
     stop_grace_period: 1m
     healthcheck:
-      test: ["CMD", "wget", "-q", "-O", "-", "http://127.0.0.1:9404/ready"]
+      test: ["CMD", "/etc/kafka/docker/healthcheck"]
       interval: 5s
       timeout: 6s
       retries: 12

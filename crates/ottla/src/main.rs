@@ -235,6 +235,7 @@ fn hint(typed: &str) -> String {
 /// Runs what the variables of a container ask for.
 fn run_container(path: &Path, words: &[String]) -> Result<(), StartError> {
     match () {
+        () if container::only_configures(path) => start::run_container(path, words),
         () if schema_registry::is_asked_for() => schema_registry::run_container(),
         () if rest_proxy::is_asked_for() => rest_proxy::run_container(),
         #[cfg(feature = "sql")]

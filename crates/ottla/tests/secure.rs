@@ -175,6 +175,24 @@ fn a_member_of_a_plain_cluster_is_not_made_secure_by_itself() {
 }
 
 #[test]
+fn a_joining_node_gets_the_id_that_it_asks_for() {
+    let (port, _kept) = kept_ports();
+    let server = format!("127.0.0.1:{port}");
+    let first = Process::start_at_home("id-1", &["start", "--listen", &server]);
+    let join = format!("start --join {server} --listen 127.0.0.1:0 --override");
+    let home = env::TempDir::new().expect("a folder");
+    rejected(home.path(), &format!("{join} node.id=two"), "node.id=two is not");
+    rejected(home.path(), &format!("{join} broker.id=two"), "broker.id=two is not");
+    rejected(home.path(), &format!("{join} node.id=5 --override broker.id=6"), "differ");
+    let words: Vec<_> = join.split(' ').chain(["broker.id=7"]).collect();
+    let second = Process::start_at_home("id-2", &words);
+    let identity =
+        std::fs::read_to_string(second.folder.join(".local/share/ottla/meta.properties"));
+    assert!(identity.expect("a file").contains("node.id=7"));
+    drop((second, first));
+}
+
+#[test]
 fn an_invalid_setting_leaves_no_secure_files() {
     let home = env::TempDir::new().expect("a folder");
     let line = "start --secure --listen 127.0.0.1:0 --override num.partitions=many";

@@ -418,6 +418,11 @@ impl StaticConfig {
         self.set_default("follower.fetch.last.tiered.offset.enable", "true");
     }
 
+    /// Removes `name`, and returns its value and origin.
+    pub fn remove(&mut self, name: &str) -> Option<(String, Origin)> {
+        self.entries.remove(name).map(|entry| (entry.value, entry.origin))
+    }
+
     fn set_default(&mut self, name: &str, value: &str) {
         if self.get(name).is_none() {
             self.set(name, value, Origin::BuiltIn);

@@ -14,7 +14,7 @@ use node::{Node, NodeOptions, Progress};
 use node::{join, member};
 use service::Services;
 
-use crate::launch::container;
+use crate::launch::container::{self, health};
 use crate::launch::free_memory;
 use crate::launch::greeting::Greeting;
 use crate::launch::logging;
@@ -149,7 +149,7 @@ pub(crate) fn run_as_kafka(arguments: &StartArguments) -> Result<(), StartError>
 /// # Errors
 /// Why it did not start.
 pub fn run_container(called: &Path, words: &[String]) -> Result<(), StartError> {
-    serve(container::begin(called, words, environment()?)?, Greeting::Line)
+    container::run(called, words, environment()?)
 }
 
 fn serve(beginning: Beginning, greeting: Greeting) -> Result<(), StartError> {
@@ -182,6 +182,26 @@ fn prepare(
     })
 }
 
+/// Checks the ID that a joining node asks for, and keeps it under `node.id` alone, because the
+/// cluster may assign another.
+fn check_wanted_id(settings: &mut StaticConfig) -> Result<(), StartError> {
+    let given = |name: &str| {
+        let text =
+            settings.get(name).filter(|_| settings.origin(name) != Some(&Origin::BuiltIn))?;
+        let invalid = || StartError::Unsupported(format!("{name}={text} is not a 32-bit integer"));
+        Some(text.trim().parse::<i32>().map_err(|_| invalid()))
+    };
+    let (node_id, broker_id) = (given("node.id").transpose()?, given("broker.id").transpose()?);
+    if let Some((node_id, broker_id)) = node_id.zip(broker_id).filter(|(a, b)| a != b) {
+        let problem = format!("node.id={node_id} and broker.id={broker_id} differ; set only one");
+        return Err(StartError::Unsupported(problem));
+    }
+    if let Some((id, origin)) = settings.remove("broker.id") {
+        settings.set("node.id", id, origin);
+    }
+    Ok(())
+}
+
 fn take_node_id(settings: &mut StaticConfig) -> Option<(String, Origin)> {
     let origin = settings
         .origin("node.id")
@@ -202,6 +222,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     let Beginning { log, log_format, cluster_id, join, security, settings } = beginning;
     let loggers = logging::start(log.as_deref(), log_format)?;
     let env = Env::os(&OsOptions::default()).map_err(StartError::Thread)?;
+    health::starting();
     member::check_mounted(env.files(), &settings)?;
     let is_secure = security.is_some();
     let (secure, joined_id, mut settings) = prepare(&env, security, join, settings)?;
@@ -224,6 +245,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
         let (node, advice, _renewal) = node?;
         let completing = async {
             let services = Services::start(SERVICES, &serving, &config, &node, &loggers).await?;
+            health::started(&config, node.watched_at());
             greeting.print(&node, &config, &services, began.elapsed());
             warn_of_strangers(&node, &config);
             // A closed stdout is no reason not to serve.
@@ -353,6 +375,9 @@ pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError>
     };
     let mut join = arguments.join.clone();
     let (security, mut settings) = secure::choose(arguments, settings, &mut join)?;
+    if join.is_some() {
+        check_wanted_id(&mut settings)?;
+    }
     if let Some(url) = &arguments.tiered_storage {
         settings.tier_to(url);
     }

@@ -47,9 +47,11 @@ pub struct RestArguments {
     pub schema_registry: Option<String>,
 }
 
-/// Tells whether the environment is that of a container with Confluent's proxy.
+/// Tells whether the environment is that of a container with Confluent's proxy. One for
+/// `confluent-local` also has a node's variables, and gets a node with its built-in proxy.
 pub fn is_asked_for() -> bool {
     std::env::var_os("KAFKA_REST_BOOTSTRAP_SERVERS").is_some()
+        && std::env::var_os("KAFKA_PROCESS_ROLES").is_none()
 }
 
 /// Runs the proxy of a container. There a port is nobody's until it is published.

@@ -1,25 +1,32 @@
 //! `image`: builds the container images of `ottla` and `ottla-operator` without a container engine.
 //!
 //! Each is one file in `target/image`, which is both an OCI image layout and an archive for
-//! `docker load`. The same inputs give the same bytes. It needs GNU tar, `sha256sum`, `strip`,
-//! `ldd` and a static BusyBox.
+//! `docker load`. The same inputs give the same bytes. It needs GNU tar, `sha256sum`, binutils,
+//! `ldd`, and BusyBox or APT. An image has the architecture of its binary; for another than the
+//! host's, it needs Debian's cross toolchain and `qemu-user`.
+
+mod architecture;
+mod busybox;
 
 use std::error::Error;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::{Outcome, interop, workspace};
+pub(crate) use self::architecture::Architecture;
+use crate::{Outcome, dist, interop, workspace};
 
 const USAGE: &str = "usage: cargo xtask image [--only ottla|ottla-operator] [--tag TAG] \
     [--ottla BINARY] [--operator BINARY] [--busybox BINARY] [--out DIRECTORY]";
 const USER: u32 = 1000;
 /// The directories that `deploy/container/root.sh` gives to the image's user.
 const USER_DIRECTORIES: &[&str] =
-    &["./bitnami", "./mnt/shared", "./opt/kafka/config", "./var/lib/kafka"];
+    &["./bitnami", "./etc/confluent/docker", "./mnt/shared", "./opt/kafka", "./var/lib/kafka"];
+/// The broker's second tag, unless `--tag` is given. Testcontainers reads a tag as a version of
+/// Confluent Platform, and chooses KRaft by default from this one on.
+const TESTCONTAINERS_TAG: &str = "8.0.0";
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Options {
@@ -68,39 +75,46 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
         options.out.as_ref().map_or_else(|| workspace::root().join("target/image"), Into::into);
     let tag = options.tag.as_deref().unwrap_or(env!("CARGO_PKG_VERSION"));
     if options.wants("ottla") {
-        let busybox = options.busybox.as_deref().unwrap_or("/bin/busybox");
-        if !Path::new(busybox).is_file() {
-            return Err(
-                format!("{busybox} is missing: install busybox-static, or pass --busybox").into()
-            );
-        }
         let binary =
             options.ottla.as_ref().map_or_else(|| interop::build(true), |it| Ok(it.into()))?;
-        let image = Image::new(&out, "ottla")?;
+        let image = Image::new(&out, "ottla", &binary)?;
+        let busybox = busybox::find(options.busybox.as_deref(), image.architecture)?;
         let stripped = image.scratch.join("ottla");
-        strip(&binary, &stripped)?;
+        image.architecture.strip(&binary, &stripped)?;
         let mut script = Command::new("sh");
+        script.env("EMULATOR", image.architecture.emulator().join(" "));
         script.args(["-c", "umask 022 && exec \"$@\"", "sh"]);
         script.arg(workspace::root().join("deploy/container/root.sh"));
-        workspace::output(script.arg(&stripped).arg(busybox).arg(image.root()))?;
+        workspace::output(script.arg(&stripped).arg(&busybox).arg(image.root()))?;
         image.add_libraries(&binary)?;
-        image.add_libraries(Path::new(busybox))?;
-        image.finish(tag, USER_DIRECTORIES, broker_config())?;
+        image.add_libraries(&busybox)?;
+        let second = options.tag.is_none().then_some(TESTCONTAINERS_TAG);
+        let tags: Vec<_> = std::iter::once(tag).chain(second).collect();
+        image.finish(&tags, USER_DIRECTORIES, broker_config())?;
     }
     if options.wants("ottla-operator") {
         let binary = options.operator.as_ref().map_or_else(build_operator, |it| Ok(it.into()))?;
-        let image = Image::new(&out, "ottla-operator")?;
-        strip(&binary, &image.place(Path::new("/usr/bin/ottla-operator"))?)?;
+        let image = Image::new(&out, "ottla-operator", &binary)?;
+        image.architecture.strip(&binary, &image.place(Path::new("/usr/bin/ottla-operator"))?)?;
         image.add_libraries(&binary)?;
-        image.finish(tag, &[], json!({ "Entrypoint": ["/usr/bin/ottla-operator"] }))?;
+        image.finish(&[tag], &[], json!({ "Entrypoint": ["/usr/bin/ottla-operator"] }))?;
     }
     Ok(())
 }
 
-/// What `deploy/container/Containerfile` declares.
+/// What `deploy/container/Containerfile` declares, and a start interval, which builders before
+/// Docker 25 would reject there.
 fn broker_config() -> Value {
+    const SECOND: u64 = 1_000_000_000;
     json!({
-        "Env": ["PATH=/opt/kafka/bin:/usr/bin:/bin"],
+        "Env": ["PATH=/opt/kafka/bin:/usr/bin:/bin", "OTTLA_HEALTH_DIR=/dev/shm"],
+        "Healthcheck": {
+            "Test": ["CMD", "/etc/kafka/docker/healthcheck"],
+            "Interval": 5 * SECOND,
+            "Timeout": 10 * SECOND,
+            "StartPeriod": 300 * SECOND,
+            "StartInterval": SECOND / 2,
+        },
         "Cmd": ["/etc/kafka/docker/run"],
         "ExposedPorts": { "9092/tcp": {}, "9404/tcp": {} },
         "Volumes": { "/etc/kafka/secrets": {}, "/var/lib/kafka/data": {}, "/mnt/shared/config": {} },
@@ -119,35 +133,25 @@ fn build_operator() -> Result<PathBuf, Box<dyn Error>> {
     Ok(target.join("release/ottla-operator"))
 }
 
-fn strip(binary: &Path, target: &Path) -> Outcome {
-    workspace::output(Command::new("strip").arg("-o").arg(target).arg(binary))?;
-    Ok(fs::set_permissions(target, fs::Permissions::from_mode(0o755))?)
-}
-
-/// Returns the files in the output of `ldd`.
-fn libraries(listing: &str) -> Result<Vec<&Path>, String> {
-    if let Some(line) = listing.lines().find(|line| line.contains("not found")) {
-        return Err(format!("a shared library is missing: {}", line.trim()));
-    }
-    Ok(listing.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new).collect())
-}
-
 /// An image of one layer, while it is assembled.
 struct Image {
     name: &'static str,
+    architecture: Architecture,
     scratch: PathBuf,
     archive: PathBuf,
 }
 
 impl Image {
-    fn new(out: &Path, name: &'static str) -> Result<Self, Box<dyn Error>> {
+    fn new(out: &Path, name: &'static str, binary: &Path) -> Result<Self, Box<dyn Error>> {
+        let architecture = Architecture::of(binary)?;
         let scratch = out.join(format!("{name}.tmp"));
         if scratch.exists() {
             fs::remove_dir_all(&scratch)?;
         }
         fs::create_dir_all(scratch.join("layout/blobs/sha256"))?;
         fs::create_dir_all(scratch.join("root"))?;
-        Ok(Self { name, scratch, archive: out.join(format!("{name}.tar")) })
+        dist::install_image_licenses(name, binary, &scratch.join("root/usr/share/doc/ottla"))?;
+        Ok(Self { name, architecture, scratch, archive: out.join(format!("{name}.tar")) })
     }
 
     fn root(&self) -> PathBuf {
@@ -163,19 +167,17 @@ impl Image {
 
     /// Copies the shared libraries of a binary from this host. A static binary has none.
     fn add_libraries(&self, binary: &Path) -> Outcome {
-        let listing = Command::new("ldd").arg(binary).output()?.stdout;
-        for library in libraries(&String::from_utf8(listing)?)? {
-            fs::copy(library, self.place(library)?)?;
+        for (source, target) in self.architecture.libraries(binary)? {
+            fs::copy(source, self.place(&target)?)?;
         }
         Ok(())
     }
 
     /// Moves a file into the layout's blobs, and returns its descriptor.
     fn add_blob(&self, file: &Path, media_type: &str) -> Result<Value, Box<dyn Error>> {
-        let sum = workspace::output(Command::new("sha256sum").stdin(fs::File::open(file)?))?;
-        let sum = sum.split(' ').next().unwrap_or_default();
+        let sum = dist::sha256(file)?;
         let size = fs::metadata(file)?.len();
-        fs::rename(file, self.scratch.join("layout/blobs/sha256").join(sum))?;
+        fs::rename(file, self.scratch.join("layout/blobs/sha256").join(&sum))?;
         let media_type = format!("application/vnd.oci.image.{media_type}");
         Ok(json!({ "mediaType": media_type, "digest": format!("sha256:{sum}"), "size": size }))
     }
@@ -197,15 +199,11 @@ impl Image {
         self.add_blob(&layer, "layer.v1.tar")
     }
 
-    fn finish(self, tag: &str, user_directories: &[&str], mut config: Value) -> Outcome {
+    fn finish(self, tags: &[&str], user_directories: &[&str], mut config: Value) -> Outcome {
         let layer = self.add_layer(user_directories)?;
         config["User"] = format!("{USER}:{USER}").into();
         config["StopSignal"] = "SIGTERM".into();
-        let architecture = match std::env::consts::ARCH {
-            "x86_64" => "amd64",
-            "aarch64" => "arm64",
-            other => other,
-        };
+        let architecture = self.architecture.oci_name();
         let rootfs = json!({ "type": "layers", "diff_ids": [layer["digest"]] });
         let config = json!({ "architecture": architecture, "os": "linux", "config": config, "rootfs": rootfs });
         let config = self.add_json(&config, "config.v1+json")?;
@@ -215,21 +213,26 @@ impl Image {
             "config": config,
             "layers": [layer],
         });
-        let mut manifest = self.add_json(&manifest, "manifest.v1+json")?;
-        let reference = format!("{}:{tag}", self.name);
-        manifest["annotations"] = json!({
-            "org.opencontainers.image.ref.name": reference,
-            // containerd finds an image only under the long form of its name.
-            "io.containerd.image.name": format!("docker.io/library/{reference}"),
-        });
+        let manifest = self.add_json(&manifest, "manifest.v1+json")?;
+        let references: Vec<_> = tags.iter().map(|tag| format!("{}:{tag}", self.name)).collect();
+        let named = |reference: &String| {
+            let mut manifest = manifest.clone();
+            manifest["annotations"] = json!({
+                "org.opencontainers.image.ref.name": reference,
+                // containerd finds an image only under the long form of its name.
+                "io.containerd.image.name": format!("docker.io/library/{reference}"),
+            });
+            manifest
+        };
+        let manifests: Vec<_> = references.iter().map(named).collect();
         let path = |blob: &Value| {
             format!("blobs/{}", blob["digest"].as_str().unwrap_or_default().replace(':', "/"))
         };
         let docker =
-            json!({ "Config": path(&config), "RepoTags": [reference], "Layers": [path(&layer)] });
+            json!({ "Config": path(&config), "RepoTags": references, "Layers": [path(&layer)] });
         let files = [
             ("oci-layout", json!({ "imageLayoutVersion": "1.0.0" })),
-            ("index.json", json!({ "schemaVersion": 2, "manifests": [manifest] })),
+            ("index.json", json!({ "schemaVersion": 2, "manifests": manifests })),
             ("manifest.json", json!([docker])),
         ];
         let layout = self.scratch.join("layout");
@@ -239,7 +242,7 @@ impl Image {
         let names = files.iter().map(|(name, _)| name);
         workspace::output(tar("--create", &self.archive, &layout, 0).args(names).arg("blobs"))?;
         fs::remove_dir_all(&self.scratch)?;
-        println!("{reference} is in {}", self.archive.display());
+        println!("{} is in {}", references.join(" = "), self.archive.display());
         Ok(())
     }
 }
@@ -279,16 +282,5 @@ mod tests {
         assert!(is_current, "run: cp deploy/prometheus/rules.yml deploy/helm/ottla/files");
         let default_tag = format!("\nappVersion: {}\n", env!("CARGO_PKG_VERSION"));
         assert!(read("deploy/helm/ottla/Chart.yaml").contains(&default_tag));
-    }
-
-    #[test]
-    fn libraries_are_read_from_ldd() {
-        let listing =
-            "\tlinux-vdso.so.1 (0x1)\n\tlibc.so.6 => /lib/libc.so.6 (0x2)\n\t/lib64/ld.so (0x3)\n";
-        assert_eq!(
-            libraries(listing),
-            Ok(vec![Path::new("/lib/libc.so.6"), Path::new("/lib64/ld.so")])
-        );
-        assert!(libraries("\tlibz.so.1 => not found\n").is_err());
     }
 }

@@ -2,18 +2,25 @@
 //! `/etc/kafka/docker/run` (or Confluent's `/etc/confluent/docker/run`), with the configuration in
 //! the environment.
 
+mod confluent;
+pub(crate) mod health;
+mod zookeeper;
+
 use std::path::{Path, PathBuf};
 
 use config::{Mapping, Origin, Sources, StaticConfig};
 use node::StartError;
 
+use crate::launch::greeting::Greeting;
 use crate::launch::secure;
-use crate::launch::start::{Beginning, log_format_of, read, variable};
+use crate::launch::start::{Beginning, log_format_of, read, serve_with, variable};
 
 /// Where a file may be mounted in the image. The first one that exists is used.
 const FILES: [&str; 2] =
     ["mnt/shared/config/server.properties", "bitnami/kafka/config/server.properties"];
 
+/// What messages call [`DEFAULT`].
+const DEFAULT_NAME: &str = "the image default";
 /// The configuration of a container that has none: that of Apache Kafka's image.
 const DEFAULT: &str = "\
 process.roles=broker,controller
@@ -21,8 +28,11 @@ node.id=1
 controller.quorum.voters=1@localhost:9093
 controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://:9092,CONTROLLER://:9093
-advertised.listeners=PLAINTEXT://localhost:9092
 ";
+
+/// While this setting has a built-in value, the only broker of a cluster gives each client an
+/// address that suits its connection.
+const ADVERTISED: &str = "advertised.listeners";
 
 /// What one node can give. With Kafka's defaults, groups would wait for two more brokers for ever.
 const ALONE: [(&str, &str); 5] = [
@@ -44,20 +54,49 @@ const SQL: &str = "http://:8088";
 /// Whether the program was called as the entry point of an image.
 pub fn is_entry(called: &Path) -> bool {
     let folder = called.parent().and_then(Path::file_name);
-    called.file_name().is_some_and(|name| name == "run")
+    ["run", confluent::LAUNCH, confluent::WRITE_PROPERTIES].iter().any(|it| called.ends_with(it))
         && folder.is_some_and(|name| name == "docker")
 }
 
-/// Reads the configuration of a container whose entry point is `called`. Each of `words` is
-/// `KEY=VALUE` and replaces a variable of the environment.
-///
-/// # Errors
-/// A word has another form, or a mounted file cannot be read.
-pub(crate) fn begin(
+/// Whether the entry point only writes a file, whatever service the container is for.
+pub fn only_configures(called: &Path) -> bool {
+    called.ends_with(confluent::WRITE_PROPERTIES)
+}
+
+/// Runs the entry point `called`.
+pub(super) fn run(
     called: &Path,
     words: &[String],
+    environment: Vec<(String, String)>,
+) -> Result<(), StartError> {
+    let environment = with_arguments(environment, words)?;
+    let is_configured = called.ends_with(confluent::LAUNCH)
+        || called.ends_with("run") && confluent::run_edited_scripts(called, &environment)?;
+    let mut beginning = begin(called, &environment)?;
+    let replaces_zookeeper = zookeeper::replace(&root_of(called), &mut beginning.settings)?;
+    if only_configures(called) {
+        return confluent::write_properties(&root_of(called), &beginning.settings);
+    }
+    if is_configured {
+        confluent::read_properties(&root_of(called), &mut beginning.settings)?;
+    }
+    if called.ends_with(confluent::LAUNCH) {
+        confluent::prefer_formatted_id(&mut beginning);
+    }
+    let node_id = beginning.settings.get("node.id").unwrap_or_default().to_owned();
+    serve_with(beginning, Greeting::Line, |_| {
+        if replaces_zookeeper {
+            zookeeper::report_start(&node_id);
+        }
+        std::future::pending()
+    })
+}
+
+/// Applies arguments of the form `KEY=VALUE`, each of which replaces a variable.
+fn with_arguments(
     mut environment: Vec<(String, String)>,
-) -> Result<Beginning, StartError> {
+    words: &[String],
+) -> Result<Vec<(String, String)>, StartError> {
     for word in words {
         let (name, value) = word.split_once('=').ok_or_else(|| {
             StartError::Unsupported(format!("invalid argument {word}: expected KEY=VALUE"))
@@ -65,7 +104,12 @@ pub(crate) fn begin(
         environment.retain(|(known, _)| known != name);
         environment.push((name.to_owned(), value.to_owned()));
     }
-    let get = |name| variable(&environment, name);
+    Ok(environment)
+}
+
+/// Reads the configuration of a container whose entry point is `called`.
+fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, StartError> {
+    let get = |name| variable(environment, name);
     let of_confluent = called.components().any(|part| part.as_os_str() == "confluent");
     let mapping = if of_confluent { Mapping::Confluent } else { Mapping::Apache };
     let says_roles = ["KAFKA_PROCESS_ROLES", "KAFKA_CFG_PROCESS_ROLES"];
@@ -77,15 +121,15 @@ pub(crate) fn begin(
     let file = match (mounted.as_deref(), &content) {
         (Some(file), Some(content)) => Some((file, content.as_slice())),
         _ if says_all => None,
-        _ => Some(("the image default", DEFAULT.as_bytes())),
+        _ => Some((DEFAULT_NAME, DEFAULT.as_bytes())),
     };
-    let resolve = |it: &mut _| config_providers::resolve(&env::Files::os(), &environment, it);
+    let resolve = |it: &mut _| config_providers::resolve(&env::Files::os(), environment, it);
     let mut settings = StaticConfig::from_sources_with(
         Sources {
             log_dir: "",
             file,
             secure: false,
-            environment: environment.clone(),
+            environment: environment.to_vec(),
             mapping,
             listen: None,
             overrides: Vec::new(),
@@ -99,13 +143,16 @@ pub(crate) fn begin(
         let dir = data_dir(&root, is_of_bitnami, says_all || mounted.is_some());
         settings.set("log.dirs", dir.to_string_lossy(), Origin::BuiltIn);
     }
+    if !says_all && mounted.is_none() && settings.get(ADVERTISED).is_none() {
+        settings.set(ADVERTISED, "PLAINTEXT://localhost:9092", Origin::BuiltIn);
+    }
     complete(&mut settings)?;
     let ids = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
     let level = get("KAFKA_LOG4J_ROOT_LOGLEVEL").map(str::to_ascii_lowercase);
     Ok(Beginning {
         // Log4j's name for silence but for the last words.
         log: level.map(|level| if level == "fatal" { "off".to_owned() } else { level }),
-        log_format: log_format_of(&environment)?,
+        log_format: log_format_of(environment)?,
         cluster_id: ids.into_iter().find_map(get).map(str::to_owned),
         join: None,
         security: secure::choose_in_container(&mut settings),
@@ -157,9 +204,12 @@ fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
     built_in(settings, "ksql.listeners", SQL);
     if is_alone(settings) {
         ALONE.iter().for_each(|(name, value)| built_in(settings, name, value));
+        if let Some(advertised) = advertised_for(settings) {
+            built_in(settings, ADVERTISED, &advertised);
+        }
     }
     let roles = settings.get("process.roles").unwrap_or_default();
-    let advertised = settings.get("advertised.listeners").map(str::to_owned);
+    let advertised = settings.get(ADVERTISED).map(str::to_owned);
     if roles.trim() == "controller" && advertised.is_some() {
         return Err(StartError::Unsupported(
             "KAFKA_ADVERTISED_LISTENERS must not be set on a controller-only node".to_owned(),
@@ -177,6 +227,20 @@ fn is_alone(settings: &StaticConfig) -> bool {
     let roles = get("process.roles");
     let voters = get("controller.quorum.voters");
     roles.contains("broker") && roles.contains("controller") && voters.split(',').count() == 1
+}
+
+/// The listeners with the container's name in place of 0.0.0.0, which cannot be advertised. `None`
+/// if the broker's listeners can be advertised as they are, or the node is one of several.
+fn advertised_for(settings: &StaticConfig) -> Option<String> {
+    if settings.get("controller.quorum.bootstrap.servers").is_some_and(|it| it.contains(',')) {
+        return None;
+    }
+    let listeners = settings.get("listeners")?;
+    let controllers = settings.get("controller.listener.names").unwrap_or_default();
+    let mut wildcards = listeners.split(',').filter_map(|it| it.trim().split_once("://0.0.0.0:"));
+    wildcards
+        .any(|(name, _)| controllers.split(',').all(|it| !it.trim().eq_ignore_ascii_case(name)))
+        .then(|| listeners.replace("://0.0.0.0:", "://:"))
 }
 
 /// Listeners on all interfaces for those that are advertised.
@@ -206,7 +270,7 @@ mod tests {
         let variables =
             variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-        begin(Path::new(called), &words, variables.collect())
+        begin(Path::new(called), &with_arguments(variables.collect(), &words)?)
     }
 
     #[track_caller]
