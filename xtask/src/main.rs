@@ -6,6 +6,7 @@
 mod answers;
 mod ci;
 mod codegen;
+mod dist;
 mod docs;
 mod features;
 mod fuzz;
@@ -52,7 +53,7 @@ const TASKS: &[Task] = &[
         run: features::run,
     },
     Task { name: "check-licenses", about: "check licenses of dependencies", run: licenses::run },
-    Task { name: "lint-scripts", about: "run ruff, mypy and ESLint", run: scripts::run },
+    Task { name: "lint-scripts", about: "lint Python, TypeScript and Java", run: scripts::run },
     Task { name: "lint-workflows", about: "run actionlint", run: workflows::run },
     Task {
         name: "fuzz",
@@ -83,6 +84,11 @@ const TASKS: &[Task] = &[
         name: "optimize",
         about: "build target/optimized/ottla with profile-guided optimization (PGO)",
         run: optimize::run,
+    },
+    Task {
+        name: "dist",
+        about: "build the release packages in target/dist [--only FORMAT,...] [--target TRIPLE]",
+        run: dist::run,
     },
     Task { name: "package", about: "build the Debian package", run: package::run },
     Task {

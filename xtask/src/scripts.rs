@@ -1,6 +1,6 @@
 //! `lint-scripts`: runs ruff and mypy on Python files, and ESLint on TypeScript files, except those
 //! in `.ci/lint/exempt.txt`. mypy skips tests. The tools are installed below `target/lint`, in the
-//! versions that `.ci/lint` pins.
+//! versions that `.ci/lint` pins. It also compiles and lints the wrappers for Node.js and Java.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -47,11 +47,27 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         eslint.args(["--max-warnings", "0", "--config"]).arg(tools.join("eslint.config.mjs"));
         failed.extend((!succeeds(eslint.args(&typescript))?).then_some("eslint"));
     }
+    failed.extend((!check_node_wrapper(&root)?).then_some("tsc"));
+    failed.extend((!check_java_wrapper()?).then_some("Maven"));
     if !failed.is_empty() {
         return Err(format!("{} found problems", Vec::from_iter(failed).join(" and ")).into());
     }
     println!("scripts: {} Python and {} TypeScript files", python.len(), typescript.len());
     Ok(())
+}
+
+fn check_node_wrapper(root: &Path) -> Result<bool, Box<dyn Error>> {
+    let project = root.join("packages/node");
+    npm_install(&project)?;
+    let mut tsc = Command::new(project.join("node_modules/.bin/tsc"));
+    Ok(succeeds(tsc.args(["--noEmit", "--project"]).arg(project))?)
+}
+
+/// The POM turns all of javac's warnings into errors.
+fn check_java_wrapper() -> Result<bool, String> {
+    let arguments = ["-q", "-B", "-f", "packages/java/pom.xml", "compile", "checkstyle:check"];
+    succeeds(Command::new("mvn").args(arguments))
+        .map_err(|error| format!("cannot run mvn: {error}"))
 }
 
 /// Returns the scripts that are not exempt.
@@ -66,7 +82,7 @@ fn select<'a>(files: &BTreeSet<&'a str>, exempt: &str) -> Result<Scripts<'a>, St
     for file in files.iter().copied().filter(|file| !exempt.contains(*file)) {
         match file.rsplit_once('.').map(|(_, extension)| extension) {
             Some("py") => scripts.python.push(file),
-            Some("ts" | "tsx" | "mts") => scripts.typescript.push(file),
+            Some("ts" | "tsx" | "mts" | "cts") => scripts.typescript.push(file),
             _ => {}
         }
     }
@@ -100,12 +116,16 @@ fn node_tools(root: &Path) -> Result<PathBuf, Box<dyn Error>> {
     for name in ["package.json", "package-lock.json", "eslint.config.mjs"] {
         fs::copy(root.join(CONFIG).join(name), directory.join(name))?;
     }
-    install_once(&directory, &directory.join("package-lock.json"), || {
-        let mut npm = Command::new("npm");
-        npm.args(["ci", "--no-audit", "--no-fund"]).current_dir(&directory);
-        workspace::output(&mut npm).map(drop)
-    })?;
+    npm_install(&directory)?;
     Ok(directory)
+}
+
+fn npm_install(project: &Path) -> Outcome {
+    install_once(&project.join("node_modules"), &project.join("package-lock.json"), || {
+        let mut npm = Command::new("npm");
+        npm.args(["ci", "--no-audit", "--no-fund"]).current_dir(project);
+        workspace::output(&mut npm).map(drop)
+    })
 }
 
 /// Runs `install` unless it has succeeded before with the same content of the file `pins`.

@@ -54,7 +54,9 @@ record Control(String url) {
         boolean failed = status >= HttpURLConnection.HTTP_MULT_CHOICE;
         try (InputStream stream = failed ? connection.getErrorStream() : connection.getInputStream()) {
             String text = stream == null ? "" : new String(stream.readAllBytes(), UTF_8);
-            JsonObject body = text.isEmpty() ? new JsonObject() : JsonParser.object().from(text);
+            Object value = text.isEmpty() ? null : JsonParser.any().from(text);
+            // DELETE /faults responds with an array, which no caller needs.
+            JsonObject body = value instanceof JsonObject object ? object : new JsonObject();
             if (failed) {
                 throw new IOException(body.getString("message", "status " + status));
             }
