@@ -40,7 +40,7 @@ pub use connection::{Connection, Dialing};
 pub use consumer::{
     AcknowledgeType, Acknowledged, CommittedOffset, CommittedOffsets, ConsumedRecord, Consumer,
     ConsumerConfig, ConsumerEvent, ConsumerProtocol, GroupMetadata, Isolation, OffsetReset,
-    PartitionRecords, Rebalance, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
+    PartitionRecords, Rebalance, RecordId, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
     TopicPartition, commit_offsets, committed_offsets,
 };
 pub use error::{Error, Failover, check};

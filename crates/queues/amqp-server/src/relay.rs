@@ -65,13 +65,12 @@ async fn read_stream(node: &Arc<Node>, topic: &Str, forward: Forward) -> Result<
         // A stale topology would drop a message whose source or target was just declared elsewhere.
         node.catalog.sync().await?;
         for record in records {
-            let (handle, topic, partition, offset) =
-                (stream.handle(), topic.clone(), record.partition, record.offset);
+            let (handle, topic, id) = (stream.handle(), topic.clone(), record.id());
             let ticket = Ticket::new(move |outcome| {
                 let has_failed = matches!(outcome, Outcome::Failed(_));
                 let kind =
                     if has_failed { AcknowledgeType::Release } else { AcknowledgeType::Accept };
-                handle.acknowledge(&topic, partition, offset, kind);
+                handle.acknowledge(&topic, id, kind);
             });
             forward(node, record, ticket);
         }

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use client_core::ConsumedRecord;
+use client_core::{ConsumedRecord, RecordId};
 use serde_json::{Map, Value, json};
 use web::client::ClientRequest;
 use web::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
@@ -23,8 +23,7 @@ const BINARY: &str = "-bin";
 
 /// A request without its signature. It shares no memory with the fetch response.
 pub(crate) struct Message {
-    pub(crate) partition: i32,
-    pub(crate) offset: i64,
+    pub(crate) record: RecordId,
     pub(crate) is_retry: bool,
     /// How many records the target had accepted when it was last unavailable for this one.
     pub(crate) deferred_at: Option<u64>,
@@ -56,7 +55,7 @@ impl Message {
             }
         };
         let is_retry = attempt(record) > 1;
-        Some(Message { partition, offset, is_retry, deferred_at: None, id, headers, body })
+        Some(Message { record: record.id(), is_retry, deferred_at: None, id, headers, body })
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -6,7 +6,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use client_core::{
-    AcknowledgeType, BoxFuture, Cluster, ConsumerConfig, ShareEvent, ShareHandle, ShareStream,
+    AcknowledgeType, BoxFuture, Cluster, ConsumerConfig, RecordId, ShareEvent, ShareHandle,
+    ShareStream,
 };
 use env::{Env, Instant};
 use futures_util::StreamExt as _;
@@ -56,8 +57,8 @@ struct Session<'a> {
     /// The target was unavailable for these. They stay locked, so an outage uses up no attempts.
     deferred: VecDeque<Message>,
     accepted: u64,
-    /// The partitions and offsets of records for which alone the target has been unavailable.
-    blamed: BTreeSet<(i32, i64)>,
+    /// The records for which alone the target has been unavailable.
+    blamed: BTreeSet<RecordId>,
     requests: FuturesUnordered<BoxFuture<'a, Sent>>,
     /// Of `waiting`, `deferred` and `requests`.
     held_bytes: usize,
@@ -173,18 +174,17 @@ impl Session<'_> {
                         );
                         let now_ms = self.runner.env().clock().wall_ms();
                         self.runner.status.lock().note(error, now_ms);
-                        self.acknowledge(partition, offset, AcknowledgeType::Reject);
+                        self.acknowledge(record.id(), AcknowledgeType::Reject);
                         continue;
                     };
                     self.held_bytes += message.bytes();
                     self.waiting.push_back(message);
                 }
             }
-            ShareEvent::Lost { partition: (_, partition), offsets } => {
+            ShareEvent::Lost { records, .. } => {
                 for held in [&mut self.waiting, &mut self.deferred] {
                     held.retain(|message| {
-                        let is_lost =
-                            message.partition == partition && offsets.contains(&message.offset);
+                        let is_lost = records.contains(&message.record);
                         self.held_bytes -= if is_lost { message.bytes() } else { 0 };
                         !is_lost
                     });
@@ -212,15 +212,14 @@ impl Session<'_> {
     /// The record is the cause if the target has accepted others between two of its failures. That is
     /// remembered for its later attempts, which would otherwise look like an outage.
     fn blames(&mut self, message: &mut Message) -> bool {
-        let key = (message.partition, message.offset);
         if message.deferred_at.replace(self.accepted).is_some_and(|at| at < self.accepted) {
             if self.blamed.len() >= BLAMED_MAX {
                 self.blamed.clear();
             }
-            self.blamed.insert(key);
+            self.blamed.insert(message.record);
             self.window.restore();
         }
-        self.blamed.contains(&key)
+        self.blamed.contains(&message.record)
     }
 
     fn finish(&mut self, Sent { mut message, client, mut outcome, began }: Sent) {
@@ -252,11 +251,11 @@ impl Session<'_> {
         };
         self.idle.push(client);
         self.held_bytes -= message.bytes();
-        self.acknowledge(message.partition, message.offset, kind);
+        self.acknowledge(message.record, kind);
     }
 
-    fn acknowledge(&self, partition: i32, offset: i64, kind: AcknowledgeType) {
-        self.handle.acknowledge(&self.runner.subscription.topic, partition, offset, kind);
+    fn acknowledge(&self, id: RecordId, kind: AcknowledgeType) {
+        self.handle.acknowledge(&self.runner.subscription.topic, id, kind);
     }
 
     /// Waits for the open requests, so that a restart sends no record twice.
@@ -272,7 +271,7 @@ impl Session<'_> {
         }
         self.runner.status.lock().in_flight -= self.requests.len();
         for message in self.waiting.iter().chain(&self.deferred) {
-            self.acknowledge(message.partition, message.offset, AcknowledgeType::PutBack);
+            self.acknowledge(message.record, AcknowledgeType::PutBack);
         }
     }
 }

@@ -42,12 +42,15 @@ fn peek_shows_only_unfinished_records_and_purge_works_under_a_consumer() {
         let mut stream = ShareStream::open(admin.cluster(), config, std::slice::from_ref(&jobs))
             .expect("a group");
         stream.handle().set_limit(4);
-        assert!(matches!(stream.next().await, Ok(ShareEvent::Records(all)) if all.len() == 4));
+        let Ok(ShareEvent::Records(held)) = stream.next().await else { panic!("no records") };
+        assert_eq!(held.len(), 4);
         stream.handle().set_limit(1);
-        for (offset, kind) in
-            (1..).zip([AcknowledgeType::Accept, AcknowledgeType::Release, AcknowledgeType::Reject])
-        {
-            stream.handle().acknowledge(&jobs, 0, offset, kind);
+        for (record, kind) in held[1..].iter().zip([
+            AcknowledgeType::Accept,
+            AcknowledgeType::Release,
+            AcknowledgeType::Reject,
+        ]) {
+            stream.handle().acknowledge(&jobs, record.id(), kind);
         }
         world.settle("jobs", 4, 1).await;
         let queue = world.queue("jobs").await;
@@ -62,7 +65,7 @@ fn peek_shows_only_unfinished_records_and_purge_works_under_a_consumer() {
         purge.execute(admin).await.expect("a purge");
         // The record in flight stays with its consumer, but gets no further attempt.
         world.settle("jobs", 2, 1).await;
-        stream.handle().acknowledge(&jobs, 0, 0, AcknowledgeType::Release);
+        stream.handle().acknowledge(&jobs, held[0].id(), AcknowledgeType::Release);
         world.settle("jobs", 1, 1).await;
         let purge = Purge::plan_dead_letters(admin, &queue).await.expect("a plan");
         purge.execute(admin).await.expect("a purge");

@@ -30,7 +30,7 @@ pub use commit::{commit_offsets, committed_offsets};
 pub use config::{ConsumerConfig, ConsumerProtocol, Isolation, OffsetReset};
 pub use events::ConsumerEvent;
 pub use offsets::{CommittedOffset, CommittedOffsets, GroupMetadata, TopicPartition};
-pub use record::{ConsumedRecord, PartitionRecords};
+pub use record::{ConsumedRecord, PartitionRecords, RecordId};
 pub use share::{
     AcknowledgeType, Acknowledged, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
 };

@@ -36,3 +36,20 @@ pub struct ConsumedRecord {
     pub value: Option<Bytes>,
     pub headers: Vec<Header>,
 }
+
+/// Identifies a record of a topic. An offset alone does not: a truncated log reuses it with another
+/// leader epoch. In a re-created topic, only the timestamp can differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordId {
+    pub partition: i32,
+    pub offset: i64,
+    pub leader_epoch: i32,
+    pub timestamp: i64,
+}
+
+impl ConsumedRecord {
+    pub fn id(&self) -> RecordId {
+        let Self { partition, offset, leader_epoch, timestamp, .. } = *self;
+        RecordId { partition, offset, leader_epoch, timestamp }
+    }
+}

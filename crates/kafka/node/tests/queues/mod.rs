@@ -224,7 +224,7 @@ impl Worker {
 
     async fn answer(&self, records: &[ConsumedRecord], kind: AcknowledgeType) {
         for record in records {
-            self.handle.acknowledge(&record.topic, record.partition, record.offset, kind);
+            self.handle.acknowledge(&record.topic, record.id(), kind);
         }
         self.handle.flush().await;
     }

@@ -97,14 +97,33 @@ fn accepting_a_record_does_not_end_the_fetch() {
     with_queue(1, QUEUE, async |world| {
         let mut worker = idle_worker(&world).await;
         let before = requests(&world, "ShareFetch").await;
-        for offset in 0..5 {
+        for _ in 0..5 {
             world.send_values(&["v"]).await;
-            assert_eq!(values(&worker.take_within(AT_ONCE).await), ["v"]);
-            worker.handle.acknowledge(&TOPIC, 0, offset, Accept);
+            let held = worker.take_within(AT_ONCE).await;
+            assert_eq!(values(&held), ["v"]);
+            worker.handle.acknowledge(&TOPIC, held[0].id(), Accept);
             world.env.sleep(AT_ONCE).await;
         }
         assert_eq!(requests(&world, "ShareFetch").await, before + 5);
         assert_eq!(world.stats().await.depth, 0);
+    });
+}
+
+#[test]
+fn an_acknowledgement_does_not_finish_a_record_that_reuses_the_offset() {
+    with_queue(1, QUEUE, async |world| {
+        let mut worker = worker(&world, 2);
+        world.send_values(&["old"]).await;
+        let old = worker.take().await;
+        world.admin.delete_topics(&[TOPIC]).await.expect("a response");
+        world.create(&TOPIC, 1, &[]).await;
+        world.env.sleep(seconds(5)).await;
+        world.send_values(&["new"]).await;
+        let new = worker.take().await;
+        assert_eq!((values(&new), new[0].offset), (vec!["new"], old[0].offset));
+        worker.answer(&old, Accept).await;
+        worker.answer(&new, Release).await;
+        assert_eq!(values(&worker.take().await), ["new"]);
     });
 }
 

@@ -20,7 +20,7 @@ fn the_limit_holds_and_locks_are_renewed() {
             assert_eq!(counts(&held), [(0, 1), (1, 1)]);
             assert_eq!(worker.take_within(seconds(100)).await, []);
             assert_eq!(world.stats().await.in_flight, Some(2));
-            worker.handle.acknowledge(&TOPIC, 0, 1, Accept);
+            worker.handle.acknowledge(&TOPIC, held[1].id(), Accept);
             assert_eq!(counts(&worker.take().await), [(2, 1)]);
             worker.stream.close().await;
             assert_eq!(counts(&world.worker(5).take().await), [(0, 2), (2, 2)]);
@@ -72,7 +72,10 @@ fn lost_locks_are_reported_before_their_records_come_again() {
         worker.take().await;
         world.crash().await;
         let event = worker.stream.next().await.expect("an event");
-        assert!(matches!(&event, ShareEvent::Lost { offsets, .. } if *offsets == [0]), "{event:?}");
+        assert!(
+            matches!(&event, ShareEvent::Lost { records, .. } if records.iter().map(|id| id.offset).eq([0])),
+            "{event:?}"
+        );
         assert_eq!(values(&worker.take().await), ["0"]);
     });
 }

@@ -76,7 +76,7 @@ impl<S: Sink> MemoryQueue<S> {
         let ttl_ms = schedule.ttl_ms.into_iter().chain(self.settings.message_ttl_ms).min();
         let level = Reverse(schedule.priority.min(self.settings.max_priority));
         let item = Item {
-            position: Position { level, offset: self.take_offset() },
+            position: Position { level, offset: self.take_offset(), origin: (0, 0) },
             message: message.detach(),
             deliveries: 0,
             expires_ms: ttl_ms.map_or(i64::MAX, |ttl_ms| due_ms + ttl_ms),

@@ -28,6 +28,8 @@ pub struct Position {
     /// The priority; in a topic, the partition.
     pub level: Reverse<u8>,
     pub offset: i64,
+    /// A record's leader epoch and timestamp, which tell it from another that reuses its offset.
+    pub origin: (i32, i64),
 }
 
 /// A message in a queue, or on its way to a consumer.

@@ -40,7 +40,7 @@ fn bodies(dead: Vec<(Item, Reason)>) -> Vec<(bytes::Bytes, Reason)> {
 }
 
 fn at(offset: i64) -> Position {
-    Position { level: Reverse(0), offset }
+    Position { level: Reverse(0), offset, origin: (0, 0) }
 }
 
 fn arrive(window: &mut Window<Recorder>, offsets: std::ops::Range<i64>) {
@@ -168,6 +168,19 @@ fn a_failover_does_not_deliver_again_what_this_node_has_seen() {
     window.settle(at(2), Verdict::Accept);
     assert_eq!(sent(&mut window, 0), [(0, Acknowledgement::Accept), (2, Acknowledgement::Accept)]);
     assert_eq!(delivered(&log), [1]);
+}
+
+#[test]
+fn an_acknowledgement_does_not_settle_a_message_that_reuses_the_offset() {
+    let mut window = Window::<Recorder>::new(&Settings::default());
+    assert!(window.hold(at(0)) && window.hold(at(1)));
+    window.lost_all();
+    window.settle(at(0), Verdict::Accept);
+    for offset in 0..2 {
+        assert!(window.hold(Position { origin: (1, 0), ..at(offset) }));
+    }
+    window.settle(at(1), Verdict::Accept);
+    assert_eq!(sent(&mut window, 0), []);
 }
 
 #[test]

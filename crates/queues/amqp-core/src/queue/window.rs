@@ -136,12 +136,6 @@ impl<S: Sink> Window<S> {
         }
     }
 
-    /// The position has another record than the one whose lock was lost, as after a truncation.
-    pub fn reused(&mut self, position: Position) {
-        self.late.remove(&position);
-        self.unlocked.remove(&position);
-    }
-
     fn is_new(&mut self, position: Position) -> bool {
         if let Some(acknowledgement) = self.late.remove(&position) {
             self.acknowledgements.push((position, acknowledgement));

@@ -10,7 +10,7 @@ use amqp_core::queue::{
 };
 use amqp_core::{Exception, Message};
 use client_core::{
-    AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, ShareEvent, ShareHandle,
+    AcknowledgeType, BoxFuture, ConsumedRecord, ConsumerConfig, RecordId, ShareEvent, ShareHandle,
     ShareStream, Str,
 };
 use parking_lot::Mutex;
@@ -47,9 +47,6 @@ pub(crate) struct Reader {
 struct State {
     window: Window<Outlet>,
     limit: usize,
-    /// The newest timestamp of a record: now, and when a lock was last lost.
-    newest_ms: i64,
-    lost_ms: i64,
     /// Set when the stream has ended: by an error, or because the queue was deleted.
     end: Option<Option<Exception>>,
 }
@@ -69,8 +66,13 @@ pub(crate) fn stream_config(group: &Str) -> ConsumerConfig {
     }
 }
 
-fn position(partition: i32, offset: i64) -> Position {
-    Position { level: Reverse(u8::try_from(partition).unwrap_or(u8::MAX)), offset }
+fn position(RecordId { partition, offset, leader_epoch, timestamp }: RecordId) -> Position {
+    let level = Reverse(u8::try_from(partition).unwrap_or(u8::MAX));
+    Position { level, offset, origin: (leader_epoch, timestamp) }
+}
+
+fn record_id(Position { level, offset, origin: (leader_epoch, timestamp) }: Position) -> RecordId {
+    RecordId { partition: level.0.into(), offset, leader_epoch, timestamp }
 }
 
 impl Reader {
@@ -79,13 +81,8 @@ impl Reader {
         let topics = std::slice::from_ref(&topic);
         let stream = ShareStream::open_multiplexed(&account.cluster, stream_config(&topic), topics);
         let stream = stream.or_exception()?;
-        let state = State {
-            window: Window::new(&stored.queue.get().settings),
-            limit: 0,
-            newest_ms: 0,
-            lost_ms: 0,
-            end: None,
-        };
+        let state =
+            State { window: Window::new(&stored.queue.get().settings), limit: 0, end: None };
         let reader = Arc::new(Self {
             id: stored.node.next_id(),
             node: Arc::clone(&stored.node),
@@ -164,16 +161,13 @@ impl Reader {
         }
     }
 
-    fn item(&self, state: &mut State, record: ConsumedRecord) -> Item {
-        state.newest_ms = state.newest_ms.max(record.timestamp);
-        if record.timestamp > state.lost_ms {
-            state.window.reused(position(record.partition, record.offset));
-        }
-        let ConsumedRecord { partition, offset, delivery_count, key, value, headers, .. } = record;
+    fn item(&self, record: ConsumedRecord) -> Item {
+        let position = position(record.id());
+        let ConsumedRecord { delivery_count, key, value, headers, .. } = record;
         let queue = self.queue.get();
         let message = Message::from_record(&queue.name, key, value, &headers);
         let earlier = u32::try_from(delivery_count.unwrap_or(1) - 1).unwrap_or(0);
-        let mut item = Item::acquired(position(partition, offset), message, earlier);
+        let mut item = Item::acquired(position, message, earlier);
         if headers.iter().any(|it| it.key == wire::queue::header::PRIORITY) {
             item.urgency = queue.settings.urgency(item.message.properties().priority.unwrap_or(0));
         }
@@ -185,13 +179,11 @@ impl Reader {
         match event {
             ShareEvent::Records(records) => {
                 for record in records {
-                    let item = self.item(state, record);
-                    state.window.arrived(item, now_ms);
+                    state.window.arrived(self.item(record), now_ms);
                 }
             }
-            ShareEvent::Lost { partition: (_, index), offsets } => {
-                state.lost_ms = state.newest_ms;
-                offsets.into_iter().for_each(|offset| state.window.lost(position(index, offset)));
+            ShareEvent::Lost { records, .. } => {
+                records.into_iter().for_each(|id| state.window.lost(position(id)));
             }
         }
     }
@@ -249,8 +241,7 @@ impl Reader {
                 tokio::task::yield_now().await;
                 return self.state.lock().end.clone().flatten().map_or(Ok(Vec::new()), Err);
             }
-            let mut items: Vec<Item> =
-                records.into_iter().map(|it| self.item(&mut self.state.lock(), it)).collect();
+            let mut items: Vec<Item> = records.into_iter().map(|it| self.item(it)).collect();
             items.retain(|item| self.state.lock().window.hold(item.position));
             self.advance();
             if !items.is_empty() {
@@ -305,9 +296,7 @@ impl Reader {
 
     pub(super) fn advance(&self) {
         let state = &mut *self.state.lock();
-        for (Position { level: Reverse(level), offset }, kind) in
-            state.window.advance(self.node.now_ms())
-        {
+        for (position, kind) in state.window.advance(self.node.now_ms()) {
             let kind = match kind {
                 Acknowledgement::Accept => AcknowledgeType::Accept,
                 Acknowledgement::Release => {
@@ -317,7 +306,7 @@ impl Reader {
                 Acknowledgement::Reject => AcknowledgeType::Reject,
                 Acknowledgement::PutBack => AcknowledgeType::PutBack,
             };
-            self.handle.acknowledge(&self.topic, level.into(), offset, kind);
+            self.handle.acknowledge(&self.topic, record_id(position), kind);
         }
         let limit = state.window.limit();
         if std::mem::replace(&mut state.limit, limit) != limit {

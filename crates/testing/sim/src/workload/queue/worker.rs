@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::{AcknowledgeType, ConsumerConfig, Error, ShareEvent, ShareStream};
+use client_core::{AcknowledgeType, ConsumerConfig, Error, RecordId, ShareEvent, ShareStream};
 use env::watch;
 
 use super::{GROUP, TOPIC};
@@ -34,7 +34,7 @@ async fn live(
     client: &Client,
     worker: usize,
     stopped: &watch::Receiver<bool>,
-    held: &mut BTreeMap<Place, Duration>,
+    held: &mut BTreeMap<Place, (Duration, RecordId)>,
 ) -> Result<(), Error> {
     let random = &client.random;
     let config = ConsumerConfig { group_id: Some(GROUP), ..ConsumerConfig::default() };
@@ -47,16 +47,16 @@ async fn live(
         if *stopped.borrow() || (has_faults && now >= leaves_at) {
             return Ok(());
         }
-        for (place, _) in held.extract_if(.., |_, at| *at <= now) {
+        for (place, (_, id)) in held.extract_if(.., |_, (at, _)| *at <= now) {
             let (verdict, kind) = match random.below(10) {
                 0 => (Verdict::Reject, AcknowledgeType::Reject),
                 1 | 2 => (Verdict::Release, AcknowledgeType::Release),
                 _ => (Verdict::Accept, AcknowledgeType::Accept),
             };
             client.add(Event::Queue(place, QueueEvent::Answered { worker, verdict }));
-            handle.acknowledge(&TOPIC, place.0, place.1, kind);
+            handle.acknowledge(&TOPIC, id, kind);
         }
-        let pause = held.values().min().map_or(Duration::from_secs(1), |at| *at - now);
+        let pause = held.values().min().map_or(Duration::from_secs(1), |(at, _)| *at - now);
         let event = tokio::select! {
             biased;
             event = stream.next() => event?,
@@ -72,14 +72,12 @@ async fn live(
                         .add(Event::Queue(place, QueueEvent::Delivered { worker, count, wall_ms }));
                     // Some records are held for longer than a lock lasts without renewal.
                     let longest = if has_faults && random.chance(1, 30) { 5_000 } else { 200 };
-                    held.insert(
-                        place,
-                        client.history.now() + Duration::from_millis(1 + random.below(longest)),
-                    );
+                    let delay = Duration::from_millis(1 + random.below(longest));
+                    held.insert(place, (client.history.now() + delay, record.id()));
                 }
             }
-            ShareEvent::Lost { partition: (_, partition), offsets } => {
-                let places = offsets.into_iter().map(|offset| (partition, offset));
+            ShareEvent::Lost { records, .. } => {
+                let places = records.into_iter().map(|id| (id.partition, id.offset));
                 for place in places.filter(|place| held.remove(place).is_some()) {
                     client.add(Event::Queue(
                         place,

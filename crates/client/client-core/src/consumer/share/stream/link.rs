@@ -15,6 +15,7 @@ use wire::{ApiKey, Bytes, Str, Uuid};
 use super::super::AcknowledgeType;
 use super::super::acknowledgements::Waiting;
 use super::super::session::{Partitions, Session, SessionMember};
+use super::Acknowledgement;
 use super::ranges::Ranges;
 use super::trickle::Trickle;
 use crate::CallFuture;
@@ -87,8 +88,10 @@ pub(super) struct Link {
     pub(super) waiting: Waiting,
     /// When they are due.
     pub(super) send_at: Option<Instant>,
-    /// Those of the last requests, which may lack their response.
-    sent: VecDeque<Waiting>,
+    /// The waiting ones that are repeated if the session is lost.
+    pub(super) repeatable: Vec<Acknowledgement>,
+    /// The same for the last requests, which may lack their response.
+    sent: VecDeque<Vec<Acknowledgement>>,
     pub(super) renew_at: Option<Instant>,
     /// After an error the next fetch waits until this time.
     pub(super) paused_until: Option<Instant>,
@@ -114,6 +117,7 @@ impl Link {
             locked: Offsets::new(),
             waiting: Waiting::new(),
             send_at: None,
+            repeatable: Vec::new(),
             sent: VecDeque::new(),
             renew_at: None,
             paused_until: None,
@@ -333,9 +337,9 @@ impl Link {
 
     fn take_waiting(&mut self) -> Waiting {
         self.send_at = None;
-        if self.is_multiplexed() && !self.waiting.is_empty() {
+        if !self.repeatable.is_empty() {
             self.sent.truncate(SENT_MAX - 1);
-            self.sent.push_front(self.waiting.clone());
+            self.sent.push_front(std::mem::take(&mut self.repeatable));
         }
         std::mem::take(&mut self.waiting)
     }
@@ -351,11 +355,11 @@ impl Link {
     }
 
     /// Those that are sent, and at the end of the session also the waiting ones.
-    pub(super) fn take_unconfirmed(&mut self, has_ended: bool) -> VecDeque<Waiting> {
+    pub(super) fn take_unconfirmed(&mut self, has_ended: bool) -> Vec<Acknowledgement> {
         if has_ended {
             self.take_waiting();
         }
-        std::mem::take(&mut self.sent)
+        self.sent.drain(..).flatten().collect()
     }
 
     /// Waits for all responses.

@@ -23,8 +23,7 @@ use super::AcknowledgeType;
 use crate::BoxFuture;
 use crate::cluster::Cluster;
 use crate::consumer::config::ConsumerConfig;
-use crate::consumer::offsets::TopicPartition;
-use crate::consumer::record::ConsumedRecord;
+use crate::consumer::record::{ConsumedRecord, RecordId};
 use crate::error::Error;
 
 /// What [`ShareStream::next`] returns.
@@ -34,8 +33,11 @@ pub enum ShareEvent {
     Records(Vec<ConsumedRecord>),
     /// The locks of held records are lost. The records will be delivered again, and must not be
     /// acknowledged.
-    Lost { partition: TopicPartition, offsets: Vec<i64> },
+    Lost { topic: Str, records: Vec<RecordId> },
 }
+
+/// A record with its topic, and the caller's decision about it.
+type Acknowledgement = (Str, RecordId, AcknowledgeType);
 
 /// A member of a share group that works in the background. Dropping it closes it.
 #[derive(Debug)]
@@ -55,7 +57,7 @@ struct Mailbox {
 #[derive(Debug, Default)]
 struct Mail {
     limit: usize,
-    acknowledgements: Vec<(TopicPartition, i64, AcknowledgeType)>,
+    acknowledgements: Vec<Acknowledgement>,
     linger: Duration,
     /// The task wakes within the linger time, and has no use for more room before that.
     is_lingering: bool,
@@ -169,18 +171,17 @@ impl ShareHandle {
         self.0.tell_task(|mail| mail.limit = limit);
     }
 
-    /// Lets accepted records wait for others, so that they share a request. The default is zero.
+    /// Lets accepted records wait about this long, so that they share a request. The default is zero.
     pub fn set_linger(&self, linger: Duration) {
         self.0.tell_task(|mail| mail.linger = linger);
     }
 
     /// Acknowledges a held record; others are ignored. If the acknowledgement fails, the record is
     /// delivered again.
-    pub fn acknowledge(&self, topic: &Str, partition: i32, offset: i64, kind: AcknowledgeType) {
-        let at = (topic.clone(), partition);
+    pub fn acknowledge(&self, topic: &Str, id: RecordId, kind: AcknowledgeType) {
         let mut mail = self.0.lock();
         if mail.end.is_none() {
-            mail.acknowledgements.push((at, offset, kind));
+            mail.acknowledgements.push((topic.clone(), id, kind));
         }
         if kind != AcknowledgeType::Accept || !mail.is_lingering {
             drop(mail);

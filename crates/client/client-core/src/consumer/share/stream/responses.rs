@@ -1,5 +1,6 @@
 //! The responses that a stream gets from leaders, and lost locks.
 
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use wire::extension::Extension;
@@ -113,7 +114,7 @@ impl StreamTask {
     fn unacknowledged(&mut self, leader: i32, topic: &Str, error: &Error) {
         let now = self.now();
         let sent = self.links.get_mut(&leader).map(|link| link.take_unconfirmed(false));
-        sent.into_iter().flatten().for_each(|sent| self.unconfirmed.add(sent, now));
+        self.unconfirmed.add(sent.unwrap_or_default(), now);
         self.acknowledge_retries
             .failed(now, format_args!("acknowledging records of {topic}: {error}"));
     }
@@ -165,8 +166,9 @@ impl StreamTask {
             self.acknowledge(leader, (at.clone(), offset), kind, now);
         }
         records.retain(|record| {
-            let kind = self.unconfirmed.take(record, now);
-            kind.inspect(|kind| self.acknowledge(leader, key_of(record), *kind, now)).is_none()
+            let Some(kind) = self.unconfirmed.take(record, now) else { return true };
+            self.settle(leader, (name.clone(), record.id(), kind), now);
+            false
         });
         // A record that comes again has lost its lock.
         let holders: Vec<i32> = self.links.keys().copied().collect();
@@ -203,9 +205,7 @@ impl StreamTask {
         if let Some(mut link) = self.links.remove(&leader) {
             self.lose(leader, std::mem::take(&mut link.locked));
             let now = self.now();
-            link.take_unconfirmed(true)
-                .into_iter()
-                .for_each(|sent| self.unconfirmed.add(sent, now));
+            self.unconfirmed.add(link.take_unconfirmed(true), now);
             self.dropped.extend(link.is_multiplexed().then_some(link));
         }
         self.failed.insert(leader);
@@ -223,13 +223,15 @@ impl StreamTask {
                 let (at, offset) = key_of(record);
                 *from != leader || at != partition || !offsets.contains(offset)
             });
-            let mut offsets: Vec<i64> = offsets.offsets().collect();
-            offsets.retain(|offset| {
-                let key = (partition.clone(), *offset);
-                self.held.get(&key) == Some(&leader) && self.held.remove(&key).is_some()
+            let held = offsets.offsets().filter_map(|offset| {
+                match self.held.entry((partition.clone(), offset)) {
+                    Entry::Occupied(held) if held.get().0 == leader => Some(held.remove().1),
+                    _ => None,
+                }
             });
-            if !offsets.is_empty() {
-                let event = ShareEvent::Lost { partition, offsets };
+            let records: Vec<_> = held.collect();
+            if !records.is_empty() {
+                let event = ShareEvent::Lost { topic: partition.0, records };
                 self.mailbox.tell_stream(|mail| mail.events.push_back(event));
             }
         }

@@ -1,5 +1,6 @@
 //! The task of a [`ShareStream`](super::ShareStream).
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -15,14 +16,14 @@ use super::super::member::Member;
 use super::super::session::{Partitions, SessionMember, leader_of};
 use super::link::{Demand, Link, Reply, Sender, Wait};
 use super::unconfirmed::Unconfirmed;
-use super::{Mail, Mailbox, ShareEvent};
+use super::{Acknowledgement, Mail, Mailbox, ShareEvent};
 use crate::CallFuture;
 use crate::cluster::{Carrier, Cluster};
 use crate::connection::within;
 use crate::consumer::Subscription;
 use crate::consumer::config::ConsumerConfig;
 use crate::consumer::offsets::TopicPartition;
-use crate::consumer::record::ConsumedRecord;
+use crate::consumer::record::{ConsumedRecord, RecordId};
 use crate::consumer::topics::Topics;
 use crate::error::{Error, check};
 use crate::retry_log::RetryLog;
@@ -61,7 +62,7 @@ pub(super) struct StreamTask {
     pub(super) missing_states: u32,
     limit: usize,
     /// The records that the caller has, with the leaders that they came from.
-    pub(super) held: BTreeMap<(TopicPartition, i64), i32>,
+    pub(super) held: BTreeMap<(TopicPartition, i64), (i32, RecordId)>,
     /// Acquired records above the limit, with their leaders.
     pub(super) surplus: VecDeque<(i32, ConsumedRecord)>,
     pub(super) unconfirmed: Unconfirmed,
@@ -226,6 +227,7 @@ impl StreamTask {
                 // Offsets of the deleted topic must not be acknowledged in the new one.
                 let leaders: Vec<i32> = self.links.keys().copied().collect();
                 leaders.into_iter().for_each(|leader| self.drop_link(leader, &"new topic ID"));
+                self.unconfirmed = Unconfirmed::default();
             }
         }
         self.leaders = Arc::new(self.find_leaders());
@@ -251,21 +253,31 @@ impl StreamTask {
             self.closes_at.get_or_insert(now + BROKER_TIMEOUT);
             for event in mail.events.drain(..) {
                 let ShareEvent::Records(unseen) = event else { continue };
-                let unseen = unseen.iter().map(key_of);
-                acknowledgements
-                    .extend(unseen.map(|(at, offset)| (at, offset, AcknowledgeType::PutBack)));
+                let put_back =
+                    |it: &ConsumedRecord| (it.topic.clone(), it.id(), AcknowledgeType::PutBack);
+                acknowledgements.extend(unseen.iter().map(put_back));
             }
         }
         drop(mail);
-        for (at, offset, kind) in acknowledgements {
-            let key = (at, offset);
-            if let Some(leader) = self.held.remove(&key) {
-                self.acknowledge(leader, key, kind, now);
-            } else if self.is_multiplexed {
+        for (topic, id, kind) in acknowledgements {
+            match self.held.entry(((topic.clone(), id.partition), id.offset)) {
+                Entry::Occupied(held) if held.get().1 == id => {
+                    let (leader, _) = held.remove();
+                    self.settle(leader, (topic, id, kind), now);
+                }
                 // The caller has yet to learn that the lock is lost.
-                self.unconfirmed.add([(key.0, [(offset, kind)].into())].into(), now);
+                _ if self.is_multiplexed => self.unconfirmed.add([(topic, id, kind)], now),
+                _ => {}
             }
         }
+    }
+
+    /// Acknowledges a record for the caller.
+    pub(super) fn settle(&mut self, leader: i32, (topic, id, kind): Acknowledgement, now: Instant) {
+        if let Some(link) = self.links.get_mut(&leader).filter(|link| link.is_multiplexed()) {
+            link.repeatable.push((topic.clone(), id, kind));
+        }
+        self.acknowledge(leader, ((topic, id.partition), id.offset), kind, now);
     }
 
     pub(super) fn acknowledge(
@@ -284,9 +296,12 @@ impl StreamTask {
         }
         let waiting = link.waiting.entry(at).or_default();
         waiting.insert(offset, kind);
-        let lingers = kind == AcknowledgeType::Accept && waiting.len() < LINGERING_MAX;
-        let due = if lingers { now + self.linger } else { now };
-        link.send_at = Some(link.send_at.map_or(due, |at| at.min(due)));
+        if kind != AcknowledgeType::Accept || waiting.len() >= LINGERING_MAX {
+            link.send_at = Some(now);
+        } else if link.send_at.is_none() {
+            let wall_ms = self.cluster.env().clock().wall_ms();
+            link.send_at = Some(now + aligned(self.linger, wall_ms));
+        }
     }
 
     /// Takes up to `count` acquired records for the caller.
@@ -294,7 +309,7 @@ impl StreamTask {
         let count = count.min(self.surplus.len());
         let mut records = Vec::with_capacity(count);
         for (leader, record) in self.surplus.drain(..count) {
-            self.held.insert(key_of(&record), leader);
+            self.held.insert(key_of(&record), (leader, record.id()));
             records.push(record);
         }
         records
@@ -311,7 +326,7 @@ impl StreamTask {
             }
             let unused = single.reply.send(self.take(single.count)).err();
             for key in unused.iter().flatten().map(key_of) {
-                if let Some(leader) = self.held.remove(&key) {
+                if let Some((leader, _)) = self.held.remove(&key) {
                     self.acknowledge(leader, key, AcknowledgeType::PutBack, now);
                 }
             }
@@ -458,6 +473,25 @@ impl StreamTask {
     }
 }
 
+/// Rounds a wait so that it ends at a multiple of itself. All streams then share wakeups and writes.
+fn aligned(wait: Duration, wall_ms: i64) -> Duration {
+    let (wait_ms, now_ms) = (wait.as_millis() as u64, wall_ms.unsigned_abs());
+    let end_ms = (now_ms + wait_ms / 2).checked_next_multiple_of(wait_ms);
+    end_ms.map_or(wait, |end_ms| Duration::from_millis(end_ms - now_ms))
+}
+
 pub(super) fn key_of(record: &ConsumedRecord) -> (TopicPartition, i64) {
     ((record.topic.clone(), record.partition), record.offset)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_that_begin_apart_end_together() {
+        let wait_ms = |ms, wall_ms| aligned(Duration::from_millis(ms), wall_ms).as_millis();
+        assert_eq!([991, 1_000, 1_010, 1_011].map(|now| wait_ms(20, now)), [29, 20, 10, 29]);
+        assert_eq!(wait_ms(0, 991), 0);
+    }
 }

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::Instant;
+use wire::Str;
 
 use super::super::AcknowledgeType;
-use super::super::acknowledgements::Waiting;
-use super::task::key_of;
-use crate::consumer::offsets::TopicPartition;
-use crate::consumer::record::ConsumedRecord;
+use super::Acknowledgement;
+use crate::consumer::record::{ConsumedRecord, RecordId};
 
 /// A record that has not returned by then is finished, or is with another member.
 const AGE_MAX: Duration = Duration::from_secs(60);
@@ -17,37 +16,31 @@ const RECORDS_MAX: usize = 200_000;
 
 #[derive(Default)]
 pub(super) struct Unconfirmed {
-    /// With the newest timestamp at that time. A later record has only reused the offset.
-    kinds: BTreeMap<(TopicPartition, i64), (AcknowledgeType, i64)>,
-    newest_timestamp: i64,
+    kinds: BTreeMap<(Str, RecordId), AcknowledgeType>,
     expires_at: Option<Instant>,
 }
 
 impl Unconfirmed {
-    pub(super) fn add(&mut self, acknowledgements: Waiting, now: Instant) {
-        for (at, kinds) in acknowledgements {
-            for (offset, kind) in kinds {
-                if matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Reject)
-                    && self.kinds.len() < RECORDS_MAX
-                {
-                    self.kinds.insert((at.clone(), offset), (kind, self.newest_timestamp));
-                    self.expires_at = Some(now + AGE_MAX);
-                }
+    pub(super) fn add(&mut self, all: impl IntoIterator<Item = Acknowledgement>, now: Instant) {
+        for (topic, id, kind) in all {
+            if matches!(kind, AcknowledgeType::Accept | AcknowledgeType::Reject)
+                && self.kinds.len() < RECORDS_MAX
+            {
+                self.kinds.insert((topic, id), kind);
+                self.expires_at = Some(now + AGE_MAX);
             }
         }
     }
 
-    /// Sees every acquired record, and returns the acknowledgement that it has had already.
+    /// Returns the acknowledgement that an acquired record has had already.
     pub(super) fn take(
         &mut self,
         record: &ConsumedRecord,
         now: Instant,
     ) -> Option<AcknowledgeType> {
-        self.newest_timestamp = self.newest_timestamp.max(record.timestamp);
         if self.expires_at? <= now {
-            (self.kinds, self.expires_at) = (BTreeMap::new(), None);
+            *self = Self::default();
         }
-        let (kind, newest) = self.kinds.remove(&key_of(record))?;
-        (record.timestamp <= newest).then_some(kind)
+        self.kinds.remove(&(record.topic.clone(), record.id()))
     }
 }
