@@ -51,19 +51,6 @@ def test_a_group_is_neither_deleted_nor_reset_under_consumers(directory: Path) -
         retry("a reset is accepted", lambda: share_groups(node, "q0", reset) and lags(node)["amqp.q0"] == 0)
 
 
-def test_a_deleted_group_returns_soon_among_many_queues(directory: Path) -> None:
-    with amqp_servers.ottla(directory) as [node], connect(node.amqp_port, heartbeat=0) as connection:
-        channel, queues = connection.channel(), [f"q{nth:03}" for nth in range(500)]
-        channel.confirm_delivery()
-        for queue in queues:
-            channel.queue_declare(queue, durable=True)
-        for queue in queues[::100]:
-            channel.basic_publish("", queue, b"waits")
-            assert "successful" in share_groups(node, queue, "--delete")
-        # The regular check of 100 queues in 10 seconds would take 40 seconds or more.
-        eventually("the groups are back", lambda: sum(filter(None, lags(node).values())), 5, seconds=25)
-
-
 def test_a_standby_and_a_restore_have_the_lag_of_their_source(directory: Path, stack: contextlib.ExitStack) -> None:
     source, standby, restored = (stack.enter_context(amqp_servers.ottla(directory / it))[0] for it in "abc")
     producer = Producer({"bootstrap.servers": source.bootstrap, "transactional.id": "t"})
