@@ -88,8 +88,10 @@ impl Connection {
                 // As in RabbitMQ, each kind of limit replaces the other.
                 channel.prefetch = if is_shared { 0 } else { prefetch_count };
                 let shared = if is_shared { prefetch_count } else { 0 };
-                channel.shared_prefetch.limit.store(shared.into(), Relaxed);
-                channel.consumers.values().for_each(|it| it.source.advance());
+                // Only a shared limit holds up the consumers that exist already.
+                if channel.shared_prefetch.limit.swap(shared.into(), Relaxed) > 0 || shared > 0 {
+                    channel.consumers.values().for_each(|it| it.source.advance());
+                }
                 self.output.method(number, &Method::BasicQosOk);
             }
             Method::BasicQos { prefetch_size, .. } => {
