@@ -148,7 +148,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Check, "codegen", "codegen --check"),
     xtask(Tier::Check, "reference-tables", "docs --check --no-build"),
     xtask(Tier::Quick, "licenses", "check-licenses"),
-    xtask(Tier::Default, "scripts", "lint-scripts").needs("python3 node npm").takes(2),
+    xtask(Tier::Default, "scripts", "lint-scripts").needs("python3 node npm mvn").takes(2),
     xtask(Tier::Default, "workflows", "lint-workflows").needs("micromamba"),
     // The feature adds the operator's binary, which is outside the default build.
     cargo(
@@ -164,6 +164,9 @@ pub(super) const STEPS: &[Step] = &[
     // Every other step has the simulator, which the release build lacks.
     cargo(Tier::Default, "clippy-env", "clippy --quiet --package ottla-env -- -D warnings"),
     cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").takes(22),
+    // The fallbacks for systems other than Linux.
+    cargo(Tier::Default, "clippy-portable", "clippy --quiet --package ottla-env --features portable -- -D warnings"),
+    cargo(Tier::Default, "portable", "test --package ottla-workspace-features --package ottla-env --lib --features ottla-env/portable"),
     // From here on, steps use the binary that the tests built.
     xtask(Tier::Quick, "reference", "docs --check"),
     xtask(Tier::Default, "web", "web --check").needs("node npm"),
@@ -184,6 +187,8 @@ pub(super) const STEPS: &[Step] = &[
     short("vault", "storage/test_encryption.py -k vault"),
     short("link", "storage/test_mirror.py -k secure and unfenced"),
     short("console", "console/test_console.py -k ottla").takes(2),
+    short("wheel", "packages/test_python.py -k guide or killed"),
+    short("testcontainers", "container/test_quick.py"),
     short("operator", "kubernetes/test_topics.py::test_topics").takes(4),
     short("shop", "platform/test_sequence.py -k killed").takes(3),
     xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax amqp-codec fuzz/"),
@@ -199,6 +204,12 @@ pub(super) const STEPS: &[Step] = &[
     suite("clients-4.3", "broker/test_clients.py -k live", "node").takes(12).with_previous_kafka(),
     cargo(Tier::Full, "clippy-release", "clippy --quiet --package ottla -- -D warnings").tests("ottla").takes(6),
     suite("small-build", "broker/test_small_build.py", "service crates/ottla/").takes(4),
+    suite("dev", "dev", "dev-server crates/ottla/src/commands/dev/").takes(4),
+    suite("packages", "packages", "dev-server packages/ xtask/src/dist/ deploy/ docs/guide/testing.md").takes(8),
+    suite("container", "container", "broker crates/ottla/src/launch/ deploy/container/ xtask/src/image/").takes(8),
+    suite("case-insensitive", "ports/test_case_insensitive.py", "env metadata"),
+    suite("macos", "ports/test_macos.py", "env").takes(10),
+    suite("arm", "ports/test_arm.py", "env records").takes(25),
     suite("guide", "broker/test_guide.py", "node docs/guide/clients.md").takes(3),
     suite("tools", "broker/test_tools.py", "kafka-tools crates/ottla/tests/tools/").takes(11),
     suite("tools-4.3", "broker/test_tools.py -k storage_files", "kafka-tools").with_previous_kafka(),
@@ -257,6 +268,7 @@ pub(super) const STEPS: &[Step] = &[
     cargo(Tier::Full, "sql-oracle", "test --package ottla-workspace-features --package ottla-sql-server --lib oracle").with("SEEDS", "1000").takes(30).tests("sql-server"),
     suite("amqp", "queues/test_amqp.py", "amqp-server node").takes(18),
     suite("amqp-access", "queues/test_amqp_access.py", "amqp-server node").takes(2),
+    suite("amqp-groups", "queues/test_amqp_groups.py", "amqp-server node").takes(2),
     suite("amqp-topics", "queues/test_amqp_topics.py", "amqp-server node").takes(2),
     suite("amqp-sessions", "queues/test_amqp_sessions.py", "amqp-server node").takes(3),
     suite("amqp-management", "queues/test_management.py", "amqp-server console cli").takes(3),
@@ -275,6 +287,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("standby", "storage/test_standby.py", "mirror ottla").takes(15),
     suite("console-apache", "console/test_console.py -k apache or demo", "console").takes(5),
     suite("console-operations", "console/test_operations.py", "console backup mirror").takes(2),
+    suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
     suite("prometheus", "console/test_prometheus.py", "metrics deploy/").takes(2),
     suite("kubernetes", "kubernetes -k not test_day_two and not test_faults", "operator deploy/").takes(30),
     suite("kubernetes-changes", "kubernetes -k test_day_two or test_faults", "operator deploy/").takes(25),
