@@ -236,6 +236,15 @@ def test_run_compaction(cluster):
         assert cluster.read("c") == left
 
 
+def test_run_compaction_removes_expired_tombstones_from_a_clean_log(dev):
+    dev.call("POST", "/topics", {"name": "c", "configs": {"cleanup.policy": "compact"}})
+    send(dev.producer(), "a", None, topic="c")
+    dev.event("run_compaction", topic="c")
+    dev.call("POST", "/clock", {"advance_ms": 2 * 86_400_000})
+    dev.event("run_compaction", topic="c")
+    assert dev.read("c") == []
+
+
 @pytest.mark.parametrize("replicas", [1, 3])
 def test_move_leader(replicas):
     with DevServer("--nodes=3", f"-cdefault.replication.factor={replicas}") as dev:

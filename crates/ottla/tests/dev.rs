@@ -160,6 +160,8 @@ fn an_early_exit_says_why_and_leaves_nothing() {
         ("--topic=t:0", 2, "not a number of partitions"),
         ("--topic=a/b", 1, "a/b"),
         ("-cnum.partitions=many", 1, "num.partitions"),
+        ("-cnum.partitons=2", 1, "unknown settings: num.partitons"),
+        ("-coffsets.topic.replication.factor=3", 1, "exceeds the number of nodes"),
         ("-cnode.id=7", 1, "cannot override node.id"),
         ("-cconsole.listeners=http://:0", 1, "loopback"),
         ("-cconsole.listeners=ftp://127.0.0.1:0", 1, "did not start"),

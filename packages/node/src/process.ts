@@ -58,7 +58,9 @@ export class DevProcess {
     let timer: NodeJS.Timeout | undefined;
     try {
       const line = await new Promise<string>((resolve, reject) => {
-        timer = setTimeout(() => reject(new Error(`not ready within ${timeoutMs} ms`)), timeoutMs);
+        // setTimeout would fire at once for a longer delay.
+        const delayMs = Math.min(timeoutMs, 2 ** 31 - 1);
+        timer = setTimeout(() => reject(new Error(`not ready within ${timeoutMs} ms`)), delayMs);
         void this.exited.then((reason) => reject(new Error(reason ?? "exited")));
         if (this.child.stdout) createInterface(this.child.stdout).once("line", resolve);
       });

@@ -39,7 +39,7 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     // A missing tool should not be found only after a long build.
     formats.iter().try_for_each(|format| format.check_tools(platform))?;
     let stage = Stage::new(&given.map_or_else(|| build("ottla", &[], platform), Ok)?)?;
-    let out = options.out.clone().unwrap_or_else(|| workspace::root().join("target/dist"));
+    let out = options.out.unwrap_or_else(|| workspace::root().join("target/dist"));
     for format in formats {
         match format {
             Format::Archive => archive::build(&stage),

@@ -69,8 +69,7 @@ fn new_records_follow_a_gap_that_groups_queues_and_replicas_cross() {
                 for record in records {
                     queue.handle().acknowledge(
                         &ORDERS.0,
-                        0,
-                        record.offset,
+                        record.id(),
                         client_core::AcknowledgeType::Accept,
                     );
                     delivered.push(record.offset);

@@ -99,7 +99,7 @@ pub(crate) fn plan(env: &Env, options: &Options) -> Result<(Vec<NodeSettings>, V
         chosen.set(setting, format!("{scheme}://{}", reserve()?), Origin::CommandLine);
     }
     options.overrides.iter().try_for_each(|argument| chosen.set_argument(argument))?;
-    chosen.iter().try_for_each(|(name, value)| check_override(name, value))?;
+    chosen.iter().try_for_each(|(name, value)| check_override(name, value, options.nodes))?;
     let controllers = (1..=options.nodes).map(|id| Ok((id, reserve()?)));
     let controllers = controllers.collect::<Result<Vec<_>, Error>>()?;
     let voters: Vec<_> = controllers.iter().map(|(id, at)| format!("{id}@{at}")).collect();
@@ -126,6 +126,12 @@ pub(crate) fn plan(env: &Env, options: &Options) -> Result<(Vec<NodeSettings>, V
         }
         let config = ServerConfig::new(settings)?;
         node::refusals::check(&config)?;
+        // Nobody reads the log of a test that passes.
+        if let Some(warning) = config.warnings().first() {
+            return Err(Error::Invalid(format!(
+                "`ottla dev` treats this warning as an error: {warning}"
+            )));
+        }
         nodes.push(NodeSettings { id, address, internal, directory, config });
     }
     Ok((nodes, if Network::balances_shared_ports() { ports } else { Vec::new() }))
@@ -151,7 +157,7 @@ fn is_service_listener(name: &str) -> bool {
     name.ends_with(".listeners") && name != "early.start.listeners" || name.ends_with(".listener")
 }
 
-fn check_override(name: &str, value: &str) -> Result<(), Error> {
+fn check_override(name: &str, value: &str, nodes: i32) -> Result<(), Error> {
     let is_local = |url: &str| {
         let address = url.split_once("://").map_or(url, |(_, address)| address);
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
@@ -161,6 +167,10 @@ fn check_override(name: &str, value: &str) -> Result<(), Error> {
         "chooses this setting itself"
     } else if is_service_listener(name) && !value.split(',').map(str::trim).all(is_local) {
         "listens only on loopback addresses"
+    } else if name.ends_with(".replication.factor")
+        && value.trim().parse().is_ok_and(|it: i32| it > nodes)
+    {
+        return Err(Error::Invalid(format!("{name}={value} exceeds the number of nodes, {nodes}")));
     } else {
         return Ok(());
     };

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use client_core::NewTopic;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use wire::Str;
+use wire::{ErrorCode, Str};
 
 use crate::Error;
 use crate::cluster::Cluster;
@@ -57,6 +57,16 @@ impl Topic {
             ..NewTopic::default()
         };
         for (_, result) in cluster.admin()?.create_topics(vec![topic]).await? {
+            if let Err(client_core::Error::Refused {
+                code: ErrorCode::TopicAuthorizationFailed,
+                ..
+            }) = result
+            {
+                let advice = "set allow.everyone.if.no.acl.found=true, or grant Create";
+                return Err(Error::Conflict(format!(
+                    "User:ANONYMOUS may not create {name}; {advice}"
+                )));
+            }
             let id = result?;
             cluster.until_all_see("the new topic", |it| it.topics.by_id(id).is_some()).await?;
         }

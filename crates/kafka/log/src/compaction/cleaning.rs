@@ -262,7 +262,8 @@ impl Cleaning {
     }
 
     fn begin_copying(&mut self) -> Result<Step, CleanError> {
-        let end_offset = self.map.latest_offset() + 1;
+        // A compaction on demand may have no dirty records, and still remove tombstones.
+        let end_offset = (self.map.latest_offset() + 1).max(self.cleanable.first_dirty_offset);
         self.summary.end_offset = end_offset;
         self.summary.keys = self.map.len();
         self.summary.table_utilization = self.map.utilization();

@@ -132,7 +132,6 @@ async fn serve(
     arguments: &DevArguments,
     directory: &Path,
 ) -> Result<(), Error> {
-    server.config().warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
     backups::open_store(env, server.config())?;
     // Reading a terminal would suspend a background job. When a terminal closes, it sends SIGHUP.
     let is_terminal = io::stdin().is_terminal();

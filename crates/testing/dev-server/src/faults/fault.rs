@@ -74,6 +74,11 @@ impl Fault {
             }
         }
         match spec {
+            Spec { topic: Some(topic), .. }
+                if metadata::controller::validate_topic_name(&topic).is_err() =>
+            {
+                invalid(format!("'{topic}' is not a valid topic name"))
+            }
             Spec { times: Some(0), .. } => invalid("times must be at least 1"),
             Spec { partition: Some(..0), .. } => invalid("partition must not be negative"),
             Spec { node: Some(node), .. } if !(1..=nodes).contains(&node) => {

@@ -73,6 +73,7 @@ fn a_fault_that_cannot_fire_is_rejected() {
         (json!({"api": "EndTxn", "topic": "t", "delay_ms": 1}), "with topic"),
         (json!({"partition": -1, "delay_ms": 1}), "negative"),
         (json!({"node": 2, "delay_ms": 1}), "node 2"),
+        (json!({"topic": "t:3", "delay_ms": 1}), "topic name"),
         (json!({"times": 0, "delay_ms": 1}), "at least 1"),
         (json!({"count": 1, "delay_ms": 1}), "unknown field `count`"),
     ] {
