@@ -263,7 +263,8 @@ impl Cleaning {
 
     fn begin_copying(&mut self) -> Result<Step, CleanError> {
         // A compaction on demand may have no dirty records, and still remove tombstones.
-        let end_offset = (self.map.latest_offset() + 1).max(self.cleanable.first_dirty_offset);
+        self.map.advance(self.cleanable.first_dirty_offset - 1);
+        let end_offset = self.map.latest_offset() + 1;
         self.summary.end_offset = end_offset;
         self.summary.keys = self.map.len();
         self.summary.table_utilization = self.map.utilization();
