@@ -109,14 +109,18 @@ export const tasks = ({ look, isOttla }) => isOttla && {
     await seen(page, "Ulm");
   },
   "declare a stream on a topic with a schema": async (page, hand) => {
+    const schema = JSON.stringify({ type: "record", name: "Fee", fields: [{ name: "amount", type: "int" }] });
+    const { id } = await post(page, "registry/subjects/fees-value/versions", { schema });
+    await post(page, "topics", { name: "fees" });
+    await post(page, "topics/fees/records", { key: { text: "1" }, value: { schema: { id, json: '{"amount":3}' } } });
     await hand.click("link", "SQL");
-    await hand.click("button", "payments");
+    await hand.click("button", "fees");
     await page.getByRole("button", { name: "AMOUNT INTEGER" }).waitFor();
     await hand.click("button", "CREATE STREAM");
     await seen(editorOf(page), "'AVRO'");
     await look(page, "sql-declaration");
     await hand.click("button", "Run");
-    await page.getByRole("button", { name: "Query PAYMENTS", exact: true }).waitFor();
+    await page.getByRole("button", { name: "Query FEES", exact: true }).waitFor();
   },
   "run every example of a stream, a table and a topic": async (page) => {
     await page.goto("/sql");
