@@ -243,7 +243,7 @@ impl Broker {
             before.is_being_copied(&resource.name) != after.is_being_copied(&resource.name)
         };
         if update.changes.configs.iter().any(changes_copying) {
-            self.shares.queues(None).iter().for_each(|shared| shared.work.notify_one());
+            self.wake_queues();
             self.shares.unattended.wake();
         }
         let deleted = &update.changes.deleted_topics;
