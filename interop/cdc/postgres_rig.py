@@ -118,9 +118,20 @@ class Connector:
         self.request("PATCH", "/offsets", offsets)
         self.resume().wait_streaming()
 
+    def write_uncaptured(self) -> str:
+        """Returns the new end of the WAL."""
+        return self.case.sql("BEGIN; CREATE TABLE idle (); DROP TABLE idle; COMMIT; SELECT pg_current_wal_flush_lsn()")
+
+    def store_offset(self) -> Any:
+        """Writes WAL that is not captured, and returns the stored offsets once they have passed it."""
+        lsn = int(self.case.sql(f"SELECT '{self.write_uncaptured()}'::pg_lsn - '0/0'"))
+        until("the offset is stored", lambda: any(it["offset"].get("lsn_slot_limit", 0) >= lsn
+                                                  for it in self.request("GET", "/offsets")["offsets"]))
+        return self.request("GET", "/offsets")
+
     def wait_confirmed(self) -> None:
         """Writes WAL that is not captured, and waits until the slot has passed it."""
-        lsn = self.case.sql("BEGIN; CREATE TABLE idle (); DROP TABLE idle; COMMIT; SELECT pg_current_wal_flush_lsn()")
+        lsn = self.write_uncaptured()
         eventually("the WAL is confirmed", lambda: self.slot(f"confirmed_flush_lsn >= '{lsn}'"), "t")
 
     def records(self, topic: str) -> list[Any]:

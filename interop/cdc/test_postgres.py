@@ -391,6 +391,21 @@ def test_keys_topics_and_messages(it: Case) -> None:
     equal_to_debezium(it, settings, script, {"m": 2, "t": 4, "message": 1})
 
 
+def test_an_offset_within_the_flush_delay_resumes(it: Case) -> None:
+    """As after a failover, which takes the offset back by the standby's lag."""
+    connector = it.connector({"lsn.flush.delay.ms": "3600000"}).start()
+    older = connector.store_offset()
+    it.insert(2)
+    connector.has("r1 c2")
+    connector.store_offset()
+    connector.store_offset()
+    connector.stop()
+    connector.request("PATCH", "/offsets", older)
+    connector.resume()
+    it.insert(3)
+    connector.has("r1 c2 c2 c3")
+
+
 def test_shutdown(it: Case) -> None:
     """The server shuts down only after its replication clients have confirmed all WAL."""
     connector = it.connector(FILTERED | {"status.update.interval.ms": "10000"}).start()

@@ -56,6 +56,7 @@ pub(crate) struct Config {
     /// The time limit in milliseconds, if a snapshot locks its tables.
     pub(crate) snapshot_lock: Option<i64>,
     pub(crate) status_interval: Duration,
+    pub(crate) flush_delay: Duration,
     pub(crate) confirms: bool,
     pub(crate) messages: IncludeExclude,
 }
@@ -63,6 +64,8 @@ pub(crate) struct Config {
 impl Config {
     pub(crate) fn read(env: &Env, settings: &Settings) -> Result<Self, SettingError> {
         let options = Options::read(env, settings, "postgresql")?;
+        let duration =
+            |setting| settings.integer(setting).map(|ms| Duration::from_millis(ms.unsigned_abs()));
         let address = Address::read(env, settings)?;
         let word = |setting| settings.required(setting).map(str::to_ascii_lowercase);
         word(&s::PLUGIN)?;
@@ -93,9 +96,11 @@ impl Config {
             },
             via_root: settings.boolean(&s::VIA_ROOT)?,
             identities: identities(settings)?,
-            status_interval: Duration::from_millis(
-                settings.integer(&s::STATUS_INTERVAL)?.unsigned_abs(),
-            ),
+            status_interval: duration(&s::STATUS_INTERVAL)?,
+            flush_delay: match settings.text(&s::FLUSH_DELAY)? {
+                Some(_) => duration(&s::FLUSH_DELAY)?,
+                None => duration(&s::STATUS_INTERVAL)?,
+            },
             confirms: match settings.given(s::FLUSH_MODE.name) {
                 Some(_) => word(&s::FLUSH_MODE)? != "manual",
                 None => settings.boolean(&s::FLUSH_SOURCE)?,

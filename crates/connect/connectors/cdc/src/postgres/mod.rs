@@ -7,6 +7,7 @@ mod check;
 mod chunks;
 mod compat;
 mod config;
+mod confirmed;
 mod connection;
 #[cfg(test)]
 mod decoding_tests;
@@ -33,7 +34,6 @@ mod text;
 mod warnings;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use connector::{
@@ -44,9 +44,9 @@ use env::Env;
 
 use self::address::Address;
 use self::config::Config;
+use self::confirmed::Confirmed;
 use self::connection::Connection;
 use self::position::PgPosition;
-use self::stream::Confirmed;
 use crate::feed::{Feed, Start};
 use crate::settings as common;
 
@@ -170,9 +170,12 @@ impl SourceTask for Task {
 
     async fn committed(&mut self, offsets: &SourceOffsets) -> Result<(), Error> {
         for position in offsets.iter().filter_map(|(_, offset)| PgPosition::read(offset)) {
-            let lsn = if position.snapshot.is_none() { position.confirmable() } else { 0 };
-            self.confirmed.lsn.store(lsn, Ordering::Release);
-            self.confirmed.changed.notify_one();
+            if position.snapshot.is_none() {
+                self.confirmed
+                    .add(position.confirmable(), self.env.now() + self.config.flush_delay);
+            } else {
+                self.confirmed.clear();
+            }
         }
         Ok(())
     }

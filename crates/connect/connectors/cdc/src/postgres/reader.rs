@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use connector::Error;
 use env::Env;
@@ -10,6 +9,7 @@ use env::Env;
 use super::capture::{Capture, CapturedTable};
 use super::catalog::{self, Types};
 use super::config::Config;
+use super::confirmed::Confirmed;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::MessageSchemas;
@@ -19,7 +19,7 @@ use super::rewind;
 use super::setup::{self, Alteration};
 use super::slot::{self, Slot};
 use super::snapshot::{self, Snapshot};
-use super::stream::{self, Confirmed, NEW_TABLE, Stream};
+use super::stream::{self, NEW_TABLE, Stream};
 use crate::feed::Outbox;
 use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
@@ -102,7 +102,7 @@ impl Reader<'_> {
                 PgPosition { lsn, slot_limit: Some(lsn), ..PgPosition::default() }
             }
             StartPosition::Snapshot => {
-                self.confirmed.lsn.store(0, Ordering::Release);
+                self.confirmed.clear();
                 let start = self.slot(slot, &mut queries, &mut changes).await?;
                 if start.is_some() {
                     // Creating a slot waits for transactions, which may create tables.

@@ -118,6 +118,14 @@ pub(crate) const STATUS_INTERVAL: Setting = Setting::int(
 .between(100, 3_600_000)
 .importance(Importance::Low)
 .group("Replication");
+pub(crate) const FLUSH_DELAY: Setting = Setting::int(
+    "lsn.flush.delay.ms",
+    "How long the replication slot stays behind the stored offset, so that a standby cluster with \
+     this much lag can resume. Defaults to status.update.interval.ms.",
+)
+.between(0, 86_400_000)
+.importance(Importance::Low)
+.group("Replication");
 pub(crate) const FLUSH_MODE: Setting = Setting::string(
     "lsn.flush.mode",
     "Who confirms the flushed LSN, which lets the server remove WAL: the connector, or an \
@@ -227,6 +235,7 @@ pub(crate) const ALL: &[Setting] = &{
         VIA_ROOT,
         IDENTITIES,
         STATUS_INTERVAL,
+        FLUSH_DELAY,
         FLUSH_MODE,
         FLUSH_SOURCE,
         OFFSET_MISMATCH,
@@ -243,5 +252,5 @@ pub(crate) const ALL: &[Setting] = &{
         common::SCHEMA_INCLUDE,
         common::SCHEMA_EXCLUDE,
     ];
-    crate::settings::joined::<35, { 35 + common::COMMON.len() }>(own)
+    crate::settings::joined::<36, { 36 + common::COMMON.len() }>(own)
 };

@@ -99,7 +99,8 @@ pub(crate) fn discontinuity(
     let confirmed = slot.confirmed.filter(|confirmed| *confirmed > allowed)?;
     let ahead = format!(
         "replication slot {name} is at {}, ahead of the offset: it was re-created, advanced or \
-         read by another client, or the offset was restored from a backup",
+         read by another client, or the offset was restored from a backup, or comes from a standby \
+         that lagged by more than lsn.flush.delay.ms",
         lsn_text(confirmed)
     );
     match mismatch {

@@ -2,16 +2,15 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use connector::{Data, Record, Value};
 use env::{Env, Instant};
-use tokio::sync::Notify;
 
 use super::capture::{Capture, CapturedTable};
 use super::catalog::{CatalogTable, Types};
 use super::config::Config;
+use super::confirmed::Confirmed;
 use super::connection::Connection;
 use super::error::PgError;
 use super::messages::{MESSAGE_PATH, MessageSchemas};
@@ -31,14 +30,6 @@ pub(super) const EPOCH: i64 = 946_684_800_000_000;
 pub(super) const NEW_TABLE: &str = "new-table";
 /// The publication is checked once in so many status intervals.
 const WATCH_INTERVALS: u32 = 3;
-
-/// What the task tells its reader about offsets that are safe.
-#[derive(Debug, Default)]
-pub(crate) struct Confirmed {
-    /// The server may forget transactions that end here or before.
-    pub(crate) lsn: AtomicU64,
-    pub(crate) changed: Notify,
-}
 
 /// Follows changes.
 pub(crate) struct Stream<'a> {
@@ -201,6 +192,7 @@ impl Stream<'_> {
                     _ => {
                         // A server that shuts down asks until everything is confirmed.
                         self.next_checkpoint = self.env.now();
+                        self.confirmed.release(self.env.now() + self.config.flush_delay);
                         self.status(false).await
                     }
                 }
@@ -243,7 +235,7 @@ impl Stream<'_> {
 
     /// Tells the server that the connector lives, and what it may forget.
     async fn status(&mut self, reply: bool) -> Result<(), PgError> {
-        let flushed = self.confirmed.lsn.load(Ordering::Acquire).min(self.checkpointed);
+        let flushed = self.confirmed.release(self.env.now()).min(self.checkpointed);
         let flushed = if self.config.confirms { flushed } else { 0 };
         let mut out = BytesMut::with_capacity(39);
         out.put_u8(b'd');
