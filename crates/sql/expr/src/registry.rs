@@ -62,6 +62,9 @@ const CATEGORIES: &[(&str, &str, &[Builtin])] = &[
     ("AGGREGATE", "Aggregate functions", aggregates::FUNCTIONS),
 ];
 
+/// The built-in functions that come from standard SQL. ksqlDB leaves their names to its users.
+const STANDARD: [&str; 5] = ["DATE_TRUNC", "LENGTH", "LOWER", "NOW", "UPPER"];
+
 /// A function with all its variants.
 #[derive(Clone)]
 pub struct Function {
@@ -117,6 +120,15 @@ impl Function {
         }
     }
 
+    pub fn is_external(&self) -> bool {
+        matches!(self.body, Body::External(_))
+    }
+
+    /// Returns whether it is a function of standard SQL that ksqlDB lacks.
+    pub fn is_standard(&self) -> bool {
+        !self.is_external() && STANDARD.contains(&self.name())
+    }
+
     /// The category of `SHOW FUNCTIONS`.
     pub fn category(&self) -> &str {
         self.category
@@ -161,7 +173,9 @@ impl Functions {
     /// # Errors
     /// The name is taken.
     pub fn add(&mut self, function: Function) -> Result<(), Error> {
-        if let Some(Function { name, path, .. }) = self.0.get(&function.name) {
+        if let Some(Function { name, path, .. }) =
+            self.0.get(&function.name).filter(|it| !it.is_standard())
+        {
             return Err(Error::new(format!("The function {name} is already defined ({path})")));
         }
         self.0.insert(function.name.clone(), function);

@@ -106,9 +106,7 @@ impl Content for Value {
     }
 
     fn deep_size(&self) -> usize {
-        let entries = self.entries().iter().flat_map(|(key, value)| [key, value]);
-        let nested: usize = self.items().iter().chain(entries).map(Value::deep_size).sum();
-        self.bytes().len() + size_of::<Value>() + nested
+        self.memory_bytes()
     }
 }
 

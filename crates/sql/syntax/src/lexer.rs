@@ -99,7 +99,7 @@ fn scan(text: &str) -> Option<(Option<TokenKind>, usize)> {
         '`' | '"' => {
             quoted(text, first).map_or(unterminated, |end| (Some(TokenKind::QuotedName), end))
         }
-        _ if ["<>", "!=", "<=", ">=", "->", "=>", ":=", "||"].contains(&pair) => {
+        _ if ["<>", "!=", "<=", ">=", "->", "=>", ":=", "::", "||"].contains(&pair) => {
             (Some(TokenKind::Symbol), 2)
         }
         _ => {

@@ -123,6 +123,54 @@ impl Accumulator for Counts {
     }
 }
 
+pub(super) fn distinct(call: &Call<'_>) -> Result<Definition, Error> {
+    Ok(Definition::new(call, SqlType::map(call.type_of(0), SqlType::Bigint), Distinct))
+}
+
+/// Counts the rows of each value, in the order of the values.
+struct Distinct;
+
+impl Distinct {
+    fn change(state: &mut Value, changes: &[(Value, Value)]) -> Step {
+        let mut counts = state.entries().to_vec();
+        for (value, change) in changes.iter().filter(|(value, _)| !value.is_null()) {
+            match counts.binary_search_by(|(known, _)| compare(known, value)) {
+                Ok(at) => counts[at].1 = Value::Bigint(counts[at].1.long() + change.long()),
+                Err(at) => counts.insert(at, (value.clone(), change.clone())),
+            }
+        }
+        counts.retain(|(_, count)| count.long() > 0);
+        *state = Value::Map(counts.into());
+        Ok(())
+    }
+}
+
+impl Accumulator for Distinct {
+    fn initial(&self) -> Value {
+        Value::Map([].into())
+    }
+
+    fn add(&self, state: &mut Value, arguments: &[Value], _: i64) -> Step {
+        Self::change(state, &[(arguments[0].clone(), Value::Bigint(1))])
+    }
+
+    fn merge(&self, state: &mut Value, other: &Value) -> Step {
+        Self::change(state, other.entries())
+    }
+
+    fn result(&self, state: &Value) -> Value {
+        Value::Bigint(state.entries().len() as i64)
+    }
+
+    fn can_undo(&self) -> bool {
+        true
+    }
+
+    fn undo(&self, state: &mut Value, arguments: &[Value]) -> Step {
+        Self::change(state, &[(arguments[0].clone(), Value::Bigint(-1))])
+    }
+}
+
 pub(super) fn top(call: &Call<'_>, is_distinct: bool) -> Result<Definition, Error> {
     let values = call.arguments.len() - 1;
     let others =

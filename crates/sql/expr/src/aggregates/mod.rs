@@ -37,6 +37,8 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
     ("count", &["(value ANY?) -> BIGINT"], "The number of values, or with * of rows. Also on tables.", Define(totals::count)),
     ("count_distinct", &["(value ANY) -> BIGINT"],
         "The number of distinct values: exact up to 512, and then estimated with a standard error of 1.6%.", Define(distinct::count)),
+    ("count_distinct_exact", &["(value SCALAR) -> BIGINT"],
+        "`COUNT(DISTINCT value)`. A group's values are stored in one record. Also on tables. Not in ksqlDB.", Define(collections::distinct)),
     ("earliest_by_offset", BY_OFFSET, "The first value, or the first values, by offset.", Define(|call| offsets::define(call, false))),
     ("histogram", &["(text STRING) -> MAP<STRING, BIGINT>"],
         "How often each of the first 1,000 distinct values occurs. Also on tables.", Define(collections::histogram)),

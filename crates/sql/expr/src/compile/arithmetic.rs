@@ -1,6 +1,6 @@
 //! Arithmetic: Java's for integers and doubles, and exact for decimals.
 
-use sql_syntax::{Arithmetic, Expr};
+use sql_syntax::{Arithmetic, Expr, ExprKind};
 use sql_types::{Decimal, PRECISION_MAX, SqlType, Value};
 
 use super::Builder;
@@ -42,6 +42,15 @@ impl Builder<'_> {
         left: &Expr,
         right: &Expr,
     ) -> Result<Node, Error> {
+        match (operator, &left.kind, &right.kind) {
+            (Arithmetic::Add | Arithmetic::Subtract, _, ExprKind::Interval(text)) => {
+                return self.shift(left, text, operator == Arithmetic::Subtract);
+            }
+            (Arithmetic::Add, ExprKind::Interval(text), _) => {
+                return self.shift(right, text, false);
+            }
+            _ => {}
+        }
         let (left, right) = (self.node(left)?, self.node(right)?);
         build(operator, left, right).map_err(|reason| invalid(expr, &reason))
     }

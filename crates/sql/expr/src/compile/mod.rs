@@ -3,6 +3,7 @@
 mod arithmetic;
 mod call;
 mod comparison;
+mod interval;
 mod like;
 mod lists;
 mod nested;
@@ -71,6 +72,7 @@ impl<'a> Builder<'a> {
             ExprKind::Column { name, .. } => Err(self.unknown_column(expr, name)),
             ExprKind::LambdaVariable(name) => self.local(name),
             ExprKind::Lambda { .. } | ExprKind::Unit(_) => Err(only_an_argument(expr)),
+            ExprKind::Interval(_) => Err(interval::misplaced()),
             ExprKind::Call { .. } => self.scalar_call(expr),
             ExprKind::Field { base, name } => self.field(base, name),
             ExprKind::Subscript { base, index } => self.subscript(base, index),
@@ -101,10 +103,12 @@ impl<'a> Builder<'a> {
         self.variables += 1;
         self.calls += 1;
         let call = self.bind(expr, Kind::Scalar)?;
+        // ksqlDB accepts a call that always fails, outside of conditions.
+        let is_checked = self.is_condition || call.function.is_standard();
         let invalid = Rc::clone(&call.invalid_constant);
         let node = Node::new(call.returns.clone(), call.into_code()?);
         match invalid.take() {
-            Some(error) if self.is_condition && self.compiler.options.checks_constants => {
+            Some(error) if is_checked && self.compiler.options.checks_constants => {
                 Err(error.into())
             }
             _ => Ok(node),

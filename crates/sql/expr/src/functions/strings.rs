@@ -35,6 +35,11 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
         "The position of a part; 0 if it is missing or an argument is NULL. A negative start searches backwards.", Lenient(instr)),
     ("lcase", UNARY, "Converts to lower case.", Strict(|a| Ok(Value::string(a[0].text().to_lowercase())))),
     ("len", &["(text TEXT) -> INT"], "The length.", Strict(|a| Ok(Value::Integer(length(&a[0]) as i32)))),
+    ("length", &["(text TEXT) -> INT"], "The number of code points or bytes. Not in ksqlDB.", Strict(|a| Ok(Value::Integer(match &a[0] {
+        Value::String(text) => text.chars().count(),
+        bytes => bytes.bytes().len(),
+    } as i32)))),
+    ("lower", UNARY, "As LCASE. Not in ksqlDB.", Strict(|a| Ok(Value::string(a[0].text().to_lowercase())))),
     ("lpad", PAD, "Pads on the left, or cuts off on the right, to a length.", Strict(|a| pad(a, true))),
     ("mask", &["(text STRING) -> STRING", "(text STRING, upper STRING, lower STRING, digit STRING, other STRING) -> STRING"],
         "Replaces letters, digits and other characters, by default with X, x, n and -. A NULL keeps that class.",
@@ -53,6 +58,7 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
         "The part from a position; a negative one counts from the end.", Strict(substring)),
     ("trim", UNARY, "Removes spaces and control characters at both ends.", Strict(|a| Ok(Value::string(trim(a[0].text()))))),
     ("ucase", UNARY, "Converts to upper case.", Strict(|a| Ok(Value::string(a[0].text().to_uppercase())))),
+    ("upper", UNARY, "As UCASE. Not in ksqlDB.", Strict(|a| Ok(Value::string(a[0].text().to_uppercase())))),
 ];
 
 /// Returns whether the units of a value are its bytes.

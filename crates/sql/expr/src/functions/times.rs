@@ -1,9 +1,10 @@
 //! Functions of dates and times.
 
+use jiff::{Timestamp, tz::Offset};
 use sql_types::time::DAY_MS;
 use sql_types::{SqlType, Value};
 
-use super::Prepared;
+use super::{Prepared, keyword};
 use crate::cast::date;
 use crate::code::Code;
 use crate::compile::Call;
@@ -20,6 +21,8 @@ const TIMESTAMP_STEP: &[&str] = &["(unit UNIT, count INT, timestamp TIMESTAMP) -
 pub(crate) const FUNCTIONS: &[Builtin] = &[
     ("convert_tz", &["(timestamp TIMESTAMP, from STRING, to STRING) -> TIMESTAMP"],
         "Converts a local time in one zone to the local time in another.", Build(convert_zone)),
+    ("date_trunc", &["(unit STRING, timestamp TIMESTAMP) -> TIMESTAMP", "(unit STRING, date DATE) -> TIMESTAMP"],
+        "The start of the second, minute, hour, day, week, month, quarter or year, in UTC. Not in ksqlDB.", Build(truncate)),
     ("dateadd", DATE_STEP, "Adds an interval.", Strict(|a| step(a, 1))),
     ("datesub", DATE_STEP, "Subtracts an interval.", Strict(|a| step(a, -1))),
     ("datetostring", &["(days INT, pattern STRING) -> STRING"], "Deprecated: FORMAT_DATE for days since 1970-01-01.", Build(format)),
@@ -30,6 +33,7 @@ pub(crate) const FUNCTIONS: &[Builtin] = &[
     ("from_days", &["(days INT) -> DATE"], "The date so many days after 1970-01-01.", Strict(|a| date(a[0].long()))),
     ("from_unixtime", &["(milliseconds BIGINT) -> TIMESTAMP"], "The timestamp so many milliseconds after the epoch.",
         Strict(|a| Ok(Value::Timestamp(a[0].long())))),
+    ("now", &["() -> TIMESTAMP"], "The time at which the row is processed. Not in ksqlDB.", Build(now)),
     ("parse_date", &["(text STRING, pattern STRING) -> DATE"], "Reads a date with a pattern.", Build(parse)),
     ("parse_time", &["(text STRING, pattern STRING) -> TIME"], "Reads a time with a pattern.", Build(parse)),
     ("parse_timestamp", &["(text STRING, pattern STRING, zone STRING?) -> TIMESTAMP"],
@@ -147,5 +151,54 @@ fn unix_timestamp(call: Call<'_>) -> Code {
     let context = call.compiler.context.clone();
     call.strict(move |arguments| {
         Ok(Value::Bigint(arguments.first().map_or_else(|| context.now_ms(), Value::long)))
+    })
+}
+
+fn now(call: Call<'_>) -> Code {
+    let context = call.compiler.context.clone();
+    call.strict(move |_| Ok(Value::Timestamp(context.now_ms())))
+}
+
+#[derive(Clone, Copy)]
+enum Period {
+    Millis(i64),
+    Months(i8),
+}
+
+const PERIODS: &[(&str, Period)] = &[
+    ("second", Period::Millis(1_000)),
+    ("minute", Period::Millis(60_000)),
+    ("hour", Period::Millis(3_600_000)),
+    ("day", Period::Millis(DAY_MS)),
+    ("week", Period::Millis(7 * DAY_MS)),
+    ("month", Period::Months(1)),
+    ("quarter", Period::Months(3)),
+    ("year", Period::Months(12)),
+];
+
+impl Period {
+    fn start(self, millis: i64) -> Result<i64, jiff::Error> {
+        const MONDAY: i64 = 4 * DAY_MS;
+        let time = Timestamp::from_millisecond(millis)?;
+        match self {
+            Period::Millis(length) => Ok(millis - (millis - MONDAY).rem_euclid(length)),
+            Period::Months(length) => {
+                let day = Offset::UTC.to_datetime(time).date();
+                let first = day.with().day(1).month(day.month() - (day.month() - 1) % length);
+                Ok(Offset::UTC.to_timestamp(first.build()?.into())?.as_millisecond())
+            }
+        }
+    }
+}
+
+fn truncate(call: Call<'_>) -> Code {
+    let period =
+        Prepared::new(&call, 0, |text| keyword(text.trim_end_matches(['s', 'S']), "unit", PERIODS));
+    let unit_ms = if call.type_of(1) == SqlType::Date { DAY_MS } else { 1 };
+    call.strict(move |arguments| {
+        period.with(arguments[0].text(), |period| {
+            let start = period.start(arguments[1].long() * unit_ms);
+            start.map(Value::Timestamp).map_err(|_| EvalError::new("The timestamp is out of range"))
+        })
     })
 }

@@ -12,6 +12,8 @@ const CALLS: &[(&str, &str)] = &[
     ("COUNT(*)", "5"),
     ("COUNT(I)", "4"),
     ("COUNT_DISTINCT(I)", "2"),
+    ("COUNT(DISTINCT I)", "2"),
+    ("COUNT_DISTINCT_EXACT(S)", "1"),
     ("SUM(I)", "20"),
     ("SUM(CAST(I AS DECIMAL(3, 1)))", "20.0"),
     ("SUM_LIST(ARRAY[I, 1])", "25"),

@@ -5,6 +5,9 @@ use sql_types::{SqlType, Value};
 use super::Name;
 use crate::Position;
 
+/// The function that `COUNT(DISTINCT x)` calls.
+pub const COUNT_DISTINCT_EXACT: &str = "COUNT_DISTINCT_EXACT";
+
 /// An expression. Two are equal if they have the same shape, wherever they stand.
 #[derive(Clone, Debug)]
 pub struct Expr {
@@ -38,6 +41,8 @@ pub enum ExprKind {
     },
     /// The unit argument of TIMESTAMPADD and its like, such as `DAYS`.
     Unit(TimeUnit),
+    /// The text of `INTERVAL '1 day'`, which is not in ksqlDB.
+    Interval(String),
     Call {
         name: Name,
         arguments: Vec<Expr>,
@@ -160,7 +165,8 @@ macro_rules! children {
     ($kind:expr, $($mutable:tt)?) => {{
         use ExprKind as K;
         match $kind {
-            K::Literal(_) | K::Column { .. } | K::LambdaVariable(_) | K::Unit(_) => Vec::new(),
+            K::Literal(_) | K::Column { .. } | K::LambdaVariable(_) => Vec::new(),
+            K::Unit(_) | K::Interval(_) => Vec::new(),
             K::Lambda { body: one, .. }
             | K::Field { base: one, .. }
             | K::Sign { operand: one, .. }

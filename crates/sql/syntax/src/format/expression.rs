@@ -21,6 +21,7 @@ impl Display for Expr {
                 put!(f, "(", each(parameters, |name, f| Quoted(name).fmt(f)), ") => ", body)
             }
             ExprKind::Unit(unit) => unit.fmt(f),
+            ExprKind::Interval(text) => put!(f, "INTERVAL ", quote_string(text)),
             ExprKind::Call { name, arguments } => {
                 let star = when(arguments.is_empty() && name == "COUNT", "*");
                 put!(f, Quoted(name), "(", star, list(arguments), ")")

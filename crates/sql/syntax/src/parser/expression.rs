@@ -1,6 +1,6 @@
 //! Expressions, by precedence climbing.
 
-use sql_types::{Decimal, PRECISION_MAX, Value};
+use sql_types::{Decimal, PRECISION_MAX, SqlType, Value};
 
 use super::{DEPTH_MAX, Parser, Result, invalid, is_name};
 use crate::{Arithmetic, Comparison, Expr, ExprKind, Logical, Name, Position, TokenKind};
@@ -158,11 +158,36 @@ impl Parser<'_> {
                 self.expect("]").map(|()| ExprKind::Subscript { base: Box::new(base), index })?
             } else if !self.sees("-> *") && self.take("->") {
                 ExprKind::Field { base: Box::new(base), name: self.name()? }
+            } else if self.sees("::") {
+                self.postfix_cast(base)?
             } else {
                 return Ok(base);
             };
             base = self.node(kind, position)?;
         }
+    }
+
+    fn postfix_cast(&mut self, operand: Expr) -> Result<ExprKind> {
+        self.expect("::")?;
+        // Drivers write their parameters in these ways.
+        if let ExprKind::Literal(Value::String(text)) = &operand.kind
+            && self.take("INTERVAL")
+        {
+            return Ok(ExprKind::Interval(text.to_string()));
+        }
+        let ty = if self.take("TIMESTAMPTZ") { SqlType::Timestamp } else { self.sql_type()? };
+        Ok(ExprKind::Cast { operand: Box::new(operand), ty })
+    }
+
+    /// `INTERVAL '5 minutes'` or `INTERVAL '5' MINUTE`.
+    fn interval(&mut self) -> Result<ExprKind> {
+        const FIELDS: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
+        self.expect("INTERVAL")?;
+        let text = self.string()?;
+        Ok(ExprKind::Interval(match FIELDS.into_iter().find(|field| self.take(field)) {
+            Some(field) => format!("{text} {field}"),
+            None => text,
+        }))
     }
 
     /// Each form has a function of its own, which keeps the stack frames of the recursion small.
@@ -178,6 +203,9 @@ impl Parser<'_> {
         match self.choice(&forms) {
             Some(rule) => rule(self),
             None if self.sees_literal() => self.literal().map(ExprKind::Literal),
+            None if self.sees("INTERVAL") && self.ahead(1).kind == TokenKind::String => {
+                self.interval()
+            }
             None if !is_name(&self.peek()) => Err(self.expected("an expression")),
             None if self.ahead(1).is("(") => self.call(),
             None => self.column(),
@@ -223,9 +251,11 @@ impl Parser<'_> {
     }
 
     fn call(&mut self) -> Result<ExprKind> {
-        let name = self.name()?;
+        let mut name = self.name()?;
         self.expect("(")?;
-        if self.take("* )") {
+        if name == "COUNT" && self.take("DISTINCT") {
+            name = Name::new_static(crate::COUNT_DISTINCT_EXACT);
+        } else if self.take("* )") {
             return Ok(ExprKind::Call { name, arguments: Vec::new() });
         }
         let mut takes_unit = WITH_UNIT.contains(&name.as_str());

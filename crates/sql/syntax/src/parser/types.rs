@@ -95,8 +95,10 @@ impl Parser<'_> {
         }
         let (position, name) = (self.peek().position, self.name()?);
         let primitive = PRIMITIVES.into_iter().find(|(known, _)| *known == name).map(|(_, ty)| ty);
-        let ty =
-            primitive.or_else(|| (self.types)(&name)).ok_or_else(|| unknown(&name, position))?;
+        // ksqlDB has no TEXT, so a custom type can have that name.
+        let text = (name == "TEXT").then_some(SqlType::String);
+        let ty = primitive.or_else(|| (self.types)(&name)).or(text);
+        let ty = ty.ok_or_else(|| unknown(&name, position))?;
         // As in ksqlDB, the parameters of VARCHAR(20) or VARCHAR(STRING) mean nothing.
         if self.sees("(") {
             self.parenthesized(|parser| {
