@@ -1,0 +1,25 @@
+//! Relational plans of standard SQL, and their optimizer.
+//!
+//! Invariants:
+//! - Planning is deterministic and uses no statistics, because a stored view is planned again from
+//!   its text. A rule that changes the plan of an existing view also changes its state's layout.
+//! - An optimized plan has no [`Rel::Apply`], no outer reference and no right join.
+//! - A plan has at most [`MAX_DEPTH`] levels, so its users may recurse.
+//! - An expression that can fail moves only where PostgreSQL's planner may move it, or to where it
+//!   sees fewer rows. The exception is a subquery whose value is not needed, such as in a branch of
+//!   `CASE` that is not taken: its parts that do not read the outer row are computed anyway.
+
+mod build;
+mod calls;
+mod display;
+mod expression;
+mod keys;
+mod optimize;
+mod rel;
+mod tree;
+
+pub use calls::{AggregateCall, Frame, FrameBound, SetCall, SortKey, WindowCall, WindowFunction};
+pub use optimize::{MAX_DEPTH, optimize, optimize_rel};
+pub use rel::{
+    ApplyKind, Join, JoinKey, JoinKind, Query, Ranking, Rel, Relation, Scan, TopN, VERSION_COLUMNS,
+};
