@@ -1,0 +1,185 @@
+//! The crate's invariants. `interop/standard_sql/test_expressions.py` compares with PostgreSQL.
+
+use crate::*;
+
+/// Values in ascending order, with `=` between equal ones.
+const ORDERED: &[(&str, &str)] = &[
+    ("bool", "f < t"),
+    ("int8", "-9223372036854775808 < -257 < -256 < -1 < 0 < 255 < 256 < 9223372036854775807"),
+    ("float8", "-inf < -1 < -0 = 0 < 5e-324 < 1e23 < inf < nan"),
+    ("numeric", "-1e30 < -1.01 < -1 < 0 = 0.00 < 1e-30 < 1 = 1.00 < 1.001 < 9.9 < 10 < 1e30"),
+    ("bpchar", " < a = a  < a b < é"),
+    ("bytea", r" < \x00 < \x0000 < \x0001 < \x01 < \xff"),
+    ("timestamp", "-infinity < 1969-12-31 < 2024-02-29 01:02:03.4 < infinity"),
+    ("interval", "-1 s < 1 day = 24:00 < 30 days = 1 mon"),
+    ("jsonb", "null < \"a\" < 1 = 1.0 < true < [1] < {}"),
+    ("text[]", "{} < {a} < {a,b} < {a,NULL} < {ab} < {NULL}"),
+];
+
+fn read(text: &str, ty: &Type) -> Value {
+    from_text(text, ty, &Env::default()).unwrap()
+}
+
+fn ranked(list: &str, ty: &Type) -> Vec<(usize, Value)> {
+    let ranks = list.split(" < ").enumerate();
+    ranks.flat_map(|(rank, equal)| equal.split(" = ").map(move |it| (rank, read(it, ty)))).collect()
+}
+
+/// Evaluates a call such as `+ 1 2.5::float4`, and returns the value and type or the error code.
+fn run(text: &str) -> String {
+    let (name, args) = text.split_once(' ').unwrap();
+    let arg = |text: &str| match text.split_once("::") {
+        Some((text, ty)) => cast(Scalar::unknown(text), &ty.parse()?, CastContext::Explicit),
+        None => Scalar::number(text).or_else(|_| Ok(Scalar::unknown(text.trim_matches('\'')))),
+    };
+    let result = || -> Result<String> {
+        let (args, env) = (args.split(' ').map(arg).collect::<Result<_>>()?, Env::default());
+        let it =
+            if function_kind(name).is_some() { call(name, args) } else { operator(name, args) }?;
+        Ok(format!("{}::{}", to_text(&it.eval(&[], &env)?, &it.ty, &env), it.ty.name()))
+    };
+    result().unwrap_or_else(|error| error.code.to_owned())
+}
+
+#[test]
+fn calls_have_postgresqls_types_scales_and_errors() {
+    for (text, expected) in [
+        ("+ 1 '2'", "3::int4"),
+        ("+ '1' '2'", "42725"),
+        ("+ 1 a::text", "42883"),
+        ("+ 1 1.5::float4", "2.5::float8"),
+        ("+ 32767::int2 1::int2", "22003"),
+        ("/ -9223372036854775808 -1", "22003"),
+        ("% 1 0", "22012"),
+        ("/ 1.0 3", "0.33333333333333333333::numeric"),
+        ("/ 10.0 3", "3.3333333333333333::numeric"),
+        ("sqrt 2.0", "1.414213562373095::numeric"),
+        ("ln 2.0", "0.6931471805599453::numeric"),
+        ("^ 2 0.5", "1.4142135623730950::numeric"),
+        ("^ 10.0 2147483647", "22003"),
+        ("round 2", "2::float8"),
+        ("+ 1e23::float8", "9.999999999999999e+22::float8"),
+        ("+ 99.95::numeric(3,1)", "22003"),
+        ("+ nan::numeric", "0A000"),
+        ("|| {1}::int4[] 2.5", "{1,2.5}::_numeric"),
+        ("|| 'a' 1", "a1::text"),
+    ] {
+        assert_eq!(run(text), expected, "{text}");
+    }
+}
+
+#[test]
+fn sort_keys_agree_with_comparisons_and_are_prefix_free() {
+    for (ty, list) in ORDERED {
+        let ty: Type = ty.parse().unwrap();
+        let values = [ranked(list, &ty), vec![(usize::MAX, Value::Null)]].concat();
+        let key = |value, descending| {
+            let mut key = Vec::new();
+            sort_key(value, &ty, descending, descending, &mut key);
+            key
+        };
+        for ((i, a), (j, b)) in values.iter().flat_map(|a| values.iter().map(move |b| (a, b))) {
+            let orders = [
+                compare(a, b, &ty),
+                key(a, false).cmp(&key(b, false)),
+                key(b, true).cmp(&key(a, true)),
+            ];
+            assert_eq!(orders, [i.cmp(j); 3], "{a:?} {b:?}");
+            assert_eq!(key(a, false).starts_with(&key(b, false)), i == j);
+        }
+    }
+}
+
+#[test]
+fn binary_input_reads_the_output_and_survives_damage() {
+    let env = Env::default();
+    for (ty, list) in ORDERED {
+        let ty: Type = ty.parse().unwrap();
+        for (_, value) in ranked(list, &ty) {
+            let mut bytes = Vec::new();
+            write_binary(&value, &ty, &mut bytes);
+            assert_eq!(from_binary(&bytes, &ty, &env), Ok(value));
+            for at in (0..bytes.len()).rev() {
+                bytes[at] ^= 0xff;
+                for damaged in
+                    [&bytes[..at], &bytes].into_iter().flat_map(|it| from_binary(it, &ty, &env))
+                {
+                    assert_eq!(read(&to_text(&damaged, &ty, &env), &ty), damaged);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn stored_type_names_are_read_back() {
+    let modified =
+        [Type::Numeric(Some((5, -2))), Type::Bpchar(Some(1)), Type::Timestamptz(Some(3))];
+    for ty in Type::all().chain(modified) {
+        assert_eq!(Type::from_oid(ty.oid()).unwrap().with_typmod(ty.typmod()), ty);
+        let fields = [Field::new("a \"b\", c)", ty.clone()), Field::new("", Type::array(ty))];
+        let nested = Type::array(Type::record(fields));
+        assert_eq!(nested.to_string().parse(), Ok(nested));
+    }
+}
+
+#[test]
+fn retracted_rows_leave_no_trace_in_any_order() {
+    for (names, ty, kept, retracted) in [
+        ("sum avg stddev corr", Type::Float8, "0.1 0.2 7e9", "1e300 5e-324 nan -inf"),
+        ("sum avg variance", Type::NUMERIC, "1.5 2", "0.00001 1e40 3.5"),
+        ("sum count var_pop", Type::Int8, "1 5", "9223372036854775807"),
+        ("sum avg", Type::Interval, "1day 3h", "2147483647mon"),
+        ("bool_and", Type::Bool, "t", "f"),
+    ] {
+        for name in names.split(' ') {
+            let arity = 1 + usize::from(name == "corr");
+            let (it, _) = aggregate(name, vec![Scalar::column(0, ty.clone()); arity]).unwrap();
+            let with = |mut state, list: &str, weight| {
+                for text in list.split(' ') {
+                    it.add(&mut state, &vec![read(text, &ty); arity], weight);
+                }
+                state
+            };
+            let mut state = with(with(Value::Null, retracted, -3), kept, 1);
+            it.merge(&mut state, &with(with(Value::Null, kept, 1), retracted, 3));
+            assert_eq!(
+                it.finish(&state).unwrap(),
+                it.finish(&with(Value::Null, kept, 2)).unwrap(),
+                "{name}({ty})"
+            );
+            assert_eq!(it.finish(&with(state, kept, -2)), Ok(it.empty()));
+        }
+    }
+}
+
+#[test]
+fn a_deciding_term_hides_errors_on_either_side() {
+    let env = Env::default();
+    let fails = operator("/", vec![Scalar::int4(1), Scalar::int4(0)]).unwrap().is_null();
+    let guard = Scalar::column(0, Type::Bool);
+    for mut both in [Scalar::and([fails.clone(), guard.clone()]), Scalar::and([guard, fails])] {
+        both.fold(&env, Volatility::Stable);
+        assert_eq!(both.eval(&[Value::Boolean(false)], &env), Ok(Value::Boolean(false)));
+        assert_eq!(both.test(&[Value::Null], &env), Ok(false));
+        assert_eq!(both.test(&[Value::Boolean(true)], &env), Err(Error::division_by_zero()));
+    }
+}
+
+#[test]
+fn literals_that_read_the_clock_are_stable() {
+    for literal in [Scalar::unknown("Today"), Scalar::text("now")] {
+        let date = cast(literal, &Type::Date, CastContext::Explicit).unwrap();
+        assert_eq!(date.volatility(), Volatility::Stable);
+        assert_eq!(date.eval(&[], &Env::new(86_400_000_000, 0)), Ok(Value::Date(1)));
+    }
+}
+
+#[test]
+fn the_deepest_expression_fits_the_stack() {
+    let deeper = |sum| operator("+", vec![sum, Scalar::int4(1)]);
+    let sum = (1..DEPTH_MAX).fold(Scalar::int4(1), |sum, _| deeper(sum).unwrap());
+    assert_eq!(deeper(sum.clone()).unwrap_err().code, code::STATEMENT_TOO_COMPLEX);
+    assert_eq!(sum.eval(&[], &Env::default()), Ok(Value::Integer(DEPTH_MAX as i32)));
+    assert!(sum.to_string().ends_with("+ 1) + 1)"));
+}
