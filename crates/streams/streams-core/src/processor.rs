@@ -88,6 +88,12 @@ pub trait Processor<K, V>: Send + 'static {
         Ok(())
     }
 
+    /// Called before each commit. A processor that gathers records into batches must forward or
+    /// store them here, because the commit covers their offsets.
+    fn flush(&mut self, _cx: &mut ProcessorContext<'_, Self::Key, Self::Value>) -> Outcome {
+        Ok(())
+    }
+
     /// Called when the task closes, to release resources.
     fn close(&mut self) {}
 }
@@ -239,6 +245,14 @@ impl<K: Data, V: Data, P: Processor<K, V>> Operator for Typed<P, K, V> {
     fn punctuate(&mut self, schedule: Schedule, time: i64, cx: &mut Context<'_>) -> Result<()> {
         let mut cx = ProcessorContext(cx.reborrow(), PhantomData);
         self.0.punctuate(schedule, time, &mut cx).map_err(Error::processing)
+    }
+
+    fn flush(&mut self, cx: &mut Context<'_>) -> Result<()> {
+        self.0.flush(&mut ProcessorContext(cx.reborrow(), PhantomData)).map_err(Error::processing)
+    }
+
+    fn may_batch(&self) -> bool {
+        true
     }
 
     fn close(&mut self) {

@@ -112,6 +112,7 @@ impl KafkaStreams {
             hosts: Mutex::default(),
             outputs: Mutex::default(),
             commits: env::watch::Sender::new(Default::default()),
+            committing: tokio::sync::RwLock::default(),
             placements: Mutex::default(),
             metrics: Mutex::default(),
         })))
@@ -297,6 +298,12 @@ impl KafkaStreams {
     /// Returns the source topics in which this instance has seen keys of another partitioner.
     pub fn misplaced_keys(&self) -> Vec<MisplacedKeys> {
         self.0.placements.lock().values().filter_map(|topic| topic.misplaced.clone()).collect()
+    }
+
+    /// Waits for the transactions that are being committed. Then the stores of the active tasks have
+    /// everything that a consumer could read of this instance's output before the call.
+    pub async fn commits_applied(&self) {
+        drop(self.0.committing.write().await);
     }
 
     /// Returns the tasks of this instance, with their lag.

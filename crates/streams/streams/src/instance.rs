@@ -39,6 +39,8 @@ pub(crate) struct Instance {
     pub(crate) outputs: Mutex<BTreeMap<Arc<str>, OutputTopic>>,
     /// The last commits of the active tasks that write to repartition topics.
     pub(crate) commits: watch::Sender<Commits>,
+    /// A thread shares it from ending a transaction until its stores show that transaction.
+    pub(crate) committing: tokio::sync::RwLock<()>,
     /// How the keys of source topics are partitioned.
     pub(crate) placements: Mutex<BTreeMap<Arc<str>, Placement>>,
     /// Only the totals; the rest is computed when it is read.

@@ -158,10 +158,14 @@ impl StreamsBuilder {
         let topics: Vec<_> =
             topics.iter().map(|topic| Topic { name: (*topic).into(), internal: false }).collect();
         let user = format!("topic {}", topics.first().map_or("", |topic| &topic.name));
+        let is_decoded = options.extra.decoder.is_some();
+        let mut serde =
+            |it: &AnySerde| if is_decoded { it.clone() } else { graph.require(it, &user) };
         let source = Source {
-            key: graph.require(&options.key, &user),
-            value: graph.require(&options.value, &user),
+            key: serde(&options.key),
+            value: serde(&options.value),
             extractor: options.extra.extractor,
+            decoder: options.extra.decoder,
             offset_reset: options.extra.offset_reset,
             partitions: None,
             global: to == Use::Global,

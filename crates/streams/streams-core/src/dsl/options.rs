@@ -11,9 +11,11 @@ use std::time::Duration;
 use crate::object::{AnySerde, Object};
 use crate::operators::sink::Partitioner;
 use crate::operators::suppress::Limits;
-use crate::topology::TimestampExtractor;
+use crate::topology::{RecordDecoder, TimestampExtractor};
 use crate::windows::millis;
-use crate::{BoxError, Data, OffsetReset, Record, RecordMetadata, Serde, Windowed};
+use crate::{
+    BoxError, Data, Error, OffsetReset, RawRecord, Record, RecordMetadata, Serde, Windowed,
+};
 
 /// What all options have, and what is `extra` to one kind.
 #[derive(Clone)]
@@ -76,6 +78,7 @@ pub(super) use options;
 #[derive(Clone, Default)]
 pub(super) struct Consuming {
     pub extractor: Option<TimestampExtractor>,
+    pub decoder: Option<RecordDecoder>,
     pub offset_reset: Option<OffsetReset>,
 }
 
@@ -98,6 +101,17 @@ impl<K: Data, V: Data> Consumed<K, V> {
             let (key, value) = (key.map(Object::get), value.map(Object::get));
             extract(&Record { key, value, timestamp, headers: headers.clone() }, metadata)
         }));
+        self
+    }
+
+    /// Makes one value of each whole record, in place of the serdes. The stream has no keys, and a
+    /// negative timestamp becomes zero.
+    #[doc(hidden)]
+    pub fn with_decoder(
+        mut self,
+        decode: impl Fn(&RawRecord, &RecordMetadata) -> Result<Option<V>, Error> + Send + Sync + 'static,
+    ) -> Self {
+        self.0.extra.decoder = Some(Arc::new(move |raw, at| Ok(decode(raw, at)?.map(Object::new))));
         self
     }
 

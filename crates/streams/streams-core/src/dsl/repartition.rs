@@ -66,6 +66,7 @@ impl Graph {
             key: self.resolve(&key),
             value: self.resolve(&value),
             extractor: None,
+            decoder: None,
             offset_reset: None,
             partitions: options.partitions,
             global: false,

@@ -58,6 +58,15 @@ pub(crate) trait Operator: Send {
         Ok(())
     }
 
+    /// Passes on what it has gathered, before a commit. Only called if it [may batch](Self::may_batch).
+    fn flush(&mut self, _cx: &mut Context<'_>) -> Result<()> {
+        Ok(())
+    }
+
+    fn may_batch(&self) -> bool {
+        false
+    }
+
     /// Stream time has moved to `time` without a record.
     fn advance(&mut self, _time: i64, _cx: &mut Context<'_>) -> Result<()> {
         Ok(())

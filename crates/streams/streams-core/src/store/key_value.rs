@@ -2,7 +2,9 @@
 
 use std::marker::PhantomData;
 
-use super::{Cursor, DATA, StateStore, StoreKind, concat};
+use bytes::Bytes;
+
+use super::{Cursor, DATA, StateStore, StoreKind, Stored, concat};
 use crate::error::Result;
 use crate::object::AnyData;
 use crate::record::RecordContext;
@@ -111,6 +113,38 @@ impl<'a, K: Data, V: Data> KeyValueStore<'a, K, V> {
 
     fn walk(&mut self, cursor: Result<Cursor>) -> Range<'_, K, V> {
         Range { store: self.store, cursor: Some(cursor), types: PhantomData }
+    }
+}
+
+/// Access to the serialized entries, without owned keys and without reading ahead.
+#[doc(hidden)]
+impl KeyValueStore<'_, Bytes, Bytes> {
+    pub fn get_bytes(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
+        Ok(self.store.get(&concat(&[&[DATA], key]))?.map(Stored::into_value))
+    }
+
+    /// `None` deletes.
+    pub fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result<()> {
+        self.store.writer(self.context)?;
+        let context = RecordContext { timestamp, ..RecordContext::default() };
+        let value = value.map(|value| Stored::new(timestamp, value));
+        self.store.put(&concat(&[&[DATA], key]), value, &context)
+    }
+
+    /// As [`Storage::scan`](crate::Storage::scan).
+    pub fn scan_bytes(
+        &mut self,
+        (from, to): (&[u8], &[u8]),
+        reverse: bool,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>> {
+        let (from, to, mut found) = (concat(&[&[DATA], from]), concat(&[&[DATA], to]), Vec::new());
+        self.store.scan((&from, &to), reverse, limit, &mut found)?;
+        for (key, value) in &mut found {
+            bytes::Buf::advance(key, 1);
+            *value = Stored(std::mem::take(value)).into_value();
+        }
+        Ok(found)
     }
 }
 

@@ -83,6 +83,12 @@ impl Stored {
         i64_at(&self.0, 0)
     }
 
+    fn into_value(self) -> Bytes {
+        let (header, mut bytes) = (self.0.len() - self.value().len(), self.0);
+        bytes::Buf::advance(&mut bytes, header);
+        bytes
+    }
+
     pub(crate) fn value(&self) -> &[u8] {
         self.0.get(8..).unwrap_or_default()
     }

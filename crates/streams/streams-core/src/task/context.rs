@@ -58,6 +58,13 @@ impl Context<'_> {
         self.task.now
     }
 
+    /// Raises a number that is committed with the offsets, and returns it. It starts at -1. A
+    /// processor that also stores the number notices when its store and its offsets disagree.
+    #[doc(hidden)]
+    pub fn raise_mark(&mut self, mark: i64) -> i64 {
+        self.observe(self.node, mark)
+    }
+
     /// Asks for a commit soon.
     pub fn commit(&mut self) {
         self.task.commit_requested = true;

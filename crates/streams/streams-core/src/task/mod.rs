@@ -309,8 +309,15 @@ impl Task {
 
     /// Forwards and logs all cached updates and writes them to the storages, ready for a commit.
     pub fn flush(&mut self, now: i64, out: &mut dyn Collector) -> Result<()> {
+        let operator = |node: NodeId| self.state.nodes[node].operator.as_ref();
+        let may_batch = |node: &NodeId| operator(*node).is_some_and(|it| it.may_batch());
+        let batching: Vec<_> = self.order.iter().copied().filter(may_batch).collect();
         let mut cx = self.enter(now, out)?;
         cx.flush_caches()?;
+        for node in batching {
+            cx.run(node, |operator, cx| operator.flush(cx))?;
+            cx.flush_caches()?;
+        }
         cx.finish()?;
         cx.task.configure_caches();
         self.state.stores.iter_mut().flatten().try_for_each(StateStore::checkpoint)
@@ -459,6 +466,10 @@ fn decode(
     raw: &RawRecord,
     metadata: &RecordMetadata,
 ) -> Result<(Option<Object>, Option<Object>, i64)> {
+    if let Some(decode) = &source.decoder {
+        let value = catch_panic(ErrorKind::Deserialization, || decode(raw, metadata))?;
+        return Ok((None, value, raw.timestamp.max(0)));
+    }
     let read = |serde: &AnySerde, bytes: Option<&[u8]>, what: &str| {
         let Some(bytes) = bytes else { return Ok(None) };
         let result = serde.deserialize_with_headers(&metadata.topic, bytes, &raw.headers);

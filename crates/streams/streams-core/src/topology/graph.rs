@@ -53,12 +53,20 @@ impl Topic {
     }
 }
 
+pub(crate) type RecordDecoder = Arc<
+    dyn Fn(&crate::RawRecord, &RecordMetadata) -> crate::error::Result<Option<Object>>
+        + Send
+        + Sync,
+>;
+
 #[derive(Clone)]
 pub(crate) struct Source {
     pub topics: Vec<Topic>,
     pub key: AnySerde,
     pub value: AnySerde,
     pub extractor: Option<TimestampExtractor>,
+    /// Takes the place of the serdes and the extractor.
+    pub decoder: Option<RecordDecoder>,
     pub offset_reset: Option<OffsetReset>,
     /// The partition count of a repartition topic, if it is given.
     pub partitions: Option<i32>,

@@ -185,7 +185,7 @@ fn source_topics(
             repartition,
             offset_reset: source.offset_reset,
             node,
-            reaches_table: reaches_table(plan, node),
+            reaches_table: reaches_table(plan, node).filter(|_| source.decoder.is_none()),
         }
     };
     source.topics.iter().map(describe).collect()

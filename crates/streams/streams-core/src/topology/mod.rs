@@ -11,7 +11,8 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 pub(crate) use graph::{
-    Graph, Node, NodeId, NodeKind, Source, StoreId, TimestampExtractor, Topic, Wiring,
+    Graph, Node, NodeId, NodeKind, RecordDecoder, Source, StoreId, TimestampExtractor, Topic,
+    Wiring,
 };
 pub use metadata::{InternalTopic, OffsetReset, SourceTopic, Subtopology, TopologyMetadata};
 

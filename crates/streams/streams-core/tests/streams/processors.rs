@@ -150,3 +150,40 @@ impl<K> ValueTransformer<K, String> for Transformer {
         Ok(value.map(|value| mix(&value, "t", &cx.timestamp().to_string())))
     }
 }
+
+/// Forwards the values since the last commit as one.
+#[derive(Default)]
+struct Batching(Option<String>);
+
+impl Processor<String, String> for Batching {
+    type Key = String;
+    type Value = String;
+
+    fn process(
+        &mut self,
+        record: Record<String, String>,
+        _: &mut ProcessorContext<'_, String, String>,
+    ) -> Result<(), BoxError> {
+        self.0.get_or_insert_default().extend(record.value);
+        Ok(())
+    }
+
+    fn flush(&mut self, cx: &mut ProcessorContext<'_, String, String>) -> Result<(), BoxError> {
+        Ok(self.0.take().map_or(Ok(()), |all| cx.forward(Record::new(String::new(), all, 0)))?)
+    }
+}
+
+#[test]
+fn one_commit_flushes_a_chain_of_batching_processors() -> Result<(), Error> {
+    let (builder, text) = (StreamsBuilder::new(), &serdes::StringSerde);
+    let stream: Stream = builder.stream("in", Consumed::default());
+    stream
+        .flat_map_values(|value| vec![value.clone(), value])
+        .process(Batching::default, &[])
+        .process(Batching::default, &[])
+        .to("out", Produced::default());
+    let mut driver = TopologyTestDriver::new(&builder.build()?)?;
+    driver.pipe("in", text, text, Record::new(String::new(), "a".to_owned(), 0))?;
+    assert_eq!(driver.read("out", text, text)?, [Record::new(String::new(), "aa".to_owned(), 0)]);
+    Ok(())
+}

@@ -126,7 +126,8 @@ impl Contents {
             }
             if order.is_ge() {
                 out.extend(stored.filter(|_| !hidden));
-                stored = next_stored()?;
+                // Any number of tombstones may lie before the next entry.
+                stored = if out.len() < end { next_stored()? } else { None };
             }
         }
         Ok(())

@@ -127,9 +127,11 @@ impl StreamThread {
         self.tasks.calls.drain(&instance, &mut tasks, output).await?;
         tasks.iter().for_each(|task| task.add_offsets(&mut offsets));
         output.flush().await?;
+        let mut committing = None;
         if instance.is_transactional() {
             // Every transaction has offsets: with them the group fences a member that it replaced.
             self.member.send_offsets(&output.producer, &offsets).await?;
+            committing = Some(instance.committing.read().await);
             output.producer.commit_transaction().await?;
             output.producer.begin_transaction()?;
         }
@@ -137,6 +139,7 @@ impl StreamThread {
             task.commit_stores(output);
             task.stores.checkpoint_unlogged().await?;
         }
+        drop(committing);
         self.publish();
         if !instance.is_transactional() {
             self.member.commit(&offsets).await?;
