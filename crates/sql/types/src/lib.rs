@@ -1,5 +1,6 @@
 //! The types and values of streaming SQL, and their text forms.
 
+pub mod binary;
 mod double;
 pub mod time;
 mod types;

@@ -49,6 +49,22 @@ impl Value {
         Value::Decimal(Arc::new(number))
     }
 
+    /// Returns roughly the memory that it takes, with all that it contains.
+    #[inline]
+    pub fn memory_bytes(&self) -> usize {
+        let entry = |(key, value): &(Value, Value)| key.memory_bytes() + value.memory_bytes();
+        let content = match self {
+            Value::String(text) => text.len(),
+            Value::Bytes(bytes) => bytes.len(),
+            Value::Array(items) | Value::Struct(items) => {
+                items.iter().map(Value::memory_bytes).sum()
+            }
+            Value::Map(entries) => entries.iter().map(entry).sum(),
+            _ => 0,
+        };
+        size_of::<Value>() + content
+    }
+
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Value::String(text) => Some(text),

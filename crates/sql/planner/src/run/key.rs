@@ -65,7 +65,7 @@ impl<'a> KeyRef<'a> {
 
 /// A windowed key ends with the window's start, or with a session's end and start.
 #[derive(Clone, Copy)]
-pub(super) struct Suffix(pub(super) Option<WindowInfo>);
+pub(crate) struct Suffix(pub(crate) Option<WindowInfo>);
 
 impl Suffix {
     fn len(self) -> usize {
@@ -84,7 +84,7 @@ impl Suffix {
         out.extend_from_slice(&window.start.to_be_bytes());
     }
 
-    pub(super) fn split(self, bytes: &[u8]) -> Result<(&[u8], Option<Window>), String> {
+    pub(crate) fn split(self, bytes: &[u8]) -> Result<(&[u8], Option<Window>), String> {
         let Some(info) = self.0 else { return Ok((bytes, None)) };
         let too_short = || format!("a windowed key has at least {} bytes", self.len());
         let last = |bytes| <[u8]>::split_last_chunk::<8>(bytes).ok_or_else(too_short);

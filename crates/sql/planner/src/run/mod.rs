@@ -3,6 +3,7 @@
 mod aggregate;
 mod aggregator;
 mod binary;
+mod dataflow;
 mod join;
 mod key;
 mod log;
@@ -15,7 +16,8 @@ mod topology;
 
 use sql_types::Value;
 
-pub(crate) use self::key::{Key, KeyRef, KeySerde};
+pub(crate) use self::dataflow::{Dataflow, failed_rows};
+pub(crate) use self::key::{Key, KeyRef, KeySerde, Suffix};
 pub(crate) use self::log::Log;
 pub use self::log::{Hooks, ProcessingLog, RecordError, RecordErrorKind};
 pub(crate) use self::sink::Sink;

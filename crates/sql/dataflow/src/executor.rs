@@ -1,0 +1,177 @@
+//! Runs a plan in memory, for ad hoc queries and subscriptions.
+
+use std::collections::VecDeque;
+
+use sql_algebra::Query;
+use sql_scalar::{Env, Error, Result};
+
+use crate::graph::Graph;
+use crate::operators::check_memory;
+use crate::store::MemoryStore;
+use crate::{Change, Input, Plan, Row, Upsert, row_bytes};
+
+/// The most steps of one call of [`Executor::run`].
+const STEPS_MAX: usize = 16;
+/// The most rows of one call of [`Executor::run`].
+const ROWS_MAX: usize = 1_024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Yields the final rows in their order, each with the weight 1.
+    Once,
+    /// Yields what has changed at each flush, with the retractions first.
+    Changes,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// There is more work without further input.
+    Busy,
+    /// It waits for input.
+    Idle,
+    /// The result is complete, perhaps before the end of the inputs.
+    Done,
+}
+
+/// A running query. Only [`Self::run`] does work, a slice at a time, so its caller can wait for a
+/// slow client or cancel the query by dropping it.
+pub struct Executor {
+    inputs: Vec<Input>,
+    graph: Graph,
+    store: MemoryStore,
+    mode: Mode,
+    results: VecDeque<Change>,
+    is_flushing: bool,
+    is_finished: bool,
+}
+
+/// Describes the operators of an optimized query, and the state of each.
+pub fn explain(query: &Query, mode: Mode) -> Result<Vec<String>> {
+    Ok(Plan::local(query, mode)?.explain())
+}
+
+impl Executor {
+    /// Starts an optimized query.
+    pub fn new(query: &Query, mode: Mode, env: Env, memory_bytes_max: usize) -> Result<Self> {
+        let plan = Plan::local(query, mode)?;
+        let mut graph = Graph::new(&plan, 0, env, memory_bytes_max);
+        graph.seed();
+        Ok(Self {
+            inputs: plan.inputs,
+            graph,
+            store: MemoryStore::default(),
+            mode,
+            results: VecDeque::new(),
+            is_flushing: false,
+            is_finished: false,
+        })
+    }
+
+    pub fn inputs(&self) -> &[Input] {
+        &self.inputs
+    }
+
+    /// Queues a whole row that will not change.
+    pub fn insert(&mut self, input: usize, row: Row) {
+        let input = &self.inputs[input];
+        if let Some(node) = input.rows {
+            self.graph.push(node, (input.narrow(row), 1));
+        }
+    }
+
+    /// Queues a record with a whole row.
+    pub fn upsert(&mut self, input: usize, record: Upsert) {
+        let row = record.row.map(|row| self.inputs[input].narrow(row));
+        self.push(input, Upsert { row, ..record });
+    }
+
+    /// Queues a record whose row has only [`Input::columns`].
+    pub fn push(&mut self, input: usize, record: Upsert) {
+        self.inputs[input].push(record, &mut self.graph);
+    }
+
+    /// Declares an input complete. A join keeps no rows that arrive after its other side has ended,
+    /// so small inputs should be read first.
+    pub fn end(&mut self, input: usize) {
+        let Input { rows, records, .. } = &self.inputs[input];
+        if self.mode == Mode::Once {
+            rows.iter().chain(records).for_each(|node| self.graph.end(*node));
+        }
+    }
+
+    /// Makes a subscription yield what has changed. No input may be queued until it is idle again.
+    pub fn flush(&mut self) {
+        if self.mode == Mode::Changes {
+            self.graph.flush();
+            self.is_flushing = true;
+        }
+    }
+
+    /// Ends all inputs.
+    pub fn finish(&mut self) {
+        (0..self.inputs.len()).for_each(|input| self.end(input));
+        self.flush();
+        self.is_finished = true;
+    }
+
+    /// Does a slice of the queued work, and appends its results to `out`.
+    pub fn run(&mut self, out: &mut Vec<Change>) -> Result<Status> {
+        for _ in 0..STEPS_MAX {
+            if !self.results.is_empty() {
+                self.hand_over(out);
+                return Ok(Status::Busy);
+            }
+            if self.graph.is_complete() {
+                return Ok(Status::Done);
+            }
+            let is_idle = !self.graph.step(&mut self.store)?;
+            self.results.extend(self.graph.outputs.drain(..).flat_map(|(_, changes)| changes));
+            let is_flushed = is_idle && std::mem::take(&mut self.is_flushing);
+            // Within a flush, an error may still be retracted.
+            if self.mode == Mode::Once || is_flushed || !self.results.is_empty() {
+                let error = self.graph.failures.take().next();
+                if self.graph.failures.rows > 0 {
+                    return Err(error.unwrap_or_else(|| Error::internal("an expression failed")));
+                }
+            }
+            check_memory(self.memory_bytes(), self.graph.bytes_max)?;
+            if is_idle {
+                return Ok(if self.is_finished { Status::Done } else { Status::Idle });
+            }
+        }
+        Ok(Status::Busy)
+    }
+
+    fn hand_over(&mut self, out: &mut Vec<Change>) {
+        for _ in 0..ROWS_MAX {
+            match self.results.front_mut() {
+                None => break,
+                Some((row, weight)) if *weight > 1 && self.mode == Mode::Once => {
+                    *weight -= 1;
+                    out.push((row.clone(), 1));
+                }
+                Some(_) => out.extend(self.results.pop_front()),
+            }
+        }
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        self.store.bytes + self.graph.bytes
+    }
+
+    pub fn set_memory_limit(&mut self, bytes: usize) {
+        self.graph.bytes_max = bytes;
+    }
+
+    /// Ends all inputs and returns the remaining rows, which count against the memory limit.
+    pub fn collect(mut self) -> Result<Vec<Row>> {
+        let (mut rows, mut changes, mut bytes) = (Vec::new(), Vec::new(), 0);
+        self.finish();
+        while self.run(&mut changes)? != Status::Done {
+            bytes += changes.iter().map(|(row, _)| row_bytes(row)).sum::<usize>();
+            check_memory(bytes, self.graph.bytes_max)?;
+            rows.extend(changes.drain(..).map(|(row, _)| row));
+        }
+        Ok(rows)
+    }
+}

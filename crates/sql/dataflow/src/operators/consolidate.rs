@@ -1,0 +1,70 @@
+//! The operators that sum up the changes of equal rows.
+
+use sql_scalar::Result;
+use sql_types::Value;
+
+use super::{Context, Operator};
+use crate::pending::Bag;
+use crate::{Change, Row, keys};
+
+/// Emits the net changes of its first side, minus those of the second if it has one.
+#[derive(Default)]
+pub(crate) struct Consolidate {
+    gathered: Bag,
+    due: std::vec::IntoIter<Change>,
+}
+
+impl Operator for Consolidate {
+    fn push(&mut self, side: usize, row: Row, weight: i64, _: &mut Context<'_>) -> Result<()> {
+        self.gathered.add(row, if side == 0 { weight } else { -weight });
+        Ok(())
+    }
+
+    fn flush(&mut self) {
+        self.due = self.gathered.take().into_iter();
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        Ok(cx.emit_next(&mut self.due))
+    }
+
+    fn bytes(&self) -> usize {
+        self.gathered.bytes
+    }
+}
+
+/// Gives rows a key: their hash, and the number of the copy. It stores the copies of each hash.
+#[derive(Default)]
+pub(crate) struct Number {
+    changes: Consolidate,
+    /// The row with its hash, and the sign of its change.
+    current: Change,
+    copies: std::ops::Range<i64>,
+}
+
+impl Operator for Number {
+    fn push(&mut self, side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+        self.changes.push(side, row, weight, cx)
+    }
+
+    fn flush(&mut self) {
+        self.changes.flush();
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        if let Some(copy) = self.copies.next() {
+            cx.emit([&self.current.0[..], &[Value::Bigint(copy + 1)]].concat(), self.current.1);
+            return Ok(true);
+        }
+        let Some((mut row, weight)) = self.changes.due.next() else { return Ok(false) };
+        let hash = cx.state.identity(&row);
+        let (old, new) = cx.state.add(&cx.key(0, &hash, &[]), &[], weight)?;
+        row.push(Value::string(keys::hex(hash)));
+        (self.current, self.copies) = ((row, weight.signum()), old.min(new)..old.max(new));
+        Ok(true)
+    }
+
+    fn bytes(&self) -> usize {
+        self.changes.bytes()
+    }
+}

@@ -1,0 +1,106 @@
+//! Set-returning functions and hopping windows.
+
+use sql_algebra::SetCall;
+use sql_scalar::{Env, Error, Result, Rows};
+use sql_types::Value;
+
+use super::{Context, Operator};
+use crate::{Change, Row};
+
+/// The remaining results of one call.
+enum Results {
+    Function { rows: std::iter::Fuse<Rows>, width: usize },
+    Windows { starts: std::iter::StepBy<std::ops::Range<i64>>, size: i64 },
+}
+
+impl Results {
+    fn of(call: &SetCall, row: &[Value], env: &Env) -> Result<Self> {
+        match call {
+            SetCall::Function(call) => {
+                Ok(Self::Function { rows: call.eval(row, env)?.fuse(), width: call.columns.len() })
+            }
+            &SetCall::Hop { ref time, slide, size } => {
+                let starts = match time.eval(row, env)? {
+                    Value::Bigint(time) => {
+                        window_starts(time, slide, size).ok_or_else(time_out_of_range)?
+                    }
+                    _ => 0..0,
+                };
+                Ok(Self::Windows { starts: starts.step_by(slide.max(1) as usize), size })
+            }
+        }
+    }
+
+    /// Appends the next result, or nulls after the last. Returns whether there was one.
+    fn append(&mut self, out: &mut Row) -> Result<bool> {
+        match self {
+            Self::Function { rows, width } => {
+                let (next, end) = (rows.next().transpose()?, out.len() + *width);
+                let is_found = next.is_some();
+                out.extend(next.unwrap_or_default());
+                out.resize(end, Value::Null);
+                Ok(is_found)
+            }
+            Self::Windows { starts, size } => {
+                let next = starts.next();
+                out.extend(
+                    next.map(|start| [start, start + *size].map(Value::Bigint)).unwrap_or_default(),
+                );
+                Ok(next.is_some())
+            }
+        }
+    }
+}
+
+pub(super) fn time_out_of_range() -> Error {
+    Error::new("22008", "timestamp out of range")
+}
+
+fn window_starts(time: i64, slide: i64, size: i64) -> Option<std::ops::Range<i64>> {
+    time.checked_add(size)?;
+    let first = (time.checked_sub(size)?.checked_div_euclid(slide)? + 1).checked_mul(slide)?;
+    Some(first..time + 1)
+}
+
+pub(crate) struct FlatMap {
+    calls: Vec<SetCall>,
+    ordinality: bool,
+    current: Option<Change>,
+    results: Vec<Results>,
+    emitted: i64,
+}
+
+impl FlatMap {
+    pub(crate) fn new(calls: Vec<SetCall>, ordinality: bool) -> Self {
+        Self { calls, ordinality, current: None, results: Vec::new(), emitted: 0 }
+    }
+}
+
+impl Operator for FlatMap {
+    fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+        self.results.clear();
+        for call in &self.calls {
+            self.results.push(Results::of(call, &row, cx.env)?);
+        }
+        (self.current, self.emitted) = (Some((row, weight)), 0);
+        Ok(())
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let Some((row, weight)) = &self.current else { return Ok(false) };
+        let mut out = Vec::with_capacity(row.len() + 2 * self.calls.len());
+        out.extend_from_slice(row);
+        match self.results.iter_mut().try_fold(false, |any, it| Ok(it.append(&mut out)? | any)) {
+            Ok(true) => {
+                self.emitted += 1;
+                out.extend(self.ordinality.then_some(Value::Bigint(self.emitted)));
+                cx.emit(out, *weight);
+                return Ok(true);
+            }
+            Ok(false) => {}
+            Err(error) => cx.failures.add(error, *weight),
+        }
+        self.current = None;
+        Ok(false)
+    }
+}

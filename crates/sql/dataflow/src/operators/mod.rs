@@ -1,0 +1,159 @@
+//! The operators, and what they see of their task.
+
+pub(crate) mod accumulator;
+pub(crate) mod aggregate;
+pub(crate) mod consolidate;
+pub(crate) mod flat_map;
+mod frames;
+pub(crate) mod join;
+pub(crate) mod map;
+mod neighborhood;
+pub(crate) mod sessions;
+pub(crate) mod sort;
+pub(crate) mod temporal;
+pub(crate) mod top;
+pub(crate) mod upsert;
+pub(crate) mod window;
+
+use std::collections::BTreeMap;
+
+use sql_algebra::SortKey;
+use sql_scalar::{Env, Error, Result};
+use sql_types::Value;
+
+use crate::failures::Failures;
+use crate::pending::ENTRY_BYTES;
+use crate::state::State;
+use crate::{Change, Row, keys, row_bytes};
+
+/// The units of work in a slice. A call is one, and so is a row or a KiB that is emitted.
+const SLICE: usize = 2_048;
+/// The longest sort key in a view. The store's own limit is twice that.
+const SORT_KEY_BYTES_MAX: usize = 32 << 10;
+
+/// After any other call, [`Self::resume`] is called until it returns false.
+pub(crate) trait Operator: Send {
+    /// Takes a change, without using the store. An error is that of the row, which has no effect.
+    fn push(&mut self, _side: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+        cx.emit(row, weight);
+        Ok(())
+    }
+
+    /// Does a little of the work that is due, and returns false if there was none. An error stops
+    /// the query.
+    fn resume(&mut self, _cx: &mut Context<'_>) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Makes all that it has gathered due.
+    fn flush(&mut self) {}
+
+    /// Prepares the rows that exist without input. Returns true if it has no input at all.
+    fn seed(&mut self) -> bool {
+        false
+    }
+
+    /// A side is complete, in a query that runs once.
+    fn end(&mut self, _side: usize, _cx: &mut Context<'_>) {}
+
+    /// Whether further input would have no effect.
+    fn is_satisfied(&self) -> bool {
+        false
+    }
+
+    /// Returns the memory that it holds outside the store.
+    fn bytes(&self) -> usize {
+        0
+    }
+}
+
+pub(crate) struct Context<'a> {
+    pub(crate) state: State<'a>,
+    pub(crate) env: &'a Env,
+    pub(crate) failures: &'a mut Failures,
+    pub(crate) prefix: [u8; 2],
+    pub(crate) is_once: bool,
+    pub(crate) bytes_max: usize,
+    pub(crate) out: Vec<Change>,
+    pub(crate) work: usize,
+}
+
+impl Context<'_> {
+    pub(crate) fn is_spent(&self) -> bool {
+        self.work >= SLICE
+    }
+
+    fn emit(&mut self, row: Row, weight: i64) {
+        if weight != 0 {
+            self.work += 1 + (row_bytes(&row) >> 10);
+            self.out.push((row, weight));
+        }
+    }
+
+    fn emit_or_fail(&mut self, row: Result<Row>, weight: i64) {
+        match row {
+            Ok(row) => self.emit(row, weight),
+            Err(error) => self.failures.add(error, weight),
+        }
+    }
+
+    /// Emits the next of some changes. Returns false if there is none.
+    fn emit_next(&mut self, changes: &mut std::vec::IntoIter<Change>) -> bool {
+        changes.next().map(|(row, weight)| self.emit(row, weight)).is_some()
+    }
+
+    /// Returns the key of one of the operator's entries.
+    fn key(&self, kind: u8, group: &[u8], rest: &[u8]) -> Vec<u8> {
+        [&self.prefix[..], &[kind], group, rest].concat()
+    }
+
+    fn check_sort_key(&self, key: &[u8]) -> Result<()> {
+        if key.len() > SORT_KEY_BYTES_MAX && self.state.books.value_bytes_max.is_some() {
+            let message =
+                format!("a materialized view cannot sort by more than {SORT_KEY_BYTES_MAX} bytes");
+            return Err(Error::new("54000", message));
+        }
+        Ok(())
+    }
+
+    /// Returns a row's sort key and identity. In a query that runs once, peers keep their order.
+    fn position(&mut self, order: &[SortKey], row: &[Value]) -> Result<Vec<u8>> {
+        let mut key = Vec::with_capacity(48);
+        keys::append_order(order, row, self.env, &mut key)?;
+        self.check_sort_key(&key)?;
+        if self.is_once {
+            key.extend(i128::from(self.state.next_id()).to_be_bytes());
+        } else {
+            key.extend(self.state.identity(row));
+        }
+        Ok(key)
+    }
+}
+
+/// Changes in the order of their entries' keys.
+#[derive(Default)]
+pub(crate) struct Sorted(BTreeMap<Vec<u8>, Change>);
+
+impl Sorted {
+    /// Returns the memory that this has added.
+    fn add(&mut self, key: Vec<u8>, row: Row, weight: i64) -> usize {
+        // Even a map with one entry allocates a whole node.
+        let overhead = if self.0.is_empty() { 10 * ENTRY_BYTES } else { ENTRY_BYTES };
+        let (bytes, before) = (overhead + key.len() + row_bytes(&row), self.0.len());
+        self.0.entry(key).or_insert((row, 0)).1 += weight;
+        bytes * (self.0.len() - before)
+    }
+
+    fn into_changes(self) -> impl Iterator<Item = (Vec<u8>, Change)> {
+        self.0.into_iter().filter(|(_, (_, weight))| *weight != 0)
+    }
+}
+
+pub(crate) fn check_memory(bytes: usize, bytes_max: usize) -> Result<()> {
+    if bytes <= bytes_max {
+        return Ok(());
+    }
+    let message =
+        format!("out of memory: the query needs more than its limit of {bytes_max} bytes");
+    Err(Error::new("53200", message).with_hint("Filter the input, or use a materialized view."))
+}

@@ -1,0 +1,138 @@
+//! Sorts and ranks inserted rows in memory, and keeps only those that can be within the limit.
+//!
+//! It serves queries that run once, and reduces each batch of a view's top-N before the exchange.
+
+use sql_algebra::{Ranking, TopN};
+use sql_scalar::Result;
+use sql_types::Value;
+
+use super::{Context, Operator};
+use crate::pending::Pending;
+use crate::{Row, keys, row_bytes};
+
+struct Item {
+    key: Vec<u8>,
+    row: Row,
+    copies: i64,
+    /// Of the first copy, as of the last sort.
+    rank: i64,
+}
+
+impl Item {
+    fn bytes(&self) -> usize {
+        size_of::<Self>() + self.key.len() + row_bytes(&self.row)
+    }
+}
+
+#[derive(Default)]
+struct Partition {
+    items: Vec<Item>,
+    /// The number of items after the last sort.
+    sorted: usize,
+    /// Whether a row after those items would be beyond the limit.
+    is_full: bool,
+}
+
+impl Partition {
+    /// Sorts and ranks the items, and drops those after `last_rank`. Returns the memory freed.
+    fn prune(&mut self, ranking: Ranking, last_rank: i64) -> usize {
+        self.items.sort_by(|a, b| a.key.cmp(&b.key));
+        let (mut next, mut rank) = (1, 0);
+        for index in 0..self.items.len() {
+            let is_peer = ranking != Ranking::RowNumber
+                && index > 0
+                && self.items[index - 1].key == self.items[index].key;
+            rank = if is_peer { rank } else { next };
+            self.items[index].rank = rank;
+            next = if ranking == Ranking::DenseRank {
+                rank + 1
+            } else {
+                next + self.items[index].copies
+            };
+        }
+        self.sorted = self.items.partition_point(|item| item.rank <= last_rank);
+        self.is_full = next > last_rank;
+        self.items.drain(self.sorted..).map(|item| item.bytes()).sum()
+    }
+}
+
+/// Returns the last rank that is skipped, and the last that is kept.
+pub(crate) fn ranks(top: &TopN) -> (i64, i64) {
+    let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+    (
+        signed(top.offset),
+        top.limit.map_or(i64::MAX, |limit| signed(limit.saturating_add(top.offset))),
+    )
+}
+
+pub(crate) struct Sort {
+    top: TopN,
+    pending: Pending<Partition>,
+    /// The rest of the partition that is being emitted, last first.
+    due: Vec<Item>,
+    keys: [Vec<u8>; 2],
+}
+
+impl Sort {
+    pub(crate) fn new(top: TopN) -> Self {
+        Self { top, pending: Pending::default(), due: Vec::new(), keys: Default::default() }
+    }
+}
+
+impl Operator for Sort {
+    fn push(&mut self, _: usize, row: Row, copies: i64, cx: &mut Context<'_>) -> Result<()> {
+        let [group, key] = &mut self.keys;
+        keys::group(&self.top.partition, &row, cx.env, group)?;
+        key.clear();
+        keys::append_order(&self.top.order, &row, cx.env, key)?;
+        cx.check_sort_key(key)?;
+        let (partition, bytes) = self.pending.entry(group);
+        if partition.is_full
+            && partition.items[..partition.sorted].last().is_none_or(|last| *key > last.key)
+        {
+            return Ok(());
+        }
+        if !cx.is_once && self.top.ranking == Ranking::RowNumber {
+            key.extend(cx.state.identity(&row));
+        }
+        let item = Item { key: key.clone(), row, copies, rank: 0 };
+        *bytes += item.bytes();
+        partition.items.push(item);
+        if self.top.limit.is_some() && partition.items.len() >= 2 * partition.sorted {
+            *bytes -= partition.prune(self.top.ranking, ranks(&self.top).1);
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self) {
+        self.pending.flush();
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let (skipped, last) = ranks(&self.top);
+        let Some(Item { key, mut row, mut copies, rank }) = self.due.pop() else {
+            let Some((_, mut partition)) = self.pending.next() else { return Ok(false) };
+            partition.prune(self.top.ranking, last);
+            self.due = partition.items;
+            self.due.reverse();
+            return Ok(true);
+        };
+        let first = rank.max(skipped.saturating_add(1));
+        if self.top.ranking == Ranking::RowNumber {
+            copies = (rank + copies - 1).min(last) - first + 1;
+            if self.top.with_rank && copies > 1 {
+                self.due.push(Item { key, row: row.clone(), copies: copies - 1, rank: first + 1 });
+                copies = 1;
+            }
+        } else if rank < first {
+            copies = 0;
+        }
+        row.extend(self.top.with_rank.then_some(Value::Bigint(first)));
+        cx.emit(row, copies.max(0));
+        Ok(true)
+    }
+
+    fn bytes(&self) -> usize {
+        self.pending.bytes
+    }
+}

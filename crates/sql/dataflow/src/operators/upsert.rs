@@ -1,0 +1,89 @@
+//! Turns the records of a table into changes.
+//!
+//! The entry of a key has its last record in each partition, which is nearly always one. A deletion
+//! stays too, because an older row may yet be read from another partition.
+
+use sql_scalar::{Datum, Result};
+use sql_types::Value;
+
+use super::{Context, Operator};
+use crate::pending::Pending;
+use crate::{Row, row_bytes};
+
+/// The positions after a record's columns: see [`crate::Input`].
+const TIME: usize = 0;
+const OFFSET: usize = 1;
+const IS_DELETED: usize = 2;
+const PARTITION: usize = 3;
+const EXTRA: usize = 4;
+
+pub(crate) struct Upserts {
+    width: usize,
+    /// The records of each key, one after the other.
+    pending: Pending<Row>,
+}
+
+/// Adds a record to those of its key, unless it was seen before.
+fn merge(records: &mut Row, new: &[Value], width: usize) {
+    let number = |record: &[Value], field: usize| record[width + field].int();
+    let mut all = records.chunks_exact_mut(width + EXTRA);
+    match all.find(|old| number(old, PARTITION) == number(new, PARTITION)) {
+        Some(old) if [OFFSET, TIME].iter().all(|&it| number(new, it) <= number(old, it)) => {}
+        Some(old) => old.clone_from_slice(new),
+        None => records.extend_from_slice(new),
+    }
+}
+
+impl Upserts {
+    pub(crate) fn new(width: usize) -> Self {
+        Self { width, pending: Pending::default() }
+    }
+
+    fn current(&self, records: &[Value]) -> Option<Row> {
+        let all = records.chunks_exact(self.width + EXTRA).map(|it| it.split_at(self.width));
+        let (row, extra) =
+            all.max_by_key(|(_, extra)| (extra[TIME].int(), extra[PARTITION].int()))?;
+        (!extra[IS_DELETED].bool()).then(|| row.to_vec())
+    }
+}
+
+impl Operator for Upserts {
+    fn push(&mut self, _: usize, mut row: Row, _: i64, _: &mut Context<'_>) -> Result<()> {
+        let key = row.pop().unwrap_or_default();
+        let (records, bytes) = self.pending.entry(key.bytes());
+        let before = row_bytes(records);
+        merge(records, &row, self.width);
+        *bytes = *bytes + row_bytes(records) - before;
+        Ok(())
+    }
+
+    fn flush(&mut self) {
+        self.pending.flush();
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let Some((key, mut records)) = self.pending.next() else { return Ok(false) };
+        let mut old = None;
+        if !cx.is_once {
+            let key = cx.key(0, &key, &[]);
+            if let Some(mut stored) = cx.state.get(&key)? {
+                old = self.current(&stored);
+                records
+                    .chunks_exact(self.width + EXTRA)
+                    .for_each(|it| merge(&mut stored, it, self.width));
+                records = stored;
+            }
+            cx.state.put(&key, &[&records])?;
+        }
+        let new = self.current(&records);
+        if old != new {
+            old.into_iter().for_each(|row| cx.emit(row, -1));
+            new.into_iter().for_each(|row| cx.emit(row, 1));
+        }
+        Ok(true)
+    }
+
+    fn bytes(&self) -> usize {
+        self.pending.bytes
+    }
+}

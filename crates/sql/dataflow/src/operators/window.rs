@@ -1,0 +1,143 @@
+//! Window functions and session windows.
+//!
+//! The results of the rows around a change are computed before and after it, and the difference is
+//! emitted. Rows at the edge of that neighborhood lack some of their own neighbors, but the change
+//! does not reach them, so their results cancel.
+
+use std::collections::VecDeque;
+
+use sql_algebra::{FrameBound, SortKey, WindowCall, WindowFunction};
+use sql_scalar::{Result, Scalar};
+use sql_types::Value;
+
+use super::flat_map::time_out_of_range;
+use super::frames::{self, Frames};
+use super::neighborhood::{self, Item};
+use super::{Context, Operator, Sorted, check_memory};
+use crate::pending::{Bag, Pending};
+use crate::{Change, Row, keys};
+
+/// Which rows are loaded on either side of a change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    Rows(i64),
+    /// Those up to a gap of more than this many microseconds: its session.
+    Gap(i64),
+    Partition,
+}
+
+impl Reach {
+    pub(crate) fn of(calls: &[WindowCall]) -> Self {
+        use WindowFunction as F;
+        let (mut first, mut last) = (0, 0);
+        for call in calls {
+            let (start, end) = match (&call.function, &call.frame.start, &call.frame.end) {
+                (F::Shift(by), ..) => (*by, *by),
+                (
+                    F::FirstValue | F::LastValue | F::NthValue(_) | F::Aggregate(_),
+                    FrameBound::Rows(start),
+                    FrameBound::Rows(end),
+                ) => (*start, *end),
+                _ => return Self::Partition,
+            };
+            (first, last) = (start.min(first), end.max(last));
+        }
+        Self::Rows(last.saturating_sub(first).max(1))
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Over {
+    pub(crate) partition: Vec<Scalar>,
+    /// For sessions, the time.
+    pub(crate) order: Vec<SortKey>,
+    pub(crate) calls: Vec<WindowCall>,
+    pub(crate) reach: Reach,
+    /// The columns of the input. Stored rows continue with the values that the calls read.
+    pub(crate) width: usize,
+}
+
+pub(crate) struct Window {
+    over: Over,
+    pending: Pending<Sorted>,
+    /// The prefix of the current partition, and its remaining changes.
+    prefix: Vec<u8>,
+    changes: VecDeque<(Vec<u8>, Change)>,
+    /// The current neighborhood, and the computations that are left, each with its weight.
+    items: Vec<Item>,
+    passes: Vec<(Frames, i64)>,
+    difference: Bag,
+    due: std::vec::IntoIter<Change>,
+    key: Vec<u8>,
+}
+
+impl Window {
+    pub(crate) fn new(over: Over) -> Self {
+        Self {
+            over,
+            pending: Pending::default(),
+            prefix: Vec::new(),
+            changes: VecDeque::new(),
+            items: Vec::new(),
+            passes: Vec::new(),
+            difference: Bag::default(),
+            due: Vec::new().into_iter(),
+            key: Vec::new(),
+        }
+    }
+}
+
+impl Operator for Window {
+    fn push(&mut self, _: usize, mut row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
+        keys::group(&self.over.partition, &row, cx.env, &mut self.key)?;
+        let position = cx.position(&self.over.order, &row)?;
+        for call in &self.over.calls {
+            frames::append_inputs(call, &mut row, cx.env)?;
+        }
+        if let Reach::Gap(gap) = self.over.reach {
+            let Value::Bigint(time) = self.over.order[0].value.eval(&row, cx.env)? else {
+                return Ok(());
+            };
+            time.checked_add(gap).and(time.checked_sub(gap)).ok_or_else(time_out_of_range)?;
+            row.push(Value::Bigint(time));
+        }
+        let (changes, bytes) = self.pending.entry(&self.key);
+        *bytes += changes.add(position, row, weight);
+        Ok(())
+    }
+
+    fn flush(&mut self) {
+        self.pending.flush();
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        if let Some((frames, weight)) = self.passes.last_mut() {
+            match frames.next(&self.over, &self.items, cx) {
+                Some(Ok(row)) if *weight < 0 || self.difference.bytes > 0 => {
+                    self.difference.add(row, *weight);
+                    check_memory(self.difference.bytes, cx.bytes_max)?;
+                }
+                Some(row) => cx.emit_or_fail(row, *weight),
+                None => drop(self.passes.pop()),
+            }
+            if self.passes.is_empty() {
+                (self.items, self.due) = (Vec::new(), self.difference.take().into_iter());
+            }
+        } else if cx.emit_next(&mut self.due) {
+            return Ok(true);
+        } else if self.changes.is_empty() {
+            let Some((group, changes)) = self.pending.next() else { return Ok(false) };
+            (self.prefix, self.changes) =
+                (cx.key(0, &group, &[]), changes.into_changes().collect());
+        } else {
+            self.items = neighborhood::load(&self.prefix, self.over.reach, &mut self.changes, cx)?;
+            let pass = |(version, weight)| (Frames::new(&self.over, &self.items, version), weight);
+            self.passes.extend([(1, 1), (0, -1)].map(pass));
+        }
+        Ok(true)
+    }
+
+    fn bytes(&self) -> usize {
+        self.pending.bytes + self.difference.bytes
+    }
+}

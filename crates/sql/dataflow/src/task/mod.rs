@@ -1,0 +1,172 @@
+//! One partition of one stage of a materialized view.
+//!
+//! Its host commits the store, the output and the input offsets in one transaction. An unplanned
+//! failover can still leave each of those topics at another transaction, so the store has its own
+//! record of what was read and sent. Replayed input is skipped, and a gap stops the view.
+
+mod exchange;
+mod progress;
+mod results;
+
+use std::sync::Arc;
+
+use sql_scalar::{Env, Error, Result};
+use sql_types::Value;
+
+use self::exchange::Outbox;
+pub use self::progress::failed_rows;
+use self::progress::{Progress, inconsistent};
+use self::results::Results;
+pub use self::results::{look_up, scan};
+use crate::graph::{GATHERED_BYTES_MAX, Graph};
+use crate::{Plan, Store, Upsert};
+
+/// Input records that are queued before the operators run. Their rows should stay in the CPU cache.
+const QUEUED_MAX: usize = 128;
+/// The most that is loaded to recompute one partition, session or group.
+const RECOMPUTED_BYTES_MAX: usize = 256 << 20;
+/// The size of exchanged records and of stored pieces, if records may be twice as large.
+const PIECE_BYTES: usize = 256 << 10;
+
+/// What a task uses of the runtime.
+pub trait Host: Store {
+    /// The wall clock in milliseconds.
+    fn now_ms(&self) -> i64;
+
+    /// Sends a batch to a task of the next stage.
+    fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()>;
+
+    /// Writes a row to the view's topic, or the tombstone of its key. Returns the reason if the row
+    /// cannot be written.
+    fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<Error>>;
+
+    /// Writes to the processing log.
+    fn log(&mut self, message: &str);
+}
+
+/// After an error it must be dropped, and its writes since the last commit undone.
+pub struct Task {
+    plan: Arc<Plan>,
+    stage: usize,
+    graph: Graph,
+    progress: Progress,
+    outbox: Outbox,
+    results: Results,
+    queued: usize,
+    has_changed: bool,
+}
+
+impl Task {
+    /// Continues from the host's store. `committed` is what [`Self::flush`] returned for the commit
+    /// at whose offsets the input continues, if that is known.
+    pub fn open(
+        plan: Arc<Plan>,
+        (stage, partition): (usize, i32),
+        env: Env,
+        record_bytes_max: usize,
+        committed: Option<i64>,
+        host: &mut dyn Host,
+    ) -> Result<Self> {
+        let piece_bytes = (record_bytes_max / 2).clamp(1, PIECE_BYTES);
+        let mut graph = Graph::new(&plan, stage, env, RECOMPUTED_BYTES_MAX);
+        graph.books.value_bytes_max = Some(piece_bytes);
+        let progress = Progress::load(&mut graph.state(host))?;
+        graph.failures.rows = progress.failed_rows;
+        let flushes = progress.flushes;
+        if committed > Some(flushes) {
+            return Err(inconsistent("its changelog ends before its committed offsets"));
+        }
+        let readers = if stage < plan.depth() { plan.parallelism } else { 0 };
+        let outbox = Outbox::new(partition, readers, piece_bytes);
+        let mut task = Self {
+            plan,
+            stage,
+            graph,
+            progress,
+            outbox,
+            results: Results::default(),
+            queued: 0,
+            has_changed: true,
+        };
+        if flushes == 0 && partition == 0 {
+            task.graph.seed();
+        } else if readers == 0 && flushes > committed.unwrap_or(0) {
+            task.verify_output(committed, host)?;
+        }
+        Ok(task)
+    }
+
+    /// The store is ahead of the offsets, so what the task wrote in between may be lost.
+    fn verify_output(&mut self, committed: Option<i64>, host: &mut dyn Host) -> Result<()> {
+        if self.plan.is_keyed() {
+            self.republish(committed, host)?;
+        } else {
+            host.log(
+                "The view skips input that it has already processed. After an unplanned failover, its \
+                 topic may lack or repeat the rows of the last moments before it. To rule that out, \
+                 drop the materialized view and create it again.",
+            );
+        }
+        Ok(())
+    }
+
+    /// Takes a record in stage 0. Its row has only [`crate::Input::columns`].
+    pub fn push(&mut self, input: usize, record: Upsert, host: &mut dyn Host) -> Result<()> {
+        // Sending a table's records again repairs an exchange topic that has lost them.
+        if self.progress.advance(input, &record)? || self.plan.is_idempotent() {
+            self.plan.inputs[input].push(record, &mut self.graph);
+            (self.queued, self.has_changed) = (self.queued + 1, true);
+        }
+        if self.queued < QUEUED_MAX { Ok(()) } else { self.run(host) }
+    }
+
+    /// Counts a record that cannot be decoded.
+    pub fn reject(&mut self, input: usize, record: &Upsert) -> Result<()> {
+        self.graph.failures.rows += i64::from(self.progress.advance(input, record)?);
+        self.has_changed = true;
+        Ok(())
+    }
+
+    /// Takes a batch from the stage before.
+    pub fn receive(&mut self, batch: &[u8], host: &mut dyn Host) -> Result<()> {
+        self.has_changed |= self.unpack(batch, host)?;
+        self.run(host)?;
+        if self.graph.bytes + self.results.bytes() > 4 * GATHERED_BYTES_MAX {
+            self.settle(host)?;
+        }
+        Ok(())
+    }
+
+    fn run(&mut self, host: &mut dyn Host) -> Result<()> {
+        self.queued = 0;
+        while self.graph.step(host)? {
+            for (reader, changes) in std::mem::take(&mut self.graph.outputs) {
+                match reader {
+                    Some(reader) => self.pack(reader, &changes, host)?,
+                    None => self.add_results(changes, host)?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Brings the results up to date with all input.
+    fn settle(&mut self, host: &mut dyn Host) -> Result<()> {
+        self.graph.flush();
+        self.run(host)?;
+        self.write_results(true, host)
+    }
+
+    /// Writes everything out before a commit. Returns a number to commit with the offsets.
+    pub fn flush(&mut self, host: &mut dyn Host) -> Result<i64> {
+        if std::mem::take(&mut self.has_changed) {
+            self.settle(host)?;
+            self.graph.failures.take().for_each(|error| host.log(&error.message));
+            self.progress.failed_rows = self.graph.failures.rows;
+            self.outbox.flush(&mut self.progress, host)?;
+            self.progress.flushes += 1;
+            self.progress.save(&mut self.graph.state(host))?;
+        }
+        Ok(self.progress.flushes)
+    }
+}

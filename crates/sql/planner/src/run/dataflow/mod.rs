@@ -1,0 +1,105 @@
+//! Runs a materialized view as a topology: a processor and a store for each stage of its plan, and
+//! a repartition topic between two stages.
+
+mod source;
+mod stage;
+mod store;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_dataflow::Plan;
+use sql_scalar::{Datum, Env};
+use sql_types::Value;
+use streams_core::serdes::BytesSerde;
+use streams_core::{Produced, Repartitioned, StateStore, StoreBuilder, StreamsBuilder, Topology};
+
+use self::stage::Stage;
+use self::store::Entries;
+use super::{Hooks, Key, Row};
+use crate::error::{Error, Result};
+use crate::table::Encoder;
+use crate::{RunError, Source};
+
+/// The store of the last stage.
+const LAST_STORE: &str = "View";
+
+#[derive(Clone)]
+pub(crate) struct Dataflow {
+    pub(crate) plan: Arc<Plan>,
+    /// As the inputs of the plan.
+    pub(crate) sources: Vec<Arc<Source>>,
+    pub(crate) sink: Arc<Source>,
+    pub(crate) encoder: Encoder,
+    pub(crate) env: Env,
+}
+
+impl Dataflow {
+    pub(crate) fn topology(&self, hooks: &Hooks) -> Result<Topology> {
+        let (builder, view) = (StreamsBuilder::new(), Arc::new(self.clone()));
+        let stage = |number: usize| {
+            let name = if number == self.plan.depth() {
+                LAST_STORE.to_owned()
+            } else {
+                format!("Stage-{number}")
+            };
+            builder.add_state_store(
+                StoreBuilder::<Bytes, Bytes>::key_value(&name).with_serdes(BytesSerde, BytesSerde),
+            );
+            let (view, hooks) = (Arc::clone(&view), hooks.clone());
+            (name.clone(), move || Stage::new(Arc::clone(&view), number, name.clone(), &hooks))
+        };
+        let (sources, (name, first)) = (source::streams(&builder, self, hooks)?, stage(0));
+        let mut stream = builder.add_processor(&name, first, &Vec::from_iter(&sources), &[&name]);
+        for number in 1..=self.plan.depth() {
+            let exchange = Repartitioned::<Vec<u8>, Vec<u8>>::with(BytesSerde, BytesSerde)
+                .with_name(format!("Exchange-{number}"))
+                .with_partitions(self.plan.result_tasks().unwrap_or(1) as i32)
+                .with_partitioner(|_, key, _, _| Some(i32::from_be_bytes(*key?.first_chunk()?)));
+            let (name, next) = stage(number);
+            stream = builder.add_processor(&name, next, &[&stream.repartition(exchange)], &[&name]);
+        }
+        let mut sink = Produced::with(BytesSerde, BytesSerde).with_name("Sink");
+        if self.plan.depth() == 0 {
+            sink = sink.with_null_keys_in_place();
+        }
+        stream.to(&self.sink.topic, sink);
+        builder.build().map_err(|error| Error::Rejected(format!("Invalid topology: {error}")))
+    }
+
+    /// Returns the store that has the view's rows. An append-only view has them only in its topic.
+    pub(crate) fn store(&self) -> Option<&str> {
+        self.plan.is_keyed().then_some(LAST_STORE)
+    }
+
+    /// Returns the store for [`failed_rows`].
+    pub(crate) fn last_store(&self) -> &str {
+        LAST_STORE
+    }
+
+    pub(crate) fn look_up(
+        &self,
+        store: &mut StateStore,
+        key: &[Value],
+    ) -> Result<Option<Row>, RunError> {
+        Entries::read(store, |entries| sql_dataflow::look_up(&self.plan, entries, key))
+    }
+
+    /// Appends a chunk of rows. `from` is `None` before the first chunk, and after the last.
+    pub(crate) fn scan(
+        &self,
+        store: &mut StateStore,
+        from: &mut Option<Key>,
+        out: &mut Vec<Row>,
+    ) -> Result<(), RunError> {
+        let start = from.as_ref().and_then(|key| key.values.first()).map_or(&[][..], Datum::bytes);
+        let next = Entries::read(store, |entries| sql_dataflow::scan(entries, start, out))?;
+        *from = Key::of(next.map(|bytes| Value::Bytes(bytes.into())).into_iter());
+        Ok(())
+    }
+}
+
+/// Returns one partition's share of the rows that a view leaves out because of errors.
+pub(crate) fn failed_rows(store: &mut StateStore) -> Result<i64, RunError> {
+    Entries::read(store, sql_dataflow::failed_rows)
+}

@@ -1,0 +1,79 @@
+//! Decodes the records of a view's inputs.
+
+use sql_dataflow::Upsert;
+use sql_format::Error as ReadError;
+use streams_core::{
+    Consumed, Error, KStream, OffsetReset, RawRecord, RecordMetadata, StreamsBuilder,
+};
+
+use super::Dataflow;
+use crate::error::Result;
+use crate::run::{Hooks, Log};
+use crate::table::{Decoded, Decoder, RecordRef};
+
+#[derive(Clone)]
+pub(super) struct Arrival {
+    pub(super) input: usize,
+    pub(super) record: Upsert,
+    /// Why the record could not be decoded.
+    pub(super) error: Option<String>,
+}
+
+pub(super) fn streams(
+    builder: &StreamsBuilder,
+    view: &Dataflow,
+    hooks: &Hooks,
+) -> Result<Vec<KStream<(), Arrival>>> {
+    let consumed = |input: usize| {
+        Consumed::<(), Arrival>::default()
+            .with_name(format!("Source-{input}"))
+            .with_offset_reset(OffsetReset::Earliest)
+    };
+    let mut streams = Vec::new();
+    for (input, (source, read)) in view.sources.iter().zip(view.plan.inputs()).enumerate() {
+        let decoder = Decoder::new(source, &read.columns, &hooks.schemas)?;
+        let log = Log::new(hooks);
+        let options =
+            consumed(input).with_decoder(move |raw, at| decode(&decoder, input, raw, at, &log));
+        streams.push(builder.stream(&source.topic, options));
+    }
+    if streams.is_empty() {
+        // A topology needs a source, so a view of constants reads its own topic and ignores it.
+        streams.push(builder.stream(&view.sink.topic, consumed(0).with_decoder(|_, _| Ok(None))));
+    }
+    Ok(streams)
+}
+
+fn decode(
+    decoder: &Decoder,
+    input: usize,
+    raw: &RawRecord,
+    at: &RecordMetadata,
+    log: &Log,
+) -> Result<Option<Arrival>, Error> {
+    let headers: Vec<_> =
+        raw.headers.iter().map(|it| (it.key.as_str(), it.value.as_deref())).collect();
+    let (key, value, partition, offset) =
+        (raw.key.as_deref(), raw.value.as_deref(), at.partition, at.offset);
+    let record =
+        RecordRef { key, value, timestamp: raw.timestamp, partition, offset, headers: &headers };
+    let (key, row, error) = match decoder.decode(&record) {
+        Ok(None) => return Ok(None),
+        Ok(Some(Decoded { key, row })) => (key, row, None),
+        Err(error @ ReadError::Unavailable(_)) => return Err(Error::unavailable(error)),
+        Err(ReadError::Invalid(message)) => {
+            log.deserialization(
+                &message,
+                &at.topic,
+                value.is_none(),
+                value.or(key).unwrap_or_default(),
+            );
+            (Vec::new(), None, Some(message))
+        }
+    };
+    Ok(Some(Arrival {
+        input,
+        record: Upsert { key, row, time_ms: raw.timestamp, partition, offset },
+        error,
+    }))
+}

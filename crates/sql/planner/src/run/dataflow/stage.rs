@@ -1,0 +1,184 @@
+//! The processor that runs one stage of a view.
+//!
+//! All that it writes has the time of the wall clock, so no retention or timestamp limit of a broker
+//! depends on the times of the input.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sql_dataflow::{Host, Store, Task};
+use sql_scalar::Result;
+use sql_types::Value;
+use streams_core::{
+    BoxError, Error, ErrorKind, Headers, KeyValueStore, Processor, ProcessorContext, Record,
+};
+
+use super::Dataflow;
+use super::source::Arrival;
+use super::store::to_sql;
+use crate::run::binary::fatal;
+use crate::run::{Hooks, Log};
+
+type Context<'a> = ProcessorContext<'a, Vec<u8>, Vec<u8>>;
+
+struct Setup {
+    view: Arc<Dataflow>,
+    number: usize,
+    store: String,
+    log: Log,
+    record_bytes_max: usize,
+}
+
+pub(super) struct Stage {
+    setup: Setup,
+    /// Opened at the first record or commit, since it may have records to write.
+    task: Option<Task>,
+}
+
+impl Stage {
+    pub(super) fn new(view: Arc<Dataflow>, number: usize, store: String, hooks: &Hooks) -> Self {
+        let (log, record_bytes_max) = (Log::new(hooks), hooks.state_bytes_max);
+        Self { setup: Setup { view, number, store, log, record_bytes_max }, task: None }
+    }
+
+    /// No handler may skip an error of the task, which concerns a whole batch.
+    fn run<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        call: impl FnOnce(&mut Task, &mut dyn Host) -> Result<T>,
+    ) -> Result<T, BoxError> {
+        let mut host = Runtime { setup: &self.setup, cx, failure: None };
+        let result = match &mut self.task {
+            Some(task) => call(task, &mut host),
+            None => host.open().and_then(|task| call(self.task.insert(task), &mut host)),
+        };
+        result.map_err(|error| match host.failure {
+            Some(failure) if failure.kind() == ErrorKind::Storage => failure.into(),
+            _ => fatal(&error.message),
+        })
+    }
+
+    fn commit(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        let flushes = self.run(cx, Task::flush)?;
+        cx.raise_mark(flushes);
+        Ok(())
+    }
+}
+
+impl Processor<(), Arrival> for Stage {
+    type Key = Vec<u8>;
+    type Value = Vec<u8>;
+
+    fn process(
+        &mut self,
+        record: Record<(), Arrival>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), BoxError> {
+        let Some(Arrival { input, record, error }) = record.value else { return Ok(()) };
+        let Some(message) = error else {
+            return self.run(cx, |task, host| task.push(input, record, host));
+        };
+        self.run(cx, |task, _| task.reject(input, &record))?;
+        Err(Error::new(ErrorKind::Deserialization, message).into())
+    }
+
+    fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        self.commit(cx)
+    }
+}
+
+impl Processor<Vec<u8>, Vec<u8>> for Stage {
+    type Key = Vec<u8>;
+    type Value = Vec<u8>;
+
+    fn process(
+        &mut self,
+        record: Record<Vec<u8>, Vec<u8>>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), BoxError> {
+        self.run(cx, |task, host| task.receive(&record.value.unwrap_or_default(), host))
+    }
+
+    fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
+        self.commit(cx)
+    }
+}
+
+struct Runtime<'a, 'b> {
+    setup: &'a Setup,
+    cx: &'a mut Context<'b>,
+    /// The original of the last error, whose kind decides whether the runtime retries.
+    failure: Option<Error>,
+}
+
+impl Runtime<'_, '_> {
+    fn open(&mut self) -> Result<Task> {
+        let Setup { view, number, record_bytes_max, .. } = self.setup;
+        let committed = Some(self.cx.raise_mark(-1)).filter(|mark| *mark >= 0);
+        let id = (*number, self.cx.task_id().partition);
+        Task::open(Arc::clone(&view.plan), id, view.env.clone(), *record_bytes_max, committed, self)
+    }
+
+    fn with_store<T>(
+        &mut self,
+        call: impl FnOnce(KeyValueStore<'_, Bytes, Bytes>) -> Result<T, Error>,
+    ) -> Result<T> {
+        let result = self.cx.key_value_store(&self.setup.store).and_then(call);
+        result.map_err(|error| to_sql(self.failure.insert(error)))
+    }
+
+    fn forward(&mut self, key: Option<Vec<u8>>, value: Option<Vec<u8>>) -> Result<()> {
+        let record = Record { key, value, timestamp: self.now_ms(), headers: Headers::default() };
+        self.cx.forward(record).map_err(|error| to_sql(self.failure.insert(error)))
+    }
+}
+
+impl Store for Runtime<'_, '_> {
+    fn get(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
+        self.with_store(|mut store| store.get_bytes(key))
+    }
+
+    fn put(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
+        let now = self.now_ms();
+        self.with_store(|mut store| store.put_bytes(key, value, now))
+    }
+
+    fn scan(
+        &mut self,
+        range: (&[u8], &[u8]),
+        reverse: bool,
+        limit: usize,
+    ) -> Result<Vec<(Bytes, Bytes)>> {
+        self.with_store(|mut store| store.scan_bytes(range, reverse, limit))
+    }
+}
+
+impl Host for Runtime<'_, '_> {
+    fn now_ms(&self) -> i64 {
+        self.cx.system_time()
+    }
+
+    fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()> {
+        self.forward(Some(partition.to_be_bytes().into()), Some(batch))
+    }
+
+    fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<sql_scalar::Error>> {
+        let (encoder, bytes_max) = (&self.setup.view.encoder, self.setup.record_bytes_max);
+        let (key, value) =
+            match (encoder.key(row), (!is_deleted).then(|| encoder.value(row)).transpose()) {
+                (Ok(key), Ok(value)) => (key, value),
+                (Err(error), _) | (_, Err(error)) => return Ok(Some(error.into())),
+            };
+        let bytes: usize = key.iter().chain(&value).map(Vec::len).sum();
+        if bytes > bytes_max {
+            let message =
+                format!("a row has {bytes} bytes, but a record of the view can hold {bytes_max}");
+            return Ok(Some(sql_scalar::Error::new("54000", message)));
+        }
+        self.forward(key, value).map(|()| None)
+    }
+
+    fn log(&mut self, message: &str) {
+        self.setup.log.processing("View", &message, &[]);
+    }
+}
