@@ -1,0 +1,103 @@
+//! What the binder asks of the catalog.
+
+use std::fmt;
+
+use sql_algebra::Relation;
+use sql_scalar::{Error, Scalar, SetCall, Type};
+use sql_types::Value;
+
+use crate::Dialect;
+
+/// Looks up names. An error ends the binding and is returned with its code and message.
+pub trait Resolver {
+    /// `dialect` is that of the text with the name, which may be a view's. `None` becomes 42P01.
+    fn relation(&self, name: &Name, dialect: Dialect) -> Result<Option<Source>, Error>;
+
+    /// Calls an outside function, whose name comes without its schema. `None` leaves the call to
+    /// `sql_scalar`.
+    fn function(&self, _name: &str, _args: &[Scalar], _: Dialect) -> Result<Option<Call>, Error> {
+        Ok(None)
+    }
+}
+
+/// A resolved call, with its arguments coerced.
+pub enum Call {
+    Scalar(Scalar),
+    Set(SetCall),
+}
+
+/// The one or more parts of a dotted name, without quotes and with their case folded.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Name(pub Vec<String>);
+
+impl Name {
+    pub fn last(&self) -> &str {
+        self.0.last().map_or("", String::as_str)
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.join("."))
+    }
+}
+
+pub enum Source {
+    /// A table, topic, stream or materialized view.
+    Table(Table),
+    View(View),
+    /// Constant rows, as those of a system catalog.
+    Rows {
+        columns: Vec<(String, Type)>,
+        rows: Vec<Vec<Value>>,
+    },
+}
+
+/// Columns are given by their positions in `relation`.
+#[derive(Clone, Debug)]
+pub struct Table {
+    pub relation: Relation,
+    /// Columns that `*` leaves out. They cannot be written, and are null in new rows.
+    pub hidden: Vec<usize>,
+    /// The texts of [`Column::default`].
+    pub defaults: Vec<(usize, String)>,
+    pub checks: Vec<Check>,
+    /// For `ON CONFLICT ON CONSTRAINT`. `None` stands for `<table>_pkey`.
+    pub primary_key_name: Option<String>,
+}
+
+impl Table {
+    pub fn new(relation: Relation) -> Self {
+        Self { relation, hidden: vec![], defaults: vec![], checks: vec![], primary_key_name: None }
+    }
+}
+
+/// What has to be stored of a view.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct View {
+    /// The query after `AS`.
+    pub text: String,
+    pub dialect: Dialect,
+    /// The names of its columns.
+    pub columns: Vec<String>,
+    /// Each relation in `text`, with the columns that it had then. The view does not see columns
+    /// that were added later, so `*` keeps its meaning and no name becomes ambiguous.
+    pub inputs: Vec<(String, Vec<String>)>,
+}
+
+/// The definition of a column.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Column {
+    pub name: String,
+    pub ty: Type,
+    pub not_null: bool,
+    /// An expression in PostgreSQL's dialect, for [`crate::bind_default`].
+    pub default: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Check {
+    pub name: String,
+    /// A condition in PostgreSQL's dialect.
+    pub text: String,
+}

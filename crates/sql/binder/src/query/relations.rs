@@ -1,0 +1,177 @@
+//! What the name of a relation stands for: a CTE, a table, a view or constant rows.
+
+use sql_algebra::{Query, Rel, VERSION_COLUMNS};
+use sql_scalar::{Result, Scalar, code};
+use sqlparser::ast::{self, Expr, Ident, With};
+
+use super::ordering::Output;
+use super::unordered;
+use crate::binder::{Binder, error, located, unsupported};
+use crate::plan::{Plan, is_volatile};
+use crate::scope::{Clause, Item, Named};
+use crate::syntax::{position, repeated};
+use crate::{Name, Source, Table};
+
+/// Each use gets a copy of the plan.
+pub(crate) struct Cte {
+    name: String,
+    /// `None` until a query of `WITH RECURSIVE` is bound.
+    query: Option<Query>,
+    is_used: bool,
+}
+
+fn path_start(path: &[Ident]) -> usize {
+    path.first().map_or(0, |it| position(it.span))
+}
+
+impl Binder<'_> {
+    pub(crate) fn define_ctes(&mut self, with: Option<&With>) -> Result<()> {
+        let Some(With { with_token: _, recursive, cte_tables }) = with else { return Ok(()) };
+        let names: Vec<_> = cte_tables.iter().map(|it| self.name(&it.alias.name)).collect();
+        if let Some(index) = repeated(names.iter()) {
+            let message = format!("WITH query name \"{}\" specified more than once", names[index]);
+            return Err(error(
+                code::DUPLICATE_ALIAS,
+                position(cte_tables[index].alias.name.span),
+                message,
+            ));
+        }
+        if *recursive {
+            self.ctes.extend(names.iter().cloned().map(|name| Cte {
+                name,
+                query: None,
+                is_used: false,
+            }));
+        }
+        for (cte, name) in cte_tables.iter().zip(names) {
+            // `MATERIALIZED` is a hint that does not change the result.
+            let ast::Cte { alias, query, from: None, materialized: _, closing_paren_token: _ } =
+                cte
+            else {
+                return Err(unsupported(0, "FROM after a CTE"));
+            };
+            let mut query = self.query(query)?;
+            self.rename(query.names.iter_mut().collect(), alias, "WITH query")?;
+            self.ctes.push(Cte { name, query: Some(query), is_used: false });
+        }
+        Ok(())
+    }
+
+    fn cte(&mut self, path: &[Ident]) -> Result<Option<Query>> {
+        let ([name], at) = (&self.names(path)[..], path_start(path)) else { return Ok(None) };
+        let Some(cte) = self.ctes.iter_mut().rfind(|it| it.name == *name) else { return Ok(None) };
+        let query = cte.query.as_ref().ok_or_else(|| unsupported(at, "WITH RECURSIVE"))?;
+        if std::mem::replace(&mut cte.is_used, true) && is_volatile(&query.rel) {
+            return Err(unsupported(at, "a second use of a CTE with a volatile function"));
+        }
+        self.budget.spend_on_copy(&query.rel)?;
+        Ok(Some(query.clone()))
+    }
+
+    fn lookup(&mut self, path: &[Ident]) -> Result<Source> {
+        let (name, at) = (Name(self.names(path)), path_start(path));
+        let source = self.resolver.relation(&name, self.dialect).map_err(|it| located(it, at))?;
+        let source = source.ok_or_else(|| {
+            error(code::UNDEFINED_TABLE, at, format!("relation \"{name}\" does not exist"))
+        })?;
+        if self.inputs.iter().all(|it| it.0 != name) {
+            let columns = match &source {
+                Source::Table(table) => table.relation.column_names.clone(),
+                Source::View(view) => view.columns.clone(),
+                Source::Rows { columns, rows: _ } => {
+                    columns.iter().map(|it| it.0.clone()).collect()
+                }
+            };
+            self.inputs.push((name, columns));
+        }
+        Ok(source)
+    }
+
+    /// A relation that is stored, as writes and temporal joins need.
+    pub(crate) fn stored_table(&mut self, path: &[Ident]) -> Result<Table> {
+        if let Source::Table(table) = self.lookup(path)? {
+            return Ok(table);
+        }
+        let message = format!("\"{}\" is not a table", Name(self.names(path)));
+        Err(error(code::WRONG_OBJECT_TYPE, path_start(path), message))
+    }
+
+    pub(super) fn relation(&mut self, path: &[Ident]) -> Result<(Plan, Item)> {
+        if let Some(query) = self.cte(path)? {
+            return self.open(query).map(|(plan, it)| (plan, Item::new(&self.name(&path[0]), it)));
+        }
+        let query = match self.lookup(path)? {
+            Source::Table(table) => {
+                return self.scan(&table, path, Rel::scan(table.relation.clone()));
+            }
+            Source::View(view) => self.view(&view)?,
+            Source::Rows { columns, rows } => {
+                let (names, types): (_, Vec<_>) = columns.into_iter().unzip();
+                let constants = |row: Vec<_>| {
+                    row.into_iter()
+                        .zip(&types)
+                        .map(|(it, ty)| Scalar::constant(it, Clone::clone(ty)))
+                        .collect()
+                };
+                unordered(
+                    Rel::Values { rows: rows.into_iter().map(constants).collect(), types },
+                    names,
+                )
+            }
+        };
+        self.open(query).map(|(plan, columns)| (plan, self.item(path, columns)))
+    }
+
+    pub(crate) fn scan(&mut self, table: &Table, path: &[Ident], rel: Rel) -> Result<(Plan, Item)> {
+        let (plan, mut columns) = self.open(unordered(rel, table.relation.column_names.clone()))?;
+        table.hidden.iter().for_each(|it| columns[*it].is_hidden = true);
+        let key = table.relation.unique_key.as_ref();
+        let key = key.map(|key| key.iter().map(|it| plan.slots[*it]).collect());
+        Ok((plan, Item { key, ..self.item(path, columns) }))
+    }
+
+    /// The right side of a temporal join.
+    pub(super) fn versions(&mut self, path: &[Ident]) -> Result<(Plan, Item)> {
+        let at = path_start(path);
+        if self.cte(path)?.is_some() {
+            return Err(unsupported(at, "FOR SYSTEM_TIME AS OF on a CTE"));
+        }
+        let table = self.stored_table(path)?;
+        let Some(key) = &table.relation.unique_key else {
+            return Err(unsupported(
+                at,
+                "FOR SYSTEM_TIME AS OF on a relation without a primary key",
+            ));
+        };
+        let (mut plan, item) = self.scan(&table, path, Rel::versions(table.relation.clone()))?;
+        plan.slots.truncate(plan.slots.len() - VERSION_COLUMNS);
+        let presence =
+            key.first().map(|&it| Scalar::column(plan.slots[it], table.relation.types[it].clone()));
+        // The versions of one key differ in their other columns.
+        Ok((plan, Item { key: None, presence, ..item }))
+    }
+
+    fn item(&self, path: &[Ident], mut columns: Vec<Named>) -> Item {
+        let mut names = self.names(path);
+        let written = names.join(".");
+        if let Some((_, pinned)) = self.pinned.iter().find(|it| it.0 == written) {
+            let find = |name: &String| columns.iter().find(|it| it.name == *name).cloned();
+            columns = pinned.iter().filter_map(find).collect();
+        }
+        let name = names.pop().unwrap_or_default();
+        Item { schema: Some(names.join(".")), ..Item::new(&name, columns) }
+    }
+
+    /// `SELECT columns FROM path`, with `*` for no columns.
+    pub(crate) fn whole_relation(&mut self, path: &[Ident], names: &[Ident]) -> Result<Query> {
+        self.scopes.push(Clause::Output);
+        let (plan, item) = self.relation(path)?;
+        self.scopes.add(item)?;
+        let mut columns = if names.is_empty() { self.star(0)? } else { vec![] };
+        super::select::check_width(names.len())?;
+        for name in names {
+            columns.push(Named::new(self.name(name), self.expr(&Expr::Identifier(name.clone()))?));
+        }
+        self.finish(plan, Output::new(columns))
+    }
+}

@@ -1,0 +1,207 @@
+//! Statements whose names and types are resolved. Their queries are not optimized yet.
+
+use sql_algebra::Query;
+use sql_scalar::{Scalar, Type};
+
+use crate::{Check, Column, Name, Parsed, Table, View};
+
+/// The result of [`crate::bind`].
+pub struct Bound {
+    pub statement: Statement,
+    /// The declared or inferred types of `$1`, `$2` and so on.
+    pub parameters: Vec<Type>,
+    /// The tables and views that the text itself names, without those under its views.
+    pub relations: Vec<Name>,
+}
+
+pub enum Statement {
+    Query(Query),
+    /// `SUBSCRIBE`, and a query with `EMIT CHANGES`.
+    Subscribe(Query),
+    /// Of a query, a subscription, a write, or the creation of a view.
+    Explain(Box<Statement>),
+    /// `EXPLAIN [MATERIALIZED] VIEW name`.
+    ExplainView(Name),
+    CreateTable(CreateTable),
+    CreateView(CreateView),
+    CreateMaterializedView(CreateView),
+    AddColumn(AddColumn),
+    Drop(DropRelations),
+    Refresh(Name),
+    Insert(Insert),
+    Update(Modify),
+    Delete(Modify),
+    Truncate(Vec<Table>),
+    CopyFrom(CopyFrom),
+    /// Of a `Query` or a `Subscribe`.
+    CopyTo(Box<Statement>, CopyOptions),
+    /// Of a `Query` or a `Subscribe`.
+    Declare {
+        cursor: String,
+        with_hold: bool,
+        statement: Box<Statement>,
+    },
+    /// `EXECUTE`. The arguments read no columns, and still need casts to the parameters' types.
+    Execute {
+        name: String,
+        arguments: Vec<Scalar>,
+    },
+    Session(SessionCommand),
+}
+
+/// A statement that needs no catalog. Where a name is optional, `None` means `ALL`.
+#[derive(Clone)]
+pub enum SessionCommand {
+    /// The name is in lower case. A list is joined with `", "`, and `DEFAULT` is `None`.
+    Set {
+        name: String,
+        value: Option<String>,
+        is_local: bool,
+    },
+    Reset(Option<String>),
+    /// The name is in lower case. Several words, as in `materialized views`, are joined by spaces.
+    Show(Option<String>),
+    Begin(TransactionMode),
+    /// `SET TRANSACTION`, or with `is_default`, `SET SESSION CHARACTERISTICS AS TRANSACTION`.
+    SetTransaction {
+        mode: TransactionMode,
+        is_default: bool,
+    },
+    Commit,
+    Rollback,
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    /// `FETCH` or `MOVE`, forward. A count of `None` means `ALL`.
+    Fetch {
+        cursor: String,
+        count: Option<u64>,
+        is_move: bool,
+    },
+    Close(Option<String>),
+    Prepare {
+        name: String,
+        types: Vec<Type>,
+        statement: Parsed,
+    },
+    Deallocate(Option<String>),
+    /// Of `ALL`, `PLANS`, `SEQUENCES` or `TEMP`.
+    Discard(&'static str),
+    /// Connection pools send this, although there is no `LISTEN`.
+    Unlisten,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct TransactionMode {
+    /// In lower case, as `read committed`.
+    pub isolation: Option<&'static str>,
+    pub is_read_only: Option<bool>,
+}
+
+/// The items of `WITH (name = value, ...)`, with distinct names in lower case.
+pub type Options = Vec<(String, String)>;
+
+pub struct CreateTable {
+    pub name: Name,
+    pub if_not_exists: bool,
+    pub columns: Vec<Column>,
+    /// Empty if there is none. Its columns are `NOT NULL`.
+    pub primary_key: Vec<usize>,
+    /// The name after `CONSTRAINT`, or `<table>_pkey`.
+    pub primary_key_name: String,
+    pub checks: Vec<Check>,
+    pub options: Options,
+}
+
+pub struct CreateView {
+    pub name: Name,
+    pub or_replace: bool,
+    pub if_not_exists: bool,
+    /// Has the view's column names, which are distinct.
+    pub query: Query,
+    pub view: View,
+    pub options: Options,
+}
+
+/// `ALTER TABLE [IF EXISTS] table ADD COLUMN [IF NOT EXISTS] column`. The table is not looked up.
+pub struct AddColumn {
+    pub table: Name,
+    pub if_exists: bool,
+    pub if_not_exists: bool,
+    pub column: Column,
+}
+
+#[derive(Clone)]
+pub struct DropRelations {
+    pub kind: RelationKind,
+    pub names: Vec<Name>,
+    pub if_exists: bool,
+    pub cascade: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelationKind {
+    Table,
+    View,
+    MaterializedView,
+}
+
+/// The table that a statement writes. The caller enforces its key, `NOT NULL` and the checks.
+pub struct Target {
+    pub table: Table,
+    /// Named conditions on a new row, which violates one if it is false.
+    pub checks: Vec<(String, Scalar)>,
+    /// Named expressions on a new row, or on a deleted one. Empty without `RETURNING`.
+    pub returning: Vec<(String, Scalar)>,
+}
+
+pub struct Insert {
+    pub target: Target,
+    /// Whole rows of the table, with defaults filled in.
+    pub rows: Query,
+    pub on_conflict: Option<OnConflict>,
+}
+
+pub enum OnConflict {
+    Nothing,
+    /// The expressions read the existing row followed by the proposed one. `row` is a whole row.
+    Update {
+        row: Vec<Scalar>,
+        condition: Option<Scalar>,
+    },
+}
+
+/// `UPDATE` or `DELETE`.
+pub struct Modify {
+    pub target: Target,
+    /// The old row, followed for `UPDATE` by the new one. With `FROM` or `USING` an old row can
+    /// occur several times, and only one occurrence counts.
+    pub rows: Query,
+}
+
+pub struct CopyFrom {
+    pub target: Target,
+    /// The table's column for each field of a line.
+    pub columns: Vec<usize>,
+    /// A whole row with its defaults, from fields that already have their columns' types.
+    pub row: Vec<Scalar>,
+    pub options: CopyOptions,
+}
+
+/// Validated, and with the defaults of the format filled in.
+#[derive(Clone)]
+pub struct CopyOptions {
+    pub format: CopyFormat,
+    pub delimiter: u8,
+    pub null: String,
+    pub has_header: bool,
+    pub quote: u8,
+    pub escape: u8,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CopyFormat {
+    Text,
+    Csv,
+    Binary,
+}

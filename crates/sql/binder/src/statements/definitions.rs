@@ -1,0 +1,178 @@
+//! The definitions of tables and views.
+
+use sql_scalar::{Error, Result, Scalar, Type, code};
+use sqlparser::ast::{Expr, Ident};
+
+use super::targets::assigned;
+use crate::binder::{Binder, error};
+use crate::expression::{comparable, start};
+use crate::limits::TABLE_COLUMNS_MAX;
+use crate::plan::{Plan, locate, slots_of};
+use crate::scope::{Clause, Item, Named};
+use crate::syntax::tree::{ColumnDefinition, Constraint, TableDefinition, ViewDefinition};
+use crate::syntax::{position, repeated, syntax_error, types};
+use crate::{Check, Column, CreateTable, CreateView, View};
+
+pub(super) fn duplicate_column(name: &str, at: usize) -> Error {
+    error(code::DUPLICATE_COLUMN, at, format!("column \"{name}\" specified more than once"))
+}
+
+fn check_names(names: &[String]) -> Result<()> {
+    if names.len() > TABLE_COLUMNS_MAX {
+        let message = format!("tables can have at most {TABLE_COLUMNS_MAX} columns");
+        return Err(error(code::TOO_MANY_COLUMNS, 0, message));
+    }
+    repeated(names.iter()).map_or(Ok(()), |index| Err(duplicate_column(&names[index], 0)))
+}
+
+impl Binder<'_> {
+    pub(super) fn create_view(&mut self, definition: &ViewDefinition) -> Result<CreateView> {
+        let mut query = self.query(&definition.query)?;
+        if definition.columns.len() > query.names.len() {
+            return Err(syntax_error("CREATE VIEW specifies more column names than columns"));
+        }
+        query.names.splice(..definition.columns.len(), self.names(&definition.columns));
+        check_names(&query.names)?;
+        let view = View {
+            text: definition.text.clone(),
+            dialect: self.dialect,
+            columns: query.names.clone(),
+            inputs: self.inputs.iter().map(|it| (it.0.to_string(), it.1.clone())).collect(),
+        };
+        Ok(CreateView {
+            name: definition.name.clone(),
+            or_replace: definition.or_replace,
+            if_not_exists: definition.if_not_exists,
+            query,
+            view,
+            options: definition.options.clone(),
+        })
+    }
+
+    pub(super) fn create_table(&mut self, definition: &TableDefinition) -> Result<CreateTable> {
+        let TableDefinition { name, if_not_exists, columns, constraints, options } = definition;
+        if constraints.len() > TABLE_COLUMNS_MAX {
+            return Err(crate::limits::too_many(TABLE_COLUMNS_MAX, "constraints"));
+        }
+        let mut table = CreateTable {
+            name: name.clone(),
+            if_not_exists: *if_not_exists,
+            columns: columns.iter().map(|it| self.column(it)).collect::<Result<_>>()?,
+            primary_key: vec![],
+            primary_key_name: format!("{}_pkey", name.last()),
+            checks: vec![],
+            options: options.clone(),
+        };
+        let (names, types): (Vec<_>, Vec<_>) =
+            table.columns.iter().map(|it| (it.name.clone(), it.ty.clone())).unzip();
+        check_names(&names)?;
+        for constraint in constraints {
+            match constraint {
+                Constraint::PrimaryKey { name, columns, position } => {
+                    self.primary_key(&mut table, columns, *position)?;
+                    table.primary_key_name = name.clone().unwrap_or(table.primary_key_name);
+                }
+                Constraint::Check { name, condition } => {
+                    let test = self.check(&condition.expr, table.name.last(), &names, &types)?;
+                    let name = check_name(&table, name.as_deref(), &test)?;
+                    table.checks.push(Check { name, text: condition.text.clone() });
+                }
+            }
+        }
+        Ok(table)
+    }
+
+    fn primary_key(&self, table: &mut CreateTable, columns: &[Ident], at: usize) -> Result<()> {
+        if !table.primary_key.is_empty() {
+            let message =
+                format!("multiple primary keys for table \"{}\" are not allowed", table.name);
+            return Err(error(code::INVALID_TABLE_DEFINITION, at, message));
+        }
+        for name in self.names(columns) {
+            let Some(index) = table.columns.iter().position(|it| it.name == name) else {
+                let message = format!("column \"{name}\" named in key does not exist");
+                return Err(error(code::UNDEFINED_COLUMN, at, message));
+            };
+            if table.primary_key.contains(&index) {
+                let message = format!("column \"{name}\" appears twice in primary key constraint");
+                return Err(error(code::DUPLICATE_COLUMN, at, message));
+            }
+            comparable(&table.columns[index].ty, "equality", at)
+                .map_err(|it| error(code::UNDEFINED_OBJECT, at, it.message.clone()))?;
+            table.columns[index].not_null = true;
+            table.primary_key.push(index);
+        }
+        Ok(())
+    }
+
+    pub(super) fn column(&mut self, column: &ColumnDefinition) -> Result<Column> {
+        let ColumnDefinition { name: ident, data_type, not_null, default } = column;
+        let (name, ty) = (self.name(ident), types::resolve(data_type, self.dialect)?);
+        if matches!(ty.element().unwrap_or(&ty), Type::Unknown | Type::Void | Type::Record(_)) {
+            let message = format!("column \"{name}\" has pseudo-type {}", ty.name());
+            return Err(error(code::INVALID_TABLE_DEFINITION, position(ident.span), message));
+        }
+        if let Some(default) = default {
+            self.default_value(&default.expr, &name, &ty)?;
+        }
+        Ok(Column {
+            name,
+            ty,
+            not_null: *not_null,
+            default: default.as_ref().map(|it| it.text.clone()),
+        })
+    }
+
+    pub(crate) fn default_value(&mut self, expr: &Expr, column: &str, ty: &Type) -> Result<Scalar> {
+        self.scopes.enter(Clause::Plain("DEFAULT expressions"));
+        let value = self.expr(expr).map_err(|mut error| {
+            if error.code == code::UNDEFINED_COLUMN {
+                error.code = code::FEATURE_NOT_SUPPORTED;
+                error.message = "cannot use column reference in DEFAULT expression".into();
+            }
+            error
+        })?;
+        assigned(value, column, ty, start(expr))
+    }
+
+    /// A check constraint as a condition on a row of the table.
+    pub(super) fn check(
+        &mut self,
+        expr: &Expr,
+        table: &str,
+        names: &[String],
+        types: &[Type],
+    ) -> Result<Scalar> {
+        self.scopes.push(Clause::Plain("check constraints"));
+        let (mut row, mut columns) = (Plan::unit(), Vec::new());
+        for (name, ty) in names.iter().zip(types) {
+            columns.push(Named::new(name.clone(), self.new_column(&mut row, ty.clone())?));
+        }
+        self.scopes.add(Item::new(table, columns))?;
+        let mut test = self.condition(expr, "CHECK")?;
+        self.scopes.pop();
+        locate(&mut test, &row.slots);
+        Ok(test)
+    }
+}
+
+/// The given name, or the one that PostgreSQL would choose.
+fn check_name(table: &CreateTable, given: Option<&str>, test: &Scalar) -> Result<String> {
+    let is_taken = |name: &str| table.checks.iter().any(|it| it.name == name);
+    let stem = match (given, &slots_of(test)[..]) {
+        (Some(name), _) if is_taken(name) => {
+            let message = format!("check constraint \"{name}\" already exists");
+            return Err(error(code::DUPLICATE_OBJECT, 0, message));
+        }
+        (Some(name), _) => name.to_owned(),
+        (None, [column]) => format!("{}_{}_check", table.name.last(), table.columns[*column].name),
+        (None, _) => format!("{}_check", table.name.last()),
+    };
+    let mut number = table.checks.iter().filter(|it| it.name.starts_with(&stem)).count();
+    let mut name = stem.clone();
+    while is_taken(&name) {
+        name = format!("{stem}{number}");
+        number += 1;
+    }
+    Ok(name)
+}
