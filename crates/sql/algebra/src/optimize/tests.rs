@@ -97,6 +97,11 @@ fn many_subqueries_grow_the_plan_linearly() {
     let subquery = count(correlated("<"), Vec::new());
     let rel = (0..50).fold(table('a'), |rel, _| rel.apply(subquery.clone(), ApplyKind::Scalar));
     assert_eq!(optimized(rel).scans().len(), 101);
+    let conditions = (3..33).fold(table('a'), |rel, index| {
+        let is_positive = infix(Scalar::column(index, Type::Int8), ">", Scalar::int8(0));
+        rel.apply(subquery.clone(), ApplyKind::Scalar).filter(is_positive)
+    });
+    assert!(optimized(conditions).scans().len() < 300);
 }
 
 #[test]

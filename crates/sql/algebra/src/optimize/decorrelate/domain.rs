@@ -8,6 +8,9 @@ use crate::expression::{can_inline, inlined, is_exact, reads_only, shifted};
 use crate::optimize::CopyBudget;
 use crate::{JoinKind, Rel};
 
+/// The domain of a larger plan leaves out its last filters, which may be subqueries with domains.
+const EXACT_OPERATORS_MAX: usize = 32;
+
 pub(super) struct Domain<'a> {
     outer: &'a Rel,
     budget: &'a mut CopyBudget,
@@ -15,6 +18,8 @@ pub(super) struct Domain<'a> {
     columns: Vec<usize>,
     /// Those columns, then the text of each whose equal values a subquery could tell apart.
     values: Vec<Scalar>,
+    /// Whether the subquery could fail for a value that no outer row has.
+    can_fail: bool,
 }
 
 impl<'a> Domain<'a> {
@@ -28,7 +33,8 @@ impl<'a> Domain<'a> {
         for &column in columns.iter().filter(|&&column| !is_exact(&all[column].ty)) {
             values.push(cast(all[column].clone(), &Type::Text, CastContext::Explicit)?);
         }
-        Ok(Self { outer, budget, columns, values })
+        let can_fail = subquery.operators().flat_map(Rel::scalars).any(Scalar::can_fail);
+        Ok(Self { outer, budget, columns, values, can_fail })
     }
 
     pub(super) fn width(&self) -> usize {
@@ -63,7 +69,10 @@ impl<'a> Domain<'a> {
         // Skipping the joins of earlier subqueries keeps the plan's size linear in their number.
         let (mut source, mut values) = (self.outer, self.values.clone());
         loop {
+            let may_widen = !self.can_fail && source.operators().nth(EXACT_OPERATORS_MAX).is_some();
             source = match source {
+                Rel::Filter { input, .. } if may_widen => input,
+                Rel::Join(join) if may_widen && !join.kind.yields_right() => &join.left,
                 Rel::Join(join)
                     if join.kind == JoinKind::Left
                         && values.iter().all(|it| reads_only(it, &(0..join.left.arity()))) =>
