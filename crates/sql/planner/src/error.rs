@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use sql_scalar::code;
 use sql_syntax::{Position, nearest};
 
 use crate::Need;
@@ -17,6 +18,9 @@ pub enum Error {
     /// The statement needs Schema Registry, and none is configured.
     #[error("{0}")]
     NoRegistry(String),
+    /// A statement in standard SQL is invalid.
+    #[error(transparent)]
+    Sql(#[from] sql_scalar::Error),
 }
 
 /// A running query cannot continue.
@@ -27,6 +31,16 @@ pub struct RunError(pub String);
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
+    /// Returns it with a SQLSTATE.
+    pub fn into_sql(self) -> sql_scalar::Error {
+        match self {
+            Error::Sql(error) => error,
+            other => {
+                sql_scalar::Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, other.to_string())
+            }
+        }
+    }
+
     pub(crate) fn at(position: Position, message: impl Display) -> Self {
         Error::Rejected(format!("{position}: {message}"))
     }
@@ -57,6 +71,17 @@ macro_rules! reject {
     };
 }
 pub(crate) use reject;
+
+/// Returns [`Error::Sql`] from the function: a code, a message, and after a semicolon a hint.
+macro_rules! fail {
+    ($code:expr, $message:literal $(, $argument:expr)* $(; $($hint:tt)+)?) => {
+        return Err($crate::Error::Sql(
+            sql_scalar::Error::new($code, std::fmt::format(format_args!($message $(, $argument)*)))
+                $(.with_hint(std::fmt::format(format_args!($($hint)+))))?
+        ))
+    };
+}
+pub(crate) use fail;
 
 /// Returns a sentence that names the nearest candidate, or nothing if none is near.
 pub(crate) fn suggestion<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {

@@ -1,4 +1,4 @@
-//! The catalog, analyzer and planner of streaming SQL, in ksqlDB's language.
+//! The catalog, analyzer and planner of streaming SQL, in ksqlDB's language and in [`standard`] SQL.
 //!
 //! Nothing here does I/O. [`Planner::plan`] reports each [`Need`] until the [`Facts`] are complete, and
 //! then returns a [`Plan`], which the server carries out. A statement that changes the catalog becomes a
@@ -24,11 +24,13 @@ mod run;
 mod schemas;
 mod settings;
 mod source;
+pub mod standard;
 mod state;
 mod statement;
+pub mod table;
 mod undeclared;
 
-pub use catalog::{Applied, Catalog, QueryDefinition};
+pub use catalog::{Applied, Catalog, Declaration, QueryDefinition};
 pub use command::{Command, CommandPlan, NewTopic, Registration};
 pub use error::{Error, RunError};
 pub use explain::Explanation;

@@ -1,5 +1,6 @@
-//! The streams and tables that a statement names.
+//! The streams and tables that a statement names, and the letter case of names in each dialect.
 
+use sql_binder::Dialect;
 use sql_syntax::{Name, Query, Relation, Statement};
 
 /// Returns the names that a statement reads, followed by the one that it creates, changes or writes.
@@ -34,5 +35,33 @@ fn collect<'a>(query: &'a Query, names: &mut Vec<&'a Name>) {
             Relation::Named { name, .. } => names.push(name),
             Relation::Subquery(query) => collect(query, names),
         }
+    }
+}
+
+/// Returns a name of PostgreSQL's dialect in ksqlDB's, so that one without quotes needs none there.
+pub(crate) fn to_ksql(name: &str) -> String {
+    let has_upper = name.bytes().any(|byte| byte.is_ascii_uppercase());
+    if has_upper { name.to_owned() } else { name.to_ascii_uppercase() }
+}
+
+/// The reverse of [`to_ksql`].
+pub(crate) fn to_standard(name: &str) -> String {
+    let has_lower = name.bytes().any(|byte| byte.is_ascii_lowercase());
+    if has_lower { name.to_owned() } else { name.to_ascii_lowercase() }
+}
+
+pub(crate) fn to_dialect(name: &str, dialect: Dialect) -> String {
+    if dialect == Dialect::Ksql { to_ksql(name) } else { name.to_owned() }
+}
+
+pub(crate) fn from_dialect(name: &str, dialect: Dialect) -> String {
+    if dialect == Dialect::Ksql { to_standard(name) } else { name.to_owned() }
+}
+
+/// Returns a name without the schema `public`. Other dots belong to the name, as in that of a topic.
+pub(crate) fn local_name(name: &sql_binder::Name) -> String {
+    match &name.0[..] {
+        [schema, last] if schema.eq_ignore_ascii_case("public") => last.clone(),
+        _ => name.to_string(),
     }
 }

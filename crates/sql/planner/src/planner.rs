@@ -9,7 +9,7 @@ use sql_syntax::{Query, Relation, SourceKind, Statement};
 
 use crate::analyze::{Analyzer, Mode};
 use crate::catalog::Change;
-use crate::command::{Effect, StoredChange, VERSION};
+use crate::command::{Effect, StoredChange, Syntax, VERSION};
 use crate::error::{Error, Result, reject};
 use crate::facts::FactReader;
 use crate::run::Clock;
@@ -121,7 +121,7 @@ impl<'a> Context<'a> {
 }
 
 impl Planner<'_> {
-    fn context(&self) -> Result<Context<'_>> {
+    pub(crate) fn context(&self) -> Result<Context<'_>> {
         Context::new(self.catalog, self.settings, self.facts, self.host, None)
     }
 
@@ -146,19 +146,34 @@ impl Planner<'_> {
         let outcome = statement::plan(&context, statement, text)?;
         let replaced = rest.as_ref().and_then(|(_, query)| *query);
         replaced.map_or(Ok(()), |old| check_stateless(old, &outcome))?;
+        Ok(self.command(context, outcome, (text, None), replaced.map(|it| &*it.id)))
+    }
+
+    /// `kept_id` is as for [`Effect::of`].
+    pub(crate) fn command(
+        &self,
+        context: Context<'_>,
+        outcome: Outcome,
+        (text, standard): (&str, Option<Syntax>),
+        kept_id: Option<&str>,
+    ) -> Plan {
         if outcome.is_unchanged {
-            return Ok(Plan::Unchanged(outcome.message));
+            return Plan::Unchanged(outcome.message);
         }
+        let version = context.used_version.get();
         let command = Command {
-            version: context.used_version.get(),
-            effect: Some(Effect::of(&outcome, self.catalog, VERSION, replaced.map(|it| &*it.id))),
+            version,
+            // Version 3 changed no rule of ksqlDB's language.
+            effect: Some(Effect::of(&outcome, self.catalog, version.max(2), kept_id)),
+            standard,
             sequence: self.catalog.sequence(),
             statement: text.to_owned(),
             settings: self.settings.stored(),
             facts: context.facts.into_used(),
             schema_ids: BTreeMap::new(),
         };
-        Ok(Plan::Command(CommandPlan {
+        Plan::Command(CommandPlan {
+            notices: outcome.notices,
             id: outcome.id,
             create_topics: outcome.create_topics,
             register: outcome.register,
@@ -167,7 +182,7 @@ impl Planner<'_> {
             reads: outcome.reads,
             writes: outcome.writes,
             command,
-        }))
+        })
     }
 
     /// Describes the query of a statement without running it.

@@ -11,10 +11,11 @@ use crate::error::{Result, reject};
 use crate::logical::{Node, Read, Relation};
 use crate::planner::Context;
 use crate::pull::View;
-use crate::run::{Builder, Clock, Sink};
+use crate::run::{Builder, Clock, Dataflow, Sink};
 use crate::settings::{
     self, FAIL_ON_DESERIALIZATION, FAIL_ON_PRODUCTION, IDLE_TIMEOUT, OFFSET_RESET,
 };
+use crate::standard::Maintenance;
 use crate::state::StateLayout;
 use crate::{Explanation, Hooks, Source, explain};
 
@@ -30,14 +31,17 @@ pub struct PersistentQuery {
     pub streams_properties: BTreeMap<String, String>,
     /// Whether a result that cannot be written is skipped. Otherwise it fails the query.
     pub skips_unwritable_results: bool,
-    pub(crate) root: Node,
+    body: Body,
     pub(crate) layout: StateLayout,
     /// How pull queries read its result, if that is a table.
     pub(crate) view: Option<Arc<View>>,
     pub(crate) is_insert: bool,
-    output: Option<Sink>,
-    clock: Option<Clock>,
     reset: Option<OffsetReset>,
+}
+
+enum Body {
+    Ksql { root: Box<Node>, output: Option<Box<Sink>>, clock: Option<Clock> },
+    Materialized(Arc<Dataflow>, Maintenance),
 }
 
 pub(crate) struct Definition {
@@ -118,16 +122,15 @@ impl PersistentQuery {
         let sources = relation.node.sources();
         check_distinct_topics(&sources)?;
         options.may_repartition |= matches!(layout.route(), Route::Merged { .. });
+        let clock = options.dead_letter_topic.as_ref().map(|_| Arc::clone(context.clock));
         let query = PersistentQuery {
             view: View::of(&relation, sink.as_ref().map(|sink| &*sink.source)).map(Arc::new),
             reset: if sink.is_some() { options.reset } else { Some(OffsetReset::Earliest) },
-            clock: options.dead_letter_topic.as_ref().map(|_| Arc::clone(context.clock)),
             skips_unwritable_results: options.dead_letter_topic.is_some()
                 || !context.settings.is_on(&FAIL_ON_PRODUCTION),
             streams_properties: options.streams_properties(context),
             sink: sink.as_ref().map(|sink| Arc::clone(&sink.source)),
-            output: sink,
-            root: relation.node,
+            body: Body::Ksql { root: Box::new(relation.node), output: sink.map(Box::new), clock },
             layout,
             id,
             statement,
@@ -140,11 +143,67 @@ impl PersistentQuery {
         Ok(query)
     }
 
+    /// Returns the query that maintains a materialized view.
+    pub(crate) fn of_view(
+        context: &Context<'_>,
+        id: String,
+        (dataflow, maintenance): (Dataflow, Maintenance),
+        dead_letter_topic: Option<String>,
+    ) -> Result<Self> {
+        check_distinct_topics(&dataflow.sources)?;
+        let reset = Some(OffsetReset::Earliest);
+        let options = Options {
+            reset,
+            fails_on_deserialization: context.settings.is_on(&FAIL_ON_DESERIALIZATION),
+            dead_letter_topic,
+            may_repartition: false,
+            idle_timeout_ms: None,
+        };
+        let mut streams_properties = options.streams_properties(context);
+        // A change that is applied twice would stay in the view forever.
+        streams_properties.insert("processing.guarantee".to_owned(), "exactly_once_v2".to_owned());
+        // Its result does not depend on the order of its inputs, so no task waits for one.
+        streams_properties.insert("max.task.idle.ms".to_owned(), "-1".to_owned());
+        streams_properties
+            .entry("commit.interval.ms".to_owned())
+            .or_insert_with(|| "100".to_owned());
+        if context.command.is_none() {
+            dataflow.topology(&Hooks::none())?;
+        }
+        Ok(PersistentQuery {
+            id,
+            statement: dataflow.sink.statement.clone(),
+            sources: dataflow.sources.clone(),
+            sink: Some(Arc::clone(&dataflow.sink)),
+            streams_properties,
+            skips_unwritable_results: false,
+            body: Body::Materialized(Arc::new(dataflow), maintenance),
+            layout: StateLayout::default(),
+            view: None,
+            is_insert: false,
+            reset,
+        })
+    }
+
+    pub(crate) fn dataflow(&self) -> Option<&Arc<Dataflow>> {
+        if let Body::Materialized(dataflow, _) = &self.body { Some(dataflow) } else { None }
+    }
+
+    pub(crate) fn maintenance(&self) -> Option<&Maintenance> {
+        if let Body::Materialized(_, maintenance) = &self.body { Some(maintenance) } else { None }
+    }
+
+    /// For a materialized view, returns the most repartition topics that a change passes through.
+    pub fn exchange_depth(&self) -> Option<usize> {
+        self.dataflow().map(|dataflow| dataflow.plan.depth())
+    }
+
     /// Returns the topics that a query of version 1 joins in place, although producers can serialize
     /// their keys in several ways. With more than one partition, it can miss matches.
     pub fn unaligned_topics(&self) -> BTreeSet<String> {
         let mut topics = BTreeSet::new();
-        let mut pending = Vec::from_iter(self.layout.is_legacy().then_some((&self.root, false)));
+        let Body::Ksql { root, .. } = &self.body else { return topics };
+        let mut pending = Vec::from_iter(self.layout.is_legacy().then_some((&**root, false)));
         while let Some((node, is_joined)) = pending.pop() {
             let is_joined = match node {
                 Node::Read(Read { source, .. }) => {
@@ -168,11 +227,11 @@ impl PersistentQuery {
             Some(OffsetReset::None) => OffsetReset::None,
             _ => OffsetReset::Earliest,
         };
-        Builder::new(hooks, Some(reset), self.clock.clone()).persistent(
-            &self.root,
-            &self.layout,
-            self.output.as_ref(),
-        )
+        match &self.body {
+            Body::Ksql { root, output, clock } => Builder::new(hooks, Some(reset), clock.clone())
+                .persistent(root, &self.layout, output.as_deref()),
+            Body::Materialized(dataflow, _) => dataflow.topology(hooks),
+        }
     }
 
     /// Returns whether the query skips the records that a source has at its statement. The server
@@ -187,7 +246,12 @@ impl PersistentQuery {
     /// # Errors
     /// The command lacked the id of a schema that it registers.
     pub fn topology(&self, hooks: &Hooks) -> Result<Topology> {
-        self.output.as_ref().map_or(Ok(()), Sink::check_schema_ids)?;
+        match &self.body {
+            Body::Ksql { output, .. } => {
+                output.as_deref().map_or(Ok(()), Sink::check_schema_ids)?
+            }
+            Body::Materialized(dataflow, _) => dataflow.encoder.check_schema_ids()?,
+        }
         self.build(hooks)
     }
 
@@ -204,12 +268,15 @@ impl PersistentQuery {
 
     /// Returns the ids of the schemas that its results are written with.
     pub fn schema_ids(&self) -> Vec<i32> {
-        self.output.iter().flat_map(Sink::schema_ids).collect()
+        match &self.body {
+            Body::Ksql { output, .. } => output.iter().flat_map(|sink| sink.schema_ids()).collect(),
+            Body::Materialized(dataflow, _) => dataflow.encoder.schema_ids().collect(),
+        }
     }
 
     /// Returns the name of the store that pull queries read.
     pub fn store(&self) -> Option<&str> {
-        self.view.as_ref().map(|view| view.store.as_str())
+        self.view.as_ref().map(|view| view.store.as_str()).or_else(|| self.dataflow()?.store())
     }
 
     pub fn explain(&self) -> Explanation {
@@ -218,10 +285,13 @@ impl PersistentQuery {
             fields: result.map(|source| source.columns.clone()).unwrap_or_default(),
             sources: self.sources.iter().map(|source| source.name.to_string()).collect(),
             sinks: self.sink.iter().map(|sink| sink.name.to_string()).collect(),
-            execution_plan: explain::plan(
-                &self.root,
-                self.sink.as_deref().map(|sink| (sink, self.layout.route())),
-            ),
+            execution_plan: match &self.body {
+                Body::Ksql { root, .. } => explain::plan(
+                    root,
+                    self.sink.as_deref().map(|sink| (sink, self.layout.route())),
+                ),
+                Body::Materialized(dataflow, _) => dataflow.plan.explain().join("\n"),
+            },
             topology: self.build(&Hooks::none()).map_or_else(|e| e.to_string(), |t| t.describe()),
             window_type: result.and_then(|source| Some(source.window?.kind)),
         }

@@ -79,13 +79,14 @@ impl Merger {
             width: projection.outputs.len(),
             order: order.collect(),
             remaining,
-            kept: Vec::new(),
-            kept_bytes: 0,
-            bytes_max: settings
-                .count(&TRANSIENT_STATE_BYTES)
-                .and_then(|max| max.try_into().ok())
-                .unwrap_or(usize::MAX),
+            ..Self::unordered(settings)
         })
+    }
+
+    /// Returns one that passes every row on.
+    pub(crate) fn unordered(settings: &Settings) -> Self {
+        let (order, kept, bytes_max) = (Vec::new(), Vec::new(), settings.transient_bytes_max());
+        Merger { width: 0, order, remaining: None, kept, kept_bytes: 0, bytes_max }
     }
 
     /// Takes a row of [`crate::PullPlan`], and appends it to `out` unless it has to be sorted.

@@ -191,6 +191,11 @@ impl Settings {
         self.boolean(setting) == Some(true)
     }
 
+    /// Returns the memory limit of one query that is not persistent.
+    pub(crate) fn transient_bytes_max(&self) -> usize {
+        self.count(&TRANSIENT_STATE_BYTES).and_then(|max| max.try_into().ok()).unwrap_or(usize::MAX)
+    }
+
     pub(crate) fn count(&self, setting: &Setting) -> Option<i64> {
         self.text(setting)?.parse().ok()
     }

@@ -8,6 +8,7 @@ use sql_syntax::{Name, SourceKind};
 use sql_types::{Field, SqlType};
 
 use crate::format::Encoding;
+use crate::table::Shape;
 
 pub(crate) const ROWTIME: &str = "ROWTIME";
 pub(crate) const ROWPARTITION: &str = "ROWPARTITION";
@@ -49,6 +50,8 @@ pub struct Source {
     pub(crate) ttl_ms: Option<i64>,
     /// The query that its statement started, which may have been terminated since.
     pub(crate) query_id: Option<String>,
+    /// Its columns in standard SQL. `None` if ksqlDB's language defined it.
+    pub(crate) shape: Option<Arc<Shape>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +118,10 @@ impl Source {
 
     pub fn timestamp_column(&self) -> Option<&str> {
         self.timestamp.as_ref().map(|column| column.name.as_str())
+    }
+
+    pub fn is_materialized_view(&self) -> bool {
+        self.shape.is_some() && self.query_id.is_some()
     }
 
     /// Returns whether CREATE ... AS SELECT made it.

@@ -18,4 +18,4 @@ pub use lexer::{KEYWORDS, RESERVED, Token, TokenKind, is_reserved, tokenize};
 pub use parser::{
     DEPTH_MAX, STATEMENT_BYTES_MAX, parse_duration, parse_expression, parse_statement, parse_type,
 };
-pub use script::{Script, StatementText, split, substitute};
+pub use script::{Script, StatementText, is_query, split, substitute};

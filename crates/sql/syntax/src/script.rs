@@ -31,6 +31,12 @@ pub fn split(text: &str) -> Script<'_> {
     script
 }
 
+/// Whether a statement begins as a query does, in ksqlDB's language or in standard SQL.
+pub fn is_query(text: &str) -> bool {
+    let words = ["SELECT", "PRINT", "WITH", "VALUES", "TABLE", "SUBSCRIBE", "("];
+    tokenize(text).next().is_some_and(|first| words.iter().any(|word| first.is(word)))
+}
+
 /// Replaces each `${name}` with its variable's value, also within strings and quoted names. An
 /// unknown variable stays as it is, and `$${name}` becomes `${name}`.
 ///

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_expr::{Aggregate, Kind};
-use sql_syntax::{Expr, ExprKind, Name, Query, SourceKind};
+use sql_syntax::{COUNT_DISTINCT_EXACT, Expr, ExprKind, Name, Query, SourceKind};
 use sql_types::{Field, SqlType, Value};
 
 use super::scope::{Bindings, column, misplaced_bound};
@@ -31,6 +31,13 @@ impl Analyzer<'_> {
         let calls =
             self.calls(selected.chain(&clauses.having).chain(&clauses.order_by), Kind::Aggregate)?;
         let aggregates = self.aggregates(&calls, &input, bindings)?;
+        // Each row would copy the state of its group. Standard SQL takes the query instead.
+        if self.mode == Mode::AdHoc
+            && query.window.is_none()
+            && let Some(call) = calls.iter().find(|call| call_name(call) == COUNT_DISTINCT_EXACT)
+        {
+            reject!(at call.position, "A pull query with COUNT(DISTINCT) must be valid standard SQL.");
+        }
         let windows =
             query.window.map(|window| window::plan(query, window, self.mode)).transpose()?;
         if windows.is_some() && input.kind == SourceKind::Table {

@@ -70,6 +70,9 @@ impl Analyzer<'_> {
             }
             return Ok(Arc::clone(source));
         }
+        if catalog.view(name).is_some() {
+            reject!(at position, "{name} is a view, which only standard SQL can read.");
+        }
         if self.mode != Mode::Persistent
             && let Some(source) = crate::undeclared::source(self.context, written)?
         {
@@ -152,14 +155,15 @@ impl Analyzer<'_> {
         let key = source.key.fields.iter();
         let key =
             key.map(|f| KeyColumn { sql_type: f.ty.clone(), names: vec![reference(&f.name)] });
-        let placement = if source.key.uses_registry() || source.key.is_debezium() {
-            Placement::Opaque
-        } else {
-            Placement::Hashed(KeyLayout {
-                encoding: Some(source.key.clone()),
-                window: source.window,
-            })
-        };
+        let placement =
+            if source.key.uses_registry() || source.key.is_debezium() || source.shape.is_some() {
+                Placement::Opaque
+            } else {
+                Placement::Hashed(KeyLayout {
+                    encoding: Some(source.key.clone()),
+                    window: source.window,
+                })
+            };
         let mut relation = Relation {
             node: Node::Read(Read {
                 source: Arc::clone(source),

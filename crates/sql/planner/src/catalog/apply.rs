@@ -98,10 +98,12 @@ impl State {
                 StoredChange::PutSource(source) => {
                     let source = source.load();
                     applied.topics.push(source.topic.clone());
+                    self.declarations.remove(&*source.name);
                     self.defined_by.insert(source.name.clone(), command.sequence);
                     self.sources.insert(source.name.clone(), source);
                 }
                 StoredChange::DropSource(name) => {
+                    self.declarations.remove(name);
                     self.defined_by.remove(&**name);
                     applied.topics.extend(self.sources.remove(&**name).map(|it| it.topic.clone()));
                 }
@@ -133,6 +135,13 @@ impl State {
                     self.system_properties.insert(name.clone(), value.clone());
                 }
             }
+        }
+        for (name, new) in command.effect.iter().flat_map(|effect| &effect.declarations) {
+            let old = self.declarations.remove(name);
+            applied
+                .topics
+                .extend(new.iter().chain(old.as_deref()).flat_map(|it| it.topics.clone()));
+            self.declarations.extend(new.clone().map(|new| (name.clone(), Arc::new(new))));
         }
         let queries = applied.stop.iter().chain(&applied.start);
         applied.topics.extend(queries.flat_map(|query| query.topics()).cloned());

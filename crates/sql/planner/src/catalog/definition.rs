@@ -21,6 +21,8 @@ pub struct QueryDefinition {
     pub(crate) layout: Option<StateLayout>,
     pub(super) command: Command,
     internal_topics: Vec<String>,
+    /// Of the state of a materialized view.
+    fingerprint: Option<String>,
     /// Holds only what the statement uses.
     scope: Catalog,
     host: Host,
@@ -33,11 +35,17 @@ impl QueryDefinition {
         let sink = stored.sink.as_ref().map(StoredSource::load);
         let read = sources.iter().filter(|_| sink.is_some());
         let used = read.chain(sink.iter().filter(|_| stored.is_insert));
-        let scope = State {
+        let mut scope = State {
             sources: used.map(|source| (source.name.clone(), Arc::clone(source))).collect(),
             types: stored.types.iter().map(|(name, ty)| (name.into(), ty.0.clone())).collect(),
             ..State::default()
         };
+        if let Some(view) = &stored.maintenance {
+            let sources = view.sources.iter().map(StoredSource::load);
+            scope.sources = sources.map(|source| (source.name.clone(), source)).collect();
+            let declarations = view.declarations.iter().cloned();
+            scope.declarations = declarations.map(|it| (it.name.clone(), Arc::new(it))).collect();
+        }
         let failure = stored.failure.as_ref().map(|reason| Err(unplannable(&stored.id, reason)));
         QueryDefinition {
             id: stored.id.clone(),
@@ -46,6 +54,7 @@ impl QueryDefinition {
             layout: stored.layout.clone(),
             command: command.clone(),
             internal_topics: stored.internal_topics.clone(),
+            fingerprint: stored.maintenance.as_ref().map(|it| it.fingerprint.clone()),
             scope: Catalog(Arc::new(scope)),
             host: host.clone(),
             plan: failure.map_or_else(OnceLock::new, OnceLock::from),
@@ -66,8 +75,7 @@ impl QueryDefinition {
 
     fn plan_again(&self) -> Result<PersistentQuery> {
         self.command.check_version()?;
-        let outcome =
-            self.command.plan(&self.command.parse(&self.scope)?, &self.scope, &self.host)?;
+        let outcome = self.command.plan(&self.scope, &self.host)?;
         let started = outcome.changes.into_iter().find_map(|change| match change {
             Change::Start(query) => Arc::into_inner(query),
             _ => None,
@@ -84,6 +92,11 @@ impl QueryDefinition {
         }
         if query.internal_topics("") != self.internal_topics {
             reject!("It would use other internal topics than it was created with.");
+        }
+        if query.maintenance().map(|it| &it.fingerprint) != self.fingerprint.as_ref()
+            || results.is_some_and(|(old, new)| old.shape != new.shape)
+        {
+            reject!("Its state would have another layout. Drop the view, and create it again.");
         }
         Ok(query)
     }

@@ -1,7 +1,9 @@
-//! Streams, tables, types and persistent queries.
+//! Streams, tables, views, types and persistent queries.
 
 mod apply;
+mod declaration;
 mod definition;
+mod relations;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +12,8 @@ use sql_syntax::{Name, Position, Statement, parse_statement};
 use sql_types::SqlType;
 
 pub use self::apply::Applied;
+pub use self::declaration::Declaration;
+pub(crate) use self::declaration::{Kind, ViewQuery};
 pub use self::definition::QueryDefinition;
 use crate::error::{Error, Result, reject, suggestion};
 use crate::names::{read_names, source_names};
@@ -22,6 +26,7 @@ pub struct Catalog(Arc<State>);
 #[derive(Clone, Debug, Default)]
 struct State {
     sources: BTreeMap<Name, Arc<Source>>,
+    declarations: BTreeMap<String, Arc<Declaration>>,
     types: BTreeMap<Name, SqlType>,
     queries: BTreeMap<String, Arc<QueryDefinition>>,
     paused: BTreeSet<String>,
@@ -133,10 +138,23 @@ impl Catalog {
         state.queries.retain(|_, query| !query.topics().any(|topic| hidden.contains(topic)));
         let is_visible =
             |name: &Name| self.source(name).is_some_and(|it| !hidden.contains(&it.topic));
+        let reads_hidden = |it: &Declaration| it.topics.iter().any(|topic| hidden.contains(topic));
+        state.declarations.retain(|name, it| match it.kind {
+            Kind::View => !reads_hidden(it),
+            _ => state.sources.contains_key(&**name),
+        });
+        for declaration in state.declarations.values_mut().filter(|it| reads_hidden(it)) {
+            *declaration = Arc::new(declaration.brief());
+        }
         for source in state.sources.values_mut().filter(|source| source.query_id.is_some()) {
-            let statement =
-                parse_statement(&source.statement, Position::START, &|it| self.custom_type(it));
-            if !statement.is_ok_and(|it| read_names(&it).into_iter().all(is_visible)) {
+            let is_shown = match self.declaration(&source.name) {
+                Some(declaration) => !reads_hidden(declaration),
+                None => {
+                    parse_statement(&source.statement, Position::START, &|it| self.custom_type(it))
+                        .is_ok_and(|it| read_names(&it).into_iter().all(is_visible))
+                }
+            };
+            if !is_shown {
                 Arc::make_mut(source).statement.clear();
             }
         }
@@ -183,6 +201,17 @@ impl Catalog {
             );
         }
         Ok(())
+    }
+
+    /// Fails if ksqlDB's language would change a relation whose rules it does not know.
+    pub(crate) fn check_not_standard(&self, name: &str) -> Result<()> {
+        match self.declaration(name).map(|it| it.kind) {
+            None => Ok(()),
+            Some(Kind::Table) => {
+                reject!("Table {name} can only be changed by statements of standard SQL.")
+            }
+            Some(kind) => reject!("Cannot change {kind} {name}."),
+        }
     }
 
     pub(crate) fn sequence(&self) -> u64 {

@@ -10,9 +10,10 @@ use sql_types::SqlType;
 
 use super::source::StoredSource;
 use crate::catalog::Change;
+use crate::standard::Maintenance;
 use crate::state::StateLayout;
 use crate::statement::Outcome;
-use crate::{Catalog, PersistentQuery, Source};
+use crate::{Catalog, Declaration, PersistentQuery, Source};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Effect {
@@ -20,6 +21,9 @@ pub(crate) struct Effect {
     pub(crate) version: u32,
     pub(crate) message: String,
     pub(crate) changes: Vec<StoredChange>,
+    /// See [`Outcome::declarations`]. They follow the changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) declarations: Vec<(String, Option<Declaration>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,6 +53,8 @@ pub(crate) struct StoredQuery {
     /// Without the application id that begins them.
     pub(crate) internal_topics: Vec<String>,
     pub(crate) layout: Option<StateLayout>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) maintenance: Option<Maintenance>,
     /// Why a command without an effect could not be planned.
     #[serde(skip)]
     pub(crate) failure: Option<String>,
@@ -85,7 +91,12 @@ impl Effect {
                 StoredChange::SetProperty(name.clone(), value.clone())
             }
         });
-        Effect { version, changes: changes.collect(), message }
+        Effect {
+            version,
+            changes: changes.collect(),
+            message,
+            declarations: outcome.declarations.clone(),
+        }
     }
 }
 
@@ -98,12 +109,7 @@ impl StoredQuery {
             types.borrow_mut().insert(name.to_owned(), StoredType(ty.clone()));
             Some(ty)
         }));
-        let brief = |source: &Arc<Source>| {
-            let mut stored = StoredSource::of(source);
-            (stored.statement, stored.query_id) =
-                (String::new(), stored.query_id.filter(|it| *it != query.id));
-            stored
-        };
+        let brief = |source: &Arc<Source>| StoredSource::brief(source, &query.id);
         StoredQuery {
             id: id.to_owned(),
             sources: query.sources.iter().map(brief).collect(),
@@ -112,6 +118,7 @@ impl StoredQuery {
             types: types.into_inner(),
             internal_topics: query.internal_topics(""),
             layout: Some(query.layout.clone()),
+            maintenance: query.maintenance().cloned(),
             failure: None,
         }
     }

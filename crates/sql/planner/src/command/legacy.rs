@@ -20,7 +20,9 @@ impl Command {
     /// command which is otherwise too large for a record.
     pub fn omit_effect(&mut self, catalog: &Catalog, host: &Host) {
         let bare = Command { version: self.planned_version(), effect: None, ..self.clone() };
-        if bare.resolve(catalog, host).ok() == self.effect {
+        // Without its effect, a command of a later version would stop the replay of older servers.
+        if bare.version < super::STANDARD_VERSION && bare.resolve(catalog, host).ok() == self.effect
+        {
             *self = bare;
         }
     }
@@ -30,7 +32,7 @@ impl Command {
         let statement = self.parse(catalog)?;
         catalog.check_resolved(&statement)?;
         let (rest, replaced) = catalog.without_target(&statement);
-        let outcome = self.plan(&statement, &rest, host)?;
+        let outcome = self.plan(&rest, host)?;
         Ok(Effect::of(&outcome, catalog, self.version, replaced.map(|query| &*query.id)))
     }
 
@@ -39,7 +41,12 @@ impl Command {
     pub(crate) fn outline(&self, catalog: &Catalog, failure: String) -> Effect {
         let statement = self.parse(catalog);
         let changes = statement.ok().and_then(|it| self.outline_changes(&it, catalog, &failure));
-        Effect { version: self.version, message: failure, changes: changes.unwrap_or_default() }
+        Effect {
+            version: self.version,
+            message: failure,
+            changes: changes.unwrap_or_default(),
+            declarations: Vec::new(),
+        }
     }
 
     fn outline_changes(
@@ -108,6 +115,7 @@ impl Command {
             timestamp: None,
             ttl_ms: None,
             query_id: None,
+            shape: None,
         })
     }
 }

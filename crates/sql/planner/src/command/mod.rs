@@ -4,6 +4,7 @@ mod effect;
 mod legacy;
 mod source;
 pub(crate) mod stored_type;
+mod syntax;
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use sql_syntax::{Position, Statement, parse_statement};
 
 pub(crate) use self::effect::{Effect, StoredChange, StoredQuery};
 pub(crate) use self::source::StoredSource;
+pub(crate) use self::syntax::{StoredDialect, Syntax};
 use crate::error::{Error, Result, reject};
 use crate::planner::Context;
 use crate::statement::Outcome;
@@ -20,7 +22,11 @@ use crate::{Catalog, Facts, Host, Settings};
 /// The meaning of stored commands. Any change to the planner that gives an accepted statement other
 /// columns, internal topics or store contents needs a new version, and must keep the old behavior
 /// for commands of the old one: see [`Context::uses_version`].
-pub(crate) const VERSION: u32 = 2;
+pub(crate) const VERSION: u32 = 3;
+
+/// The version that introduced standard SQL. All that it adds to a command is in fields that older
+/// servers ignore, because a record that they cannot parse would stop their replay.
+pub(crate) const STANDARD_VERSION: u32 = 3;
 
 /// A statement, its effect on the catalog, and everything else that the plan of its query depends on.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -31,6 +37,9 @@ pub struct Command {
     /// The number in the id of its query.
     pub(crate) sequence: u64,
     pub(crate) statement: String,
+    /// `None` if the statement is in ksqlDB's language.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) standard: Option<Syntax>,
     pub(crate) settings: BTreeMap<String, String>,
     pub(crate) facts: Facts,
     /// By subject, for the schemas that were registered for this command.
@@ -65,15 +74,13 @@ impl Command {
     }
 
     /// Plans its statement again, with its own settings and facts.
-    pub(crate) fn plan(
-        &self,
-        statement: &Statement,
-        catalog: &Catalog,
-        host: &Host,
-    ) -> Result<Outcome> {
+    pub(crate) fn plan(&self, catalog: &Catalog, host: &Host) -> Result<Outcome> {
         let settings = Settings::from_stored(self.settings.clone());
         let context = Context::new(catalog, &settings, &self.facts, host, Some(self))?;
-        crate::statement::plan(&context, statement, &self.statement)
+        match &self.standard {
+            Some(syntax) => crate::standard::plan_again(&context, &self.statement, syntax),
+            None => crate::statement::plan(&context, &self.parse(catalog)?, &self.statement),
+        }
     }
 
     pub fn statement(&self) -> &str {
@@ -104,6 +111,8 @@ pub struct CommandPlan {
     pub reads: Vec<String>,
     /// The topics that its author must be allowed to write.
     pub writes: Vec<String>,
+    /// What else its author should know, such as the objects that CASCADE drops.
+    pub notices: Vec<String>,
     pub command: Command,
 }
 

@@ -9,6 +9,7 @@ use sql_syntax::SourceKind;
 use super::effect::StoredType;
 use crate::format::{Encoding, Part};
 use crate::source::{TimestampColumn, fields};
+use crate::table::Shape;
 use crate::{Column, Role, Source, WindowInfo};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -19,13 +20,22 @@ pub(crate) struct StoredSource {
     columns: Vec<(String, StoredType, Role)>,
     window: Option<WindowInfo>,
     read_only: bool,
-    pub(super) statement: String,
+    statement: String,
     key: StoredEncoding,
     value: StoredEncoding,
     /// The column, and its pattern.
     timestamp: Option<(String, Option<String>)>,
     ttl_ms: Option<i64>,
     pub(super) query_id: Option<String>,
+    /// If set, there are no `columns`, so older servers reserve the name but do not use the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    standard: Option<Box<Standard>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Standard {
+    shape: Shape,
+    columns: Vec<(String, StoredType, Role)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -44,11 +54,18 @@ impl StoredSource {
             wrap: it.wrap,
             pinned: it.pinned.as_deref().cloned(),
         };
+        let mut columns = source.columns.iter().map(column).collect();
+        let standard = source
+            .shape
+            .as_deref()
+            .cloned()
+            .map(|shape| Box::new(Standard { shape, columns: std::mem::take(&mut columns) }));
         StoredSource {
+            standard,
             name: source.name.to_string(),
             is_table: source.kind == SourceKind::Table,
             topic: source.topic.clone(),
-            columns: source.columns.iter().map(column).collect(),
+            columns,
             window: source.window,
             read_only: source.read_only,
             statement: source.statement.clone(),
@@ -60,8 +77,15 @@ impl StoredSource {
         }
     }
 
+    /// Returns it as a query with this id stores it.
+    pub(crate) fn brief(source: &Source, id: &str) -> Self {
+        let query_id = source.query_id.clone().filter(|it| it != id || source.shape.is_some());
+        StoredSource { statement: String::new(), query_id, ..Self::of(source) }
+    }
+
     pub(crate) fn load(&self) -> Arc<Source> {
-        let columns = self.columns.iter().cloned();
+        let standard = self.standard.as_deref();
+        let columns = standard.map_or(&self.columns, |it| &it.columns).iter().cloned();
         let columns: Vec<_> = columns
             .map(|(name, ty, role)| Column { name: name.into(), sql_type: ty.0, role })
             .collect();
@@ -87,6 +111,7 @@ impl StoredSource {
                 .map(|(name, pattern)| TimestampColumn { name: name.into(), pattern }),
             ttl_ms: self.ttl_ms,
             query_id: self.query_id.clone(),
+            shape: standard.map(|it| Arc::new(it.shape.clone())),
             columns,
         })
     }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sql_syntax::{Query, SelectItem, SourceKind};
-use sql_types::SqlType;
+use sql_syntax::{Query, Relation, SelectItem, SourceKind};
+use sql_types::{SqlType, Value};
 use streams_core::{OffsetReset, Topology};
 
 use self::output::{Output, Results};
@@ -20,7 +20,7 @@ use crate::error::{Result, reject};
 use crate::logical::{Node, Step};
 use crate::planner::Context;
 use crate::query::{Options, check_distinct_topics};
-use crate::run::Builder;
+use crate::run::{Builder, KeyRef, Log, Pipeline, Row};
 use crate::settings::{FAIL_ON_DESERIALIZATION, PUSH_V2, STREAM_PULL_QUERIES};
 use crate::{Column, Explanation, Hooks, Merger, ResultColumn, Role, WindowInfo, explain};
 
@@ -57,6 +57,7 @@ pub struct LocalPlan {
     /// For a table, what each column holds in a tombstone. A stream's null values give no row.
     tombstone: Option<Vec<Option<KeyPart>>>,
     window: Option<WindowInfo>,
+    empty_row: Option<Row>,
     merger: Merger,
     options: Options,
 }
@@ -115,6 +116,7 @@ impl LocalPlan {
             limit: query.limit.and_then(|limit| limit.try_into().ok()),
             scalable,
             sources: sources.iter().map(|source| source.name.to_string()).collect(),
+            empty_row: empty_row(query, &relation.node),
             root: without_needless_table(relation.node),
             is_whole,
             tombstone,
@@ -176,4 +178,17 @@ fn without_needless_table(root: Node) -> Node {
         return Node::Steps { input: input.clone(), steps: steps.clone() };
     }
     root
+}
+
+/// Returns the result of aggregates without GROUP BY over no rows. With HAVING, a missing result
+/// would not prove that there were none.
+fn empty_row(query: &Query, root: &Node) -> Option<Row> {
+    let (Node::Aggregate(aggregation), steps) = root.last_steps() else { return None };
+    let is_total = query.group_by.is_empty() && query.window.is_none() && query.having.is_none();
+    if !is_total || query.emit.is_some() || matches!(query.from.relation, Relation::Subquery(_)) {
+        return None;
+    }
+    let state = aggregation.aggregates.iter().map(sql_expr::Aggregate::initial).collect();
+    let key = KeyRef { values: &[Value::Integer(1)], window: None };
+    Pipeline::new(steps.to_vec(), Log::NONE).map(key, state)
 }

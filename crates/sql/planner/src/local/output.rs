@@ -51,7 +51,10 @@ impl Results {
         self.row_bytes = 0;
     }
 
-    pub(super) fn finish(&mut self, out: &mut Vec<ResultRow>) {
+    pub(super) fn finish(&mut self, empty_row: Option<Row>, out: &mut Vec<ResultRow>) {
+        if self.groups.is_empty() {
+            self.groups.push(empty_row);
+        }
         self.groups.drain(..).flatten().for_each(|row| self.merger.push(row, out));
         self.merger.finish(out);
     }

@@ -11,6 +11,7 @@ use streams_core::{
 use super::driver::{Driver, MEMORY_LIMIT};
 use super::output::Results;
 use super::{InputRecord, LocalPlan};
+use crate::run::Row;
 use crate::settings::FAIL_ON_DESERIALIZATION;
 use crate::{Hooks, ResultRow, RunError, Source};
 
@@ -19,6 +20,7 @@ pub struct LocalQuery {
     results: Arc<Mutex<Results>>,
     sources: Vec<Arc<Source>>,
     drops_null_keys: bool,
+    empty_row: Option<Row>,
     idle_timeout_ms: Option<i64>,
     /// The wall-clock time since which there was no input, and the stream time then.
     idle_since: Option<(i64, i64)>,
@@ -74,6 +76,7 @@ impl LocalPlan {
             // ksqlDB drops records without a key in scalable push queries only.
             drops_null_keys: self.scalable && sources[0].key_count() > 0,
             sources,
+            empty_row: self.empty_row.clone(),
             idle_timeout_ms: self.options.idle_timeout_ms,
             idle_since: None,
         })
@@ -145,7 +148,7 @@ impl LocalQuery {
             )));
         }
         self.flush(out)?;
-        self.results.lock().finish(out);
+        self.results.lock().finish(self.empty_row.take(), out);
         Ok(())
     }
 

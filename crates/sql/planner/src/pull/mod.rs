@@ -1,6 +1,7 @@
 //! Pull queries on tables: which keys to look up in which store, and what to do with the rows.
 
 mod keys;
+mod materialized;
 mod view;
 
 use std::cell::Cell;
@@ -19,7 +20,7 @@ use crate::error::{Result, reject};
 use crate::logical::{Node, Step};
 use crate::planner::Context;
 use crate::results::row_bytes;
-use crate::run::{Log, Pipeline};
+use crate::run::{Dataflow, Log, Pipeline, failed_rows};
 use crate::{Explanation, Merger, ResultColumn, RunError, Source, explain};
 
 pub(crate) const HINT: &str = "\nAdd EMIT CHANGES if you intended to issue a push query.";
@@ -37,10 +38,18 @@ pub struct PullPlan {
     /// `None` if every partition has to be scanned.
     pub keys: Option<Vec<PullKey>>,
     source: Arc<Source>,
-    view: Arc<View>,
-    pipeline: Pipeline,
+    reading: Reading,
     sort_types: Vec<SqlType>,
     merger: Merger,
+}
+
+enum Reading {
+    /// A table of ksqlDB's, and the steps of the query.
+    Table(Arc<View>, Pipeline),
+    /// The rows of a materialized view.
+    Rows(Arc<Dataflow>),
+    /// How many rows of a materialized view fail.
+    Failures,
 }
 
 pub struct PullKey {
@@ -98,9 +107,8 @@ impl PullPlan {
             store: view.store.clone(),
             topic: source.topic.clone(),
             keys: lookups.map(|lookups| lookups.into_iter().map(key).collect()),
-            pipeline: Pipeline::new(steps, Log::NONE),
+            reading: Reading::Table(view, Pipeline::new(steps, Log::NONE)),
             source,
-            view,
             sort_types,
             merger,
         })
@@ -126,7 +134,8 @@ impl PullPlan {
     /// not choose, after those that it chose gave this many rows. librdkafka's producers, for one, do
     /// not partition by murmur2.
     pub fn may_have_missed(&self, rows: usize) -> bool {
-        self.may_lack(self.keys.as_ref().map_or(0, Vec::len), rows) && !self.view.is_repartitioned
+        self.may_lack(self.keys.as_ref().map_or(0, Vec::len), rows)
+            && matches!(&self.reading, Reading::Table(view, _) if !view.is_repartitioned)
     }
 
     fn may_lack(&self, keys: usize, rows: usize) -> bool {
@@ -151,11 +160,18 @@ impl PullPlan {
     ) -> Result<(), RunError> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for key in keys.iter().filter_map(|&index| self.keys.as_ref()?.get(index)) {
-            self.view.look_up(store, &key.lookup, &mut |key, row| {
+            let mut keep = |row: Option<Vec<Value>>| {
                 if bytes <= self.merger.bytes_max {
-                    rows.extend(self.pipeline.map(key, row).inspect(|row| bytes += row_bytes(row)));
+                    rows.extend(row.inspect(|row| bytes += row_bytes(row)));
                 }
-            })?;
+            };
+            match &self.reading {
+                Reading::Table(view, pipeline) => {
+                    view.look_up(store, &key.lookup, &mut |key, row| keep(pipeline.map(key, row)))?;
+                }
+                Reading::Rows(dataflow) => keep(dataflow.look_up(store, &key.lookup.key.values)?),
+                Reading::Failures => {}
+            }
             if bytes > self.merger.bytes_max {
                 return Err(self.merger.exceeded());
             }
@@ -175,11 +191,22 @@ impl PullPlan {
         position: &mut ScanPosition,
         out: &mut Vec<Vec<Value>>,
     ) -> Result<bool, RunError> {
+        let (view, pipeline) = match &self.reading {
+            Reading::Table(view, pipeline) => (view, pipeline),
+            Reading::Rows(dataflow) => {
+                dataflow.scan(store, &mut position.last, out)?;
+                return Ok(position.last.is_none());
+            }
+            Reading::Failures => {
+                out.push(vec![Value::Bigint(failed_rows(store)?)]);
+                return Ok(true);
+            }
+        };
         let (mut rows, bytes) = (Vec::new(), Cell::new(0));
         let is_full = || bytes.get() > CHUNK_BYTES.min(self.merger.bytes_max);
-        let is_at_end = self.view.scan(store, position, &is_full, &mut |key, row| {
+        let is_at_end = view.scan(store, position, &is_full, &mut |key, row| {
             rows.extend(
-                self.pipeline.map(key, row).inspect(|row| bytes.set(bytes.get() + row_bytes(row))),
+                pipeline.map(key, row).inspect(|row| bytes.set(bytes.get() + row_bytes(row))),
             );
         })?;
         self.merger.cut(&mut rows);
@@ -190,7 +217,9 @@ impl PullPlan {
 
     pub fn explain(&self) -> Explanation {
         let mut execution_plan = String::new();
-        let depth = explain::write_steps(&mut execution_plan, self.pipeline.steps(), 0);
+        let steps =
+            if let Reading::Table(_, pipeline) = &self.reading { pipeline.steps() } else { &[] };
+        let depth = explain::write_steps(&mut execution_plan, steps, 0);
         let table =
             format!("{} | Query: {} | Store: {}", self.source.name, self.query_id, self.store);
         match &self.keys {

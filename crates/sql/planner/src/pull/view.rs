@@ -40,7 +40,7 @@ enum Shape {
 /// Where a scan continues.
 #[derive(Default)]
 pub struct ScanPosition {
-    last: Option<Key>,
+    pub(super) last: Option<Key>,
     pub(super) found: usize,
 }
 

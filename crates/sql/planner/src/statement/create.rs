@@ -147,6 +147,7 @@ fn source(
         timestamp: properties.timestamp()?,
         ttl_ms: ttl(properties, create.kind, window)?,
         query_id: None,
+        shape: None,
     })
 }
 

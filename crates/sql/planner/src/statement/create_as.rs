@@ -11,6 +11,7 @@ use super::properties::{Clause, Properties};
 use super::{Outcome, command_id, replace, topic};
 use crate::analyze::{Analyzer, Output, Projection, Route};
 use crate::catalog::Change;
+use crate::command::STANDARD_VERSION;
 use crate::error::{Error, Result, list, reject};
 use crate::format::{Encoding, Part};
 use crate::logical::{Node, Relation, Step};
@@ -73,6 +74,7 @@ pub(super) fn plan(context: &Context<'_>, create: &CreateAs, text: &str) -> Resu
         timestamp,
         ttl_ms: None,
         query_id: Some(id.clone()),
+        shape: None,
     });
     if let Some(ttl_ms) = ttl(&properties, *kind, relation.window)? {
         expire(&mut relation.node, ttl_ms)?;
@@ -144,6 +146,7 @@ pub(super) fn insert_into(
     let Some(source) = context.catalog.source(name) else {
         reject!(at at, "Source `{name}` does not exist.{}", context.catalog.hint(name));
     };
+    context.catalog.check_not_standard(name)?;
     if source.kind == SourceKind::Table {
         reject!(at at, "INSERT INTO can only be used to insert into a stream. {name} is a table.");
     }
@@ -267,7 +270,7 @@ fn cast_literal(context: &Context<'_>, output: &mut Output, field: &Field) {
     }
 }
 
-pub(super) fn check_new_id(context: &Context<'_>, id: &str) -> Result<()> {
+pub(crate) fn check_new_id(context: &Context<'_>, id: &str) -> Result<()> {
     if context.catalog.query(id).is_some() {
         reject!("Query ID '{id}' already exists.");
     }
@@ -336,7 +339,23 @@ pub(super) fn start(
     options.dead_letter_topic = properties.topic("DEAD_LETTER_TOPIC")?;
     let dead_letter_topic = options.dead_letter_topic.clone();
     let query = PersistentQuery::new(context, definition, options)?;
-    outcome.reads = query.sources.iter().map(|source| source.topic.clone()).collect();
+    add_query(context, query, dead_letter_topic, outcome)
+}
+
+pub(crate) fn add_query(
+    context: &Context<'_>,
+    query: PersistentQuery,
+    dead_letter_topic: Option<String>,
+    outcome: &mut Outcome,
+) -> Result<()> {
+    for source in &query.sources {
+        if !outcome.reads.contains(&source.topic) {
+            outcome.reads.push(source.topic.clone());
+        }
+        if source.shape.is_some() {
+            context.uses_version(STANDARD_VERSION);
+        }
+    }
     outcome.writes.extend(query.sink.as_ref().map(|sink| sink.topic.clone()));
     if let Some(topic) = outcome.writes.iter().find(|topic| outcome.reads.contains(topic))
         && !query.is_insert

@@ -12,12 +12,13 @@ use sql_syntax::{Name, QueryAction, SourceKind, Statement, Target};
 use sql_types::SqlType;
 
 pub(crate) use self::create::query_name;
+pub(crate) use self::create_as::{add_query, check_new_id};
 pub(crate) use self::topic::is_valid_name as is_valid_topic;
 use crate::catalog::Change;
 use crate::error::{Result, list, reject, suggestion};
 use crate::planner::Context;
 use crate::source::{COLUMNS_MAX, fields, is_system_column, noun};
-use crate::{Column, NewTopic, QueryDefinition, Registration, Role, Source};
+use crate::{Column, Declaration, NewTopic, QueryDefinition, Registration, Role, Source};
 
 /// The effects of a statement on the catalog, on Kafka and on Schema Registry.
 #[derive(Default)]
@@ -26,6 +27,9 @@ pub(crate) struct Outcome {
     pub(crate) message: String,
     pub(crate) is_unchanged: bool,
     pub(crate) changes: Vec<Change>,
+    /// By name, what standard SQL declares, or `None` for a view that it drops.
+    pub(crate) declarations: Vec<(String, Option<Declaration>)>,
+    pub(crate) notices: Vec<String>,
     pub(crate) create_topics: Vec<NewTopic>,
     pub(crate) register: Vec<Registration>,
     pub(crate) delete_topics: Vec<String>,
@@ -35,11 +39,11 @@ pub(crate) struct Outcome {
 }
 
 impl Outcome {
-    fn new(id: String, message: impl Into<String>, changes: Vec<Change>) -> Self {
+    pub(crate) fn new(id: String, message: impl Into<String>, changes: Vec<Change>) -> Self {
         Outcome { id, message: message.into(), changes, ..Outcome::default() }
     }
 
-    fn unchanged(message: String) -> Self {
+    pub(crate) fn unchanged(message: String) -> Self {
         Outcome { message, is_unchanged: true, ..Outcome::default() }
     }
 }
@@ -95,6 +99,7 @@ fn drop_source(
     let (catalog, name) = (context.catalog, &target.name);
     let source = match catalog.source(name) {
         Some(source) => source,
+        None if catalog.view(name).is_some() => reject!("{name} is a view. Use DROP VIEW."),
         None if if_exists => {
             return Ok(Outcome::unchanged(format!("Source `{name}` does not exist.")));
         }
@@ -112,6 +117,12 @@ fn drop_source(
     }
     if delete_topic && source.read_only {
         reject!(at target.position, "Cannot delete topic for read-only source: {name}");
+    }
+    let views = list(catalog.users(name, delete_topic.then_some(&source.topic)));
+    if !views.is_empty() {
+        reject!(
+            "Cannot drop {name}.\nThe following views depend on it: [{views}].\nYou need to drop them first."
+        );
     }
     let creator = catalog.creator(source).map(|query| &query.id);
     let others = |queries: &mut dyn Iterator<Item = &Arc<QueryDefinition>>| {
@@ -165,6 +176,7 @@ fn alter_source(
             noun(kind).to_uppercase()
         );
     }
+    context.catalog.check_not_standard(name)?;
     if source.read_only {
         reject!(at at, "Cannot alter {0} '{name}': ALTER operations are not supported on source {0}s.", noun(kind));
     }
@@ -237,11 +249,12 @@ fn drop_type(context: &Context<'_>, name: &Name, if_exists: bool) -> Result<Outc
     Ok(Outcome::new(format!("type/{name}/drop"), format!("Dropped type '{name}'"), changes))
 }
 
-/// TERMINATE, PAUSE and RESUME. The query of a SOURCE table ends only with its table.
+/// TERMINATE, PAUSE and RESUME. The query of a SOURCE table or a materialized view ends only with it.
 fn control(context: &Context<'_>, action: QueryAction, id: Option<&str>) -> Result<Outcome> {
     let catalog = context.catalog;
-    let is_kept =
-        |query: &QueryDefinition| action == QueryAction::Terminate && query.sink.is_none();
+    let is_kept = |query: &QueryDefinition| {
+        action == QueryAction::Terminate && query.sink.as_ref().is_none_or(|it| it.shape.is_some())
+    };
     let chosen: Vec<_> = match id {
         None => catalog.queries().filter(|query| !is_kept(query)).collect(),
         Some(id) => {
@@ -250,6 +263,12 @@ fn control(context: &Context<'_>, action: QueryAction, id: Option<&str>) -> Resu
                 let hint = suggestion(id, catalog.queries().map(|query| query.id.as_str()));
                 reject!("Unknown queryId: {id}{}{hint}", if hint.is_empty() { "" } else { "." });
             };
+            if let Some(view) = query.sink.as_ref().filter(|_| is_kept(query)) {
+                reject!(
+                    "Cannot terminate query '{id}' because it maintains a materialized view. Use PAUSE, or DROP MATERIALIZED VIEW {}.",
+                    view.name
+                );
+            }
             if is_kept(query) {
                 reject!("Cannot terminate query '{id}' because it is linked to a source table.");
             }

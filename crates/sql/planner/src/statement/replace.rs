@@ -6,6 +6,7 @@ use sql_types::SqlType;
 
 use super::Outcome;
 use crate::error::{Result, list, reject};
+use crate::names::to_ksql;
 use crate::planner::Context;
 use crate::settings::CREATE_OR_REPLACE;
 use crate::source::noun;
@@ -24,7 +25,18 @@ pub(super) fn check_exists(
     if or_replace && !context.settings.is_on(&CREATE_OR_REPLACE) {
         reject!("CREATE OR REPLACE is disabled because {} is false.", CREATE_OR_REPLACE.name);
     }
-    let Some(existing) = context.catalog.source(name) else { return Ok(None) };
+    let catalog = context.catalog;
+    let Some(existing) = catalog.source(name) else {
+        // PostgreSQL's dialect would find the new source under the other relation's name.
+        let other = catalog.declaration(name).or_else(|| catalog.declaration(&to_ksql(name)));
+        if let Some(other) = other {
+            reject!(at target.position, "Cannot add {what} '{name}': A {} with the same name already exists", other.kind);
+        }
+        if let Some(view) = catalog.view_of_topic(name) {
+            reject!(at target.position, "Cannot add {what} '{name}': View {} reads a topic of that name", view.name);
+        }
+        return Ok(None);
+    };
     let other = noun(existing.kind);
     if if_not_exists {
         let message =
@@ -34,8 +46,7 @@ pub(super) fn check_exists(
     if !or_replace || existing.kind != kind {
         reject!(at target.position, "Cannot add {what} '{name}': A {other} with the same name already exists");
     }
-
-    Ok(None)
+    catalog.check_not_standard(name).map(|()| None)
 }
 
 /// Only a SOURCE stream or table can replace one, and it cannot replace any other.

@@ -3,5 +3,6 @@
 mod limits;
 mod oracle;
 mod replay;
+mod standard;
 mod transcript;
 mod world;

@@ -27,7 +27,7 @@ fn describe(catalog: &Catalog, world: &World) -> String {
     text
 }
 
-fn replay<'a>(
+pub(crate) fn replay<'a>(
     commands: impl IntoIterator<Item = &'a str>,
     world: &World,
 ) -> Result<Catalog, Error> {
@@ -114,9 +114,9 @@ fn a_command_that_lost_a_race_or_is_too_new_changes_nothing() {
     let mut catalog = replay(VERSION_1, &world).expect("replays");
     let before = describe(&catalog, &world);
     let newer = VERSION_1[0]
-        .replace(r#""version":1"#, r#""version":3"#)
+        .replace(r#""version":1"#, r#""version":99"#)
         .replace("STREAM visits", "STREAM later");
-    for (stored, reason) in [(VERSION_1[2], "concurrent"), (&newer, "version 3")] {
+    for (stored, reason) in [(VERSION_1[2], "concurrent"), (&newer, "version 99")] {
         let command = serde_json::from_str(stored).expect("a command");
         let error = catalog.apply(&command, &world.host).expect_err(reason).to_string();
         assert!(error.contains(reason), "{error}");
@@ -131,7 +131,7 @@ fn the_catalog_replays_from_statements_that_this_server_does_not_understand() {
         let first = Transcript::run(&script.replace("\n< ", "\n> ")).world;
         let newer = first.commands.iter().map(|stored| {
             let mut command: serde_json::Value = serde_json::from_str(stored).expect("JSON");
-            (command["version"], command["statement"]) = (3.into(), "?".into());
+            (command["version"], command["statement"]) = (99.into(), "?".into());
             command.to_string()
         });
         let newer: Vec<_> = newer.collect();

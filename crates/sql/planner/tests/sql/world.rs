@@ -149,7 +149,10 @@ impl World {
     }
 
     /// Calls `plan` until it has all the facts that it needs.
-    fn with_facts<T>(&self, plan: impl Fn(&Planner<'_>) -> Result<T, Error>) -> Result<T> {
+    pub(crate) fn with_facts<T>(
+        &self,
+        plan: impl Fn(&Planner<'_>) -> Result<T, Error>,
+    ) -> Result<T> {
         let mut facts = Facts { has_registry: true, ..Facts::default() };
         loop {
             match plan(&Planner {
@@ -217,7 +220,8 @@ impl World {
         Ok(answer)
     }
 
-    fn command(&mut self, mut plan: CommandPlan) -> Result<String> {
+    /// Carries out a command, but starts and stops no query.
+    pub(crate) fn commit(&mut self, mut plan: CommandPlan) -> Result<sql::Applied> {
         for topic in plan.create_topics {
             self.topics
                 .insert(topic.name, Topic { partitions: topic.partitions, records: Vec::new() });
@@ -242,6 +246,11 @@ impl World {
         let command: Command = serde_json::from_str(&stored).map_err(text)?;
         let applied = self.catalog.apply(&command, &self.host).map_err(text)?;
         self.commands.push(stored);
+        Ok(applied)
+    }
+
+    fn command(&mut self, plan: CommandPlan) -> Result<String> {
+        let applied = self.commit(plan)?;
         self.running.retain(|id, _| applied.stop.iter().all(|query| query.id != *id));
         if let Some(query) = applied.start {
             self.start(&query)?;

@@ -1,0 +1,96 @@
+//! What the catalog keeps of a table or view of standard SQL. These types are stored in commands.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use sql_binder::{Dialect, View};
+
+use crate::command::StoredDialect;
+use crate::names::to_dialect;
+use crate::statement::Outcome;
+
+/// A table and a materialized view are also a [`crate::Source`] of the same name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declaration {
+    /// Its name in the catalog, and in ksqlDB's dialect.
+    pub name: String,
+    /// Its name in PostgreSQL's dialect.
+    pub standard_name: String,
+    pub statement: String,
+    /// The topics that its query read when it was defined, also through other views.
+    pub topics: Vec<String>,
+    pub(crate) kind: Kind,
+    pub(crate) query: Option<ViewQuery>,
+    /// The catalog's names of the relations in its query.
+    pub(crate) uses: Vec<String>,
+    /// Those of `topics` that are read without a declaration.
+    pub(crate) undeclared: BTreeSet<String>,
+    /// The name of the primary key's constraint.
+    pub(crate) key_name: Option<String>,
+    /// Its statement created its topic, so DROP deletes that.
+    pub(crate) owns_topic: bool,
+    /// The subjects that its statement created.
+    pub(crate) subjects: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kind {
+    #[default]
+    Table,
+    View,
+    MaterializedView,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ViewQuery {
+    pub(crate) text: String,
+    pub(crate) dialect: StoredDialect,
+    /// The names of its columns in that dialect.
+    pub(crate) names: Vec<String>,
+    /// Their names and types in PostgreSQL's.
+    pub(crate) columns: Vec<(String, String)>,
+    /// See [`View::inputs`].
+    pub(crate) inputs: Vec<(String, Vec<String>)>,
+}
+
+impl Declaration {
+    pub(crate) fn columns(&self) -> &[(String, String)] {
+        self.query.as_ref().map_or(&[], |query| &query.columns)
+    }
+
+    /// Returns its query for a statement in the dialect `reader`.
+    pub(crate) fn view(&self, reader: Dialect) -> Option<View> {
+        let ViewQuery { text, dialect, names, columns, inputs } = self.query.clone()?;
+        let dialect = Dialect::from(dialect);
+        let folded = columns.iter().map(|(name, _)| to_dialect(name, reader));
+        let columns = if dialect == reader { names } else { folded.collect() };
+        Some(View { text, dialect, columns, inputs })
+    }
+
+    /// Returns it without the texts that its readers do not need.
+    pub(crate) fn brief(&self) -> Self {
+        let query = self.query.clone().filter(|_| self.kind == Kind::View);
+        Declaration { statement: String::new(), query, ..self.clone() }
+    }
+}
+
+impl Kind {
+    /// Returns an outcome without effects, whose message is PostgreSQL's command tag.
+    pub(crate) fn outcome(self, name: &str, action: &str) -> Outcome {
+        let noun = if self == Kind::View { "view" } else { "table" };
+        let message = format!("{action} {self}").to_uppercase();
+        Outcome::new(format!("{noun}/`{name}`/{action}"), message, Vec::new())
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Kind::Table => "table",
+            Kind::View => "view",
+            Kind::MaterializedView => "materialized view",
+        })
+    }
+}

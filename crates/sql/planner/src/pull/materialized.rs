@@ -1,0 +1,72 @@
+//! Reads of a materialized view's stores, as pull queries without a statement.
+
+use std::sync::Arc;
+
+use sql_scalar::code;
+use sql_types::Value;
+
+use super::keys::Lookup;
+use super::{PullKey, PullPlan, Reading};
+use crate::error::{Result, fail};
+use crate::run::{Dataflow, Key};
+use crate::{Catalog, Merger, Settings};
+
+impl Catalog {
+    /// Plans to read whole rows of a materialized view: those of some keys, or all.
+    ///
+    /// # Errors
+    /// The query does not maintain a view with a store.
+    pub fn pull_view(
+        &self,
+        query_id: &str,
+        keys: Option<&[Vec<Value>]>,
+        settings: &Settings,
+    ) -> Result<PullPlan> {
+        let dataflow = self.dataflow(query_id)?;
+        let Some(store) = dataflow.store() else {
+            fail!(code::WRONG_OBJECT_TYPE, "query {query_id} does not store its rows");
+        };
+        let key = |values: &Vec<Value>| {
+            let key = Key { values: values.iter().cloned().collect(), window: None };
+            let lookup = Lookup { key, first_start: 0, last_start: 0 };
+            PullKey { routing: None, lookup }
+        };
+        Ok(PullPlan {
+            store: store.to_owned(),
+            keys: keys.map(|keys| keys.iter().map(key).collect()),
+            reading: Reading::Rows(Arc::clone(dataflow)),
+            ..self.pull_failures(query_id, settings)?
+        })
+    }
+
+    /// Plans a scan that gives, for each partition, the number of rows that a view leaves out
+    /// because an expression fails.
+    ///
+    /// # Errors
+    /// The query does not maintain a view.
+    pub fn pull_failures(&self, query_id: &str, settings: &Settings) -> Result<PullPlan> {
+        let dataflow = self.dataflow(query_id)?;
+        Ok(PullPlan {
+            columns: Vec::new(),
+            query_id: query_id.to_owned(),
+            store: dataflow.last_store().to_owned(),
+            topic: dataflow.sink.topic.clone(),
+            keys: None,
+            source: Arc::clone(&dataflow.sink),
+            reading: Reading::Failures,
+            sort_types: Vec::new(),
+            merger: Merger::unordered(settings),
+        })
+    }
+
+    fn dataflow(&self, query_id: &str) -> Result<&Arc<Dataflow>> {
+        let query = self.query(query_id).map(|query| query.plan()).transpose()?;
+        match query.and_then(|query| query.dataflow()) {
+            Some(dataflow) => Ok(dataflow),
+            None => fail!(
+                code::UNDEFINED_TABLE,
+                "the materialized view of query {query_id} does not exist"
+            ),
+        }
+    }
+}

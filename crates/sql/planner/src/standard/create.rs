@@ -1,0 +1,258 @@
+//! CREATE TABLE, ALTER TABLE and CREATE VIEW.
+
+use std::sync::Arc;
+
+use sql_binder::{AddColumn, CreateTable, CreateView, Dialect, Name};
+use sql_scalar::code;
+
+use super::Scope;
+use crate::catalog::{Change, Declaration, Kind, ViewQuery};
+use crate::error::{Result, fail};
+use crate::names::{from_dialect, local_name, to_ksql};
+use crate::planner::Context;
+use crate::settings::CREATE_OR_REPLACE;
+use crate::statement::{Outcome, is_valid_topic};
+use crate::table::{self, Attribute, Defined, Definition, Shape};
+
+/// Returns a relation that has only its names.
+pub(super) fn declare(
+    kind: Kind,
+    name: &Name,
+    dialect: Dialect,
+    text: &str,
+) -> Result<Declaration> {
+    let last = name.last();
+    if local_name(name) != last {
+        fail!(
+            code::INVALID_SCHEMA_NAME, "schema \"{}\" does not exist", name.0[..name.0.len() - 1].join(".");
+            "Relations are created in the schema public. Put a name with dots in double quotes."
+        );
+    }
+    let standard_name = from_dialect(last, dialect);
+    if sql_system::is_catalog(None, &standard_name) {
+        fail!(code::DUPLICATE_TABLE, "relation \"{last}\" already exists in pg_catalog");
+    }
+    let name = if dialect == Dialect::Ksql { last.to_owned() } else { to_ksql(last) };
+    Ok(Declaration {
+        name,
+        standard_name,
+        kind,
+        statement: text.to_owned(),
+        ..Declaration::default()
+    })
+}
+
+/// Returns an outcome if the name is taken and the statement then has nothing to do. A topic takes
+/// its name too, unless the statement adopts it.
+pub(super) fn check_name(
+    context: &Context<'_>,
+    new: &Declaration,
+    if_not_exists: bool,
+    adopted: Option<&str>,
+) -> Result<Option<Outcome>> {
+    let (catalog, name) = (context.catalog, &new.standard_name);
+    if [&new.name, name, &to_ksql(name)].into_iter().any(|name| catalog.contains(name)) {
+        if if_not_exists {
+            return Ok(Some(Outcome::unchanged(format!(
+                "relation \"{name}\" already exists, skipping"
+            ))));
+        }
+        fail!(code::DUPLICATE_TABLE, "relation \"{name}\" already exists");
+    }
+    if adopted != Some(name) && is_valid_topic(name) && context.facts.topic(name)?.is_some() {
+        fail!(
+            code::DUPLICATE_TABLE, "relation \"{name}\" already exists as a topic";
+            "Choose another name, or delete the topic. CREATE TABLE ... WITH (topic = '{name}') declares it."
+        );
+    }
+    if let Some(view) = catalog.view_of_topic(&new.name) {
+        let view = &view.standard_name;
+        fail!(
+            code::DEPENDENT_OBJECTS_STILL_EXIST,
+            "view {view} reads the topic that \"{name}\" would hide"
+        );
+    }
+    Ok(None)
+}
+
+/// Returns the outcome that adds a source, and notes what its DROP has to delete.
+pub(super) fn created(
+    context: &Context<'_>,
+    mut new: Declaration,
+    defined: &Defined,
+) -> Result<Outcome> {
+    let topic = &defined.source.topic;
+    if let Some(other) =
+        context.catalog.sources().find(|it| it.topic == *topic && it.shape.is_some())
+    {
+        let other = context.catalog.standard_name(&other.name);
+        fail!(code::DUPLICATE_OBJECT, "topic \"{topic}\" belongs to relation \"{other}\"");
+    }
+    new.owns_topic = defined.topic.is_some();
+    // The records of an adopted topic outlive the table, and need their schemas.
+    for registration in defined.register.iter().filter(|_| defined.topic.is_some()) {
+        if context.facts.subject(&registration.subject)?.is_none() {
+            new.subjects.push(registration.subject.clone());
+        }
+    }
+    let mut outcome = declared(new, "create");
+    outcome.changes.push(Change::PutSource(Arc::new(defined.source.clone())));
+    outcome.create_topics.extend(defined.topic.clone());
+    outcome.register.clone_from(&defined.register);
+    Ok(outcome)
+}
+
+fn declared(new: Declaration, action: &str) -> Outcome {
+    let mut outcome = new.kind.outcome(&new.name, action);
+    outcome.reads.clone_from(&new.topics);
+    outcome.declarations.push((new.name.clone(), Some(new)));
+    outcome
+}
+
+fn attribute(column: sql_binder::Column, dialect: Dialect) -> Attribute {
+    let mut attribute = Attribute::new(from_dialect(&column.name, dialect), column.ty);
+    (attribute.not_null, attribute.default) = (column.not_null, column.default);
+    attribute
+}
+
+pub(super) fn table(
+    context: &Context<'_>,
+    scope: &Scope,
+    create: CreateTable,
+    text: &str,
+) -> Result<Outcome> {
+    let mut new = declare(Kind::Table, &create.name, scope.dialect, text)?;
+    let adopted =
+        create.options.iter().find(|(name, _)| name == "topic").map(|(_, topic)| &**topic);
+    if let Some(outcome) = check_name(context, &new, create.if_not_exists, adopted)? {
+        return Ok(outcome);
+    }
+    new.key_name = Some(create.primary_key_name);
+    let definition = Definition {
+        name: new.name.as_str().into(),
+        topic: new.standard_name.clone(),
+        columns: create.columns.into_iter().map(|it| attribute(it, scope.dialect)).collect(),
+        key: Some(create.primary_key).filter(|key| !key.is_empty()),
+        checks: create.checks.into_iter().map(|check| (check.name, check.text)).collect(),
+        options: create.options,
+        is_view: false,
+        statement: text.to_owned(),
+    };
+    let defined = table::define(context, definition)?;
+    let mut outcome = created(context, new, &defined)?;
+    outcome.reads.push(defined.source.topic);
+    Ok(outcome)
+}
+
+pub(super) fn add_column(context: &Context<'_>, scope: &Scope, add: AddColumn) -> Result<Outcome> {
+    let (catalog, name) = (context.catalog, &add.table);
+    let Some(found) = catalog.find(name, scope.dialect) else {
+        if add.if_exists {
+            return Ok(Outcome::unchanged(format!("relation \"{name}\" does not exist, skipping")));
+        }
+        fail!(code::UNDEFINED_TABLE, "relation \"{name}\" does not exist");
+    };
+    let table = catalog.declaration(&found).filter(|it| it.kind == Kind::Table);
+    let Some((table, source)) = table.zip(catalog.source(&found)) else {
+        fail!(code::WRONG_OBJECT_TYPE, "\"{name}\" is not a table of standard SQL");
+    };
+    let column = attribute(add.column, scope.dialect);
+    if Shape::of(source).columns.iter().any(|it| it.name == column.name) {
+        let message = format!("column \"{}\" of relation \"{name}\" already exists", column.name);
+        if add.if_not_exists {
+            return Ok(Outcome::unchanged(format!("{message}, skipping")));
+        }
+        fail!(code::DUPLICATE_COLUMN, "{message}");
+    }
+    let defined = table::add_column(context, source, column)?;
+    let mut outcome = declared(Declaration::clone(table), "alter");
+    outcome.changes.push(Change::PutSource(Arc::new(defined.source)));
+    outcome.register = defined.register;
+    Ok(outcome)
+}
+
+/// Returns a view or a materialized view with its query and all that it depends on.
+pub(super) fn declare_view(
+    kind: Kind,
+    scope: &Scope,
+    create: &CreateView,
+    text: &str,
+) -> Result<Declaration> {
+    let names = create.query.names.iter().map(|name| from_dialect(name, scope.dialect));
+    let query = ViewQuery {
+        text: create.view.text.clone(),
+        dialect: scope.dialect.into(),
+        names: create.view.columns.clone(),
+        columns: names.zip(create.query.types().iter().map(ToString::to_string)).collect(),
+        inputs: create.view.inputs.clone(),
+    };
+    Ok(Declaration {
+        query: Some(query),
+        uses: scope.named.clone(),
+        undeclared: scope.resolved.undeclared.clone(),
+        topics: scope.sources().iter().map(|source| source.topic.clone()).collect(),
+        ..declare(kind, &create.name, scope.dialect, text)?
+    })
+}
+
+pub(super) fn view(
+    context: &Context<'_>,
+    scope: &Scope,
+    create: &CreateView,
+    text: &str,
+) -> Result<Outcome> {
+    if let Some((name, _)) = create.options.first() {
+        fail!(code::INVALID_PARAMETER_VALUE, "unrecognized parameter \"{name}\"");
+    }
+    let mut new = declare_view(Kind::View, scope, create, text)?;
+    match context.catalog.find(&create.name, scope.dialect).filter(|_| create.or_replace) {
+        Some(found) => {
+            scope.require(&CREATE_OR_REPLACE)?;
+            new.name = found;
+            check_replacement(context, scope, &new)?;
+        }
+        None => {
+            if let Some(outcome) = check_name(context, &new, create.if_not_exists, None)? {
+                return Ok(outcome);
+            }
+        }
+    }
+    Ok(declared(new, "create"))
+}
+
+/// As in PostgreSQL, a view can only gain columns at its end.
+fn check_replacement(context: &Context<'_>, scope: &Scope, new: &Declaration) -> Result<()> {
+    let (catalog, name) = (context.catalog, &new.standard_name);
+    let Some(old) = catalog.view(&new.name) else {
+        fail!(code::WRONG_OBJECT_TYPE, "\"{name}\" is not a view");
+    };
+    if scope.resolved.declared.contains(&new.name) {
+        fail!(code::INVALID_OBJECT_DEFINITION, "view \"{name}\" would depend on itself");
+    }
+    if new.columns().len() < old.columns().len() {
+        fail!(code::INVALID_TABLE_DEFINITION, "cannot drop columns from view");
+    }
+    for ((old, old_type), (new, new_type)) in old.columns().iter().zip(new.columns()) {
+        if old != new {
+            fail!(
+                code::INVALID_TABLE_DEFINITION,
+                "cannot change name of view column \"{old}\" to \"{new}\""
+            );
+        }
+        if old_type != new_type {
+            fail!(
+                code::INVALID_TABLE_DEFINITION,
+                "cannot change data type of view column \"{old}\" from {old_type} to {new_type}"
+            );
+        }
+    }
+    let dependents = catalog.dependents(std::slice::from_ref(&new.name));
+    if let Some((other, _)) = dependents.iter().find(|(other, _)| catalog.source(other).is_some()) {
+        fail!(
+            code::DEPENDENT_OBJECTS_STILL_EXIST,
+            "cannot replace view {name} because {} depends on it", catalog.label(other);
+            "Its rows come from the old query. Drop it, and create it again afterwards."
+        );
+    }
+    Ok(())
+}

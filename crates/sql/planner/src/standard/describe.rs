@@ -1,0 +1,108 @@
+//! The catalog as `pg_catalog` and `information_schema` show it.
+
+use sql_binder::{Dialect, Name, Statement};
+use sql_scalar::Type;
+use sql_system::{Column, Relation, RelationKind};
+
+use crate::catalog::Kind;
+use crate::error::Result;
+use crate::table::{self, Shape};
+use crate::{Catalog, Planner, Source};
+
+pub struct Described {
+    pub catalog_name: String,
+    /// Those that a query of it reads.
+    pub topics: Vec<String>,
+    /// Without an owner and permissions.
+    pub relation: Relation,
+}
+
+impl Catalog {
+    /// Returns the streams, tables and views.
+    pub fn relations(&self) -> Vec<Described> {
+        let sources = self.sources().map(|it| (&*it.name, vec![it.topic.clone()], of_source(it)));
+        let views = self.views().map(|view| {
+            let columns = view.columns().iter().map(|(name, ty)| Column {
+                name: name.clone(),
+                ty: ty.parse().unwrap_or(Type::Unknown),
+                not_null: false,
+                default: None,
+            });
+            (&*view.name, view.topics.clone(), with_columns(columns.collect()))
+        });
+        let described = sources.chain(views).map(|(name, topics, mut relation)| {
+            relation.name = self.standard_name(name);
+            relation.kind = match self.kind(name) {
+                Kind::Table => RelationKind::Table,
+                Kind::View => RelationKind::View,
+                Kind::MaterializedView => RelationKind::MaterializedView,
+            };
+            let query = self.declaration(name).and_then(|it| it.query.as_ref());
+            relation.definition = query.map(|query| query.text.clone());
+            Described { catalog_name: name.to_owned(), topics, relation }
+        });
+        described.collect()
+    }
+
+    /// Returns the catalog's names of the existing relations that a CREATE, ALTER or DROP targets.
+    pub fn named_by(&self, statement: &Statement) -> Vec<String> {
+        let names = match statement {
+            Statement::CreateTable(create) => std::slice::from_ref(&create.name),
+            Statement::CreateView(create) | Statement::CreateMaterializedView(create) => {
+                std::slice::from_ref(&create.name)
+            }
+            Statement::AddColumn(add) => std::slice::from_ref(&add.table),
+            Statement::Drop(drop) => &drop.names,
+            _ => &[],
+        };
+        let find =
+            |name| self.find(name, Dialect::Postgres).or_else(|| self.find(name, Dialect::Ksql));
+        names.iter().filter_map(find).collect()
+    }
+}
+
+impl Planner<'_> {
+    /// Describes a topic, unless its name stands for a relation of the catalog.
+    ///
+    /// # Errors
+    /// As [`Self::plan`].
+    pub fn describe_topic(&self, topic: &str) -> Result<Option<Relation>> {
+        if self.catalog.find(&Name(vec![topic.to_owned()]), Dialect::Postgres).is_some() {
+            return Ok(None);
+        }
+        let source = table::topic(&self.context()?, topic)?;
+        Ok(source.map(|source| Relation { name: topic.to_owned(), ..of_source(&source) }))
+    }
+}
+
+fn of_source(source: &Source) -> Relation {
+    let shape = Shape::of(source);
+    let shown = || shape.columns.iter().enumerate().filter(|(_, column)| !column.is_hidden);
+    let columns = shown().map(|(_, column)| Column {
+        name: column.name.clone(),
+        ty: column.ty.clone(),
+        not_null: column.not_null,
+        default: column.default.clone(),
+    });
+    let key = shape.key.iter().flatten().map(|key| shown().position(|(index, _)| index == *key));
+    Relation {
+        key: key.collect::<Option<_>>().unwrap_or_default(),
+        checks: shape.checks.clone(),
+        ..with_columns(columns.collect())
+    }
+}
+
+fn with_columns(columns: Vec<Column>) -> Relation {
+    Relation {
+        name: String::new(),
+        kind: RelationKind::Table,
+        columns,
+        key: Vec::new(),
+        owner: None,
+        definition: None,
+        checks: Vec::new(),
+        comment: None,
+        may_read: false,
+        may_write: false,
+    }
+}

@@ -1,0 +1,126 @@
+//! Which of the statements that ksqlDB's language rejects are planned as standard SQL.
+//!
+//! A continuous query falls back only for a construct that ksqlDB lacks. A mistake, such as a join
+//! of streams without WITHIN, must not start a query of another kind.
+
+use sql_syntax::{
+    Emit, Expr, ExprKind, Query, Relation, SelectItem, SourceKind, Statement, Token, TokenKind,
+    tokenize,
+};
+
+use crate::Catalog;
+use crate::names::read_names;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fallback {
+    Never,
+    /// If standard SQL rejects the statement too, ksqlDB's error is reported.
+    Quietly,
+    /// Only standard SQL has such a statement, so its error is reported.
+    Always,
+}
+
+/// Decides for a rejected statement, which is `None` if it was not even parsed.
+pub fn falls_back(text: &str, statement: Option<&Statement>, catalog: &Catalog) -> Fallback {
+    let Some(statement) = statement else {
+        let tokens: Vec<_> = tokenize(text).skip_while(|token| token.is("EXPLAIN")).collect();
+        return unparsed(&tokens, catalog);
+    };
+    let is_standard = |name: &str| catalog.declaration(name).is_some();
+    let reads = read_names(statement);
+    let continuous = |query: &Query| {
+        if reads.iter().any(|name| catalog.view(name).is_some()) {
+            return Fallback::Always;
+        }
+        let has_self_join = reads.iter().enumerate().any(|(at, name)| reads[..at].contains(name));
+        quietly_if(has_self_join || needs_standard(query, catalog))
+    };
+    match statement {
+        Statement::ExplainStatement(inner) => falls_back(text, Some(inner), catalog),
+        Statement::Query(query) if query.emit.is_some() => continuous(query),
+        Statement::Query(_) if reads.iter().any(|name| is_standard(name)) => Fallback::Always,
+        Statement::Query(_) => Fallback::Quietly,
+        Statement::CreateAs(create) if !create.or_replace => continuous(&create.query),
+        Statement::CreateSource(create) => quietly_if(create.kind == SourceKind::Table),
+        Statement::InsertValues { target, .. } | Statement::AlterSource { target, .. }
+            if is_standard(&target.name) =>
+        {
+            Fallback::Always
+        }
+        Statement::InsertInto { target, query, .. }
+            if is_standard(&target.name) && query.emit.is_none() =>
+        {
+            Fallback::Always
+        }
+        _ => Fallback::Never,
+    }
+}
+
+fn quietly_if(condition: bool) -> Fallback {
+    if condition { Fallback::Quietly } else { Fallback::Never }
+}
+
+fn unparsed(tokens: &[Token<'_>], catalog: &Catalog) -> Fallback {
+    let starts = |words: &str| {
+        words.split(' ').enumerate().all(|(at, word)| tokens.get(at).is_some_and(|it| it.is(word)))
+    };
+    let has = |word: &str| tokens.iter().any(|token| token.is(word));
+    let only_standard = "WITH,VALUES,UPDATE,DELETE,TRUNCATE,REFRESH,SUBSCRIBE,VIEW,MATERIALIZED,\
+        CREATE VIEW,CREATE OR REPLACE VIEW,CREATE MATERIALIZED,DROP VIEW,DROP MATERIALIZED,\
+        SHOW VIEWS,SHOW MATERIALIZED,TABLE";
+    if only_standard.split(',').any(starts) {
+        return Fallback::Always;
+    }
+    if starts("INSERT INTO") {
+        let target = tokens.get(2).map(|token| match token.kind {
+            TokenKind::Word => token.text.to_ascii_uppercase(),
+            _ => token.unquoted(),
+        });
+        if target.is_some_and(|name| catalog.declaration(&name).is_some()) {
+            return Fallback::Always;
+        }
+        // INSERT ... SELECT into a stream asks for a persistent query, not for one copy.
+        return quietly_if(!has("SELECT"));
+    }
+    let shared = ["SELECT", "(", "CREATE TABLE", "CREATE STREAM", "ALTER TABLE", "DROP TABLE"];
+    quietly_if(shared.into_iter().any(starts))
+}
+
+/// Returns whether a continuous query has a construct that ksqlDB parses but does not run.
+fn needs_standard(query: &Query, catalog: &Catalog) -> bool {
+    if query.window.is_some() || query.emit == Some(Emit::Final) {
+        return false;
+    }
+    let calls = |names: &[&str]| {
+        let selected = query.select.iter().filter_map(|item| match item {
+            SelectItem::Single { expression, .. } => Some(expression),
+            _ => None,
+        });
+        let mut is_found = false;
+        for expr in selected.chain(&query.having) {
+            expr.walk(&mut |expr: &Expr| {
+                is_found |=
+                    matches!(&expr.kind, ExprKind::Call { name, .. } if names.contains(&&**name));
+            });
+        }
+        is_found
+    };
+    let mut from = [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.source));
+    let is_on_table = matches!(&query.from.relation, Relation::Named { name, .. }
+        if catalog.source(name).is_some_and(|source| source.kind == SourceKind::Table));
+    let totals = ["COUNT", sql_syntax::COUNT_DISTINCT_EXACT, "SUM", "AVG", "MIN", "MAX"];
+    (query.group_by.is_empty() && calls(&totals))
+        || (is_on_table && calls(&["MIN", "MAX"]))
+        || (!query.order_by.is_empty() && query.limit.is_some() && query.emit.is_none())
+        || query.joins.iter().any(|join| matches!(join.on.kind, ExprKind::Logical { .. }))
+        || from
+            .any(|it| matches!(&it.relation, Relation::Subquery(it) if needs_standard(it, catalog)))
+}
+
+/// Returns what a materialized view is called in ksqlDB's CREATE STREAM AS or CREATE TABLE AS.
+pub(super) fn created_kind(text: &str) -> Option<SourceKind> {
+    let token = tokenize(text).nth(1)?;
+    [SourceKind::Stream, SourceKind::Table]
+        .into_iter()
+        .find(|it| token.is(crate::source::noun(*it)))
+}

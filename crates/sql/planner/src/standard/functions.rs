@@ -1,0 +1,82 @@
+//! Calls user-defined functions from standard SQL, and in ksqlDB's dialect also ksqlDB's.
+
+use std::sync::Arc;
+
+use sql_binder::Dialect;
+use sql_expr::{Compiled, Compiler, Kind, Slot};
+use sql_scalar::{Closure, Error, Function, Result, Scalar, Type, Volatility, code};
+use sql_syntax::{Expr, ExprKind, Position};
+use sql_types::Value;
+
+use crate::table::{ksql_type, standard_type, to_ksql, to_standard};
+
+/// These mean the same in both dialects, and the standard ones take every type.
+const SHARED: [&str; 6] = ["ABS", "COALESCE", "CONCAT", "GREATEST", "LEAST", "NULLIF"];
+
+/// Returns `None` if the call is left to the standard functions.
+pub(super) fn call(
+    compiler: &Compiler,
+    name: &str,
+    args: &[Scalar],
+    dialect: Dialect,
+) -> Result<Option<Scalar>> {
+    let Some(function) = compiler.functions().get(name) else { return Ok(None) };
+    let has_standard = sql_scalar::function_kind(&name.to_lowercase()).is_some();
+    let is_used = match dialect {
+        Dialect::Postgres => function.is_external() && !has_standard,
+        Dialect::Ksql => !function.is_standard() && !SHARED.contains(&function.name()),
+    };
+    // ksqlDB has no decimal without a fixed scale.
+    let would_round = args.iter().any(|it| it.ty == Type::NUMERIC && literal(it).is_none());
+    if !is_used || (has_standard && (function.kind() != Kind::Scalar || would_round)) {
+        return Ok(None);
+    }
+    let name = function.name();
+    if function.kind() != Kind::Scalar {
+        return Err(Error::unsupported(format_args!("ksqlDB's function {name} in standard SQL")));
+    }
+    let typed: Vec<_> = args.iter().cloned().map(sql_scalar::resolved).collect::<Result<_>>()?;
+    let compiled = compile(compiler, name, &typed);
+    let (result, compiled) = match compiled.and_then(|it| Ok((it.require_type()?.clone(), it))) {
+        Ok(found) => found,
+        Err(_) if has_standard => return Ok(None),
+        Err(error) => return Err(Error::new(code::UNDEFINED_FUNCTION, error.message)),
+    };
+    let is_volatile =
+        args.is_empty() && matches!(name, "RANDOM" | "UUID" | "UNIX_DATE" | "UNIX_TIMESTAMP");
+    let volatility = if is_volatile { Volatility::Volatile } else { Volatility::Immutable };
+    let (parameters, ty) = (typed.iter().map(|it| it.ty.clone()).collect(), standard_type(&result));
+    let body: Closure = Arc::new(move |values, call| {
+        let row = values.iter().zip(call.args).map(|(value, arg)| to_ksql(value.clone(), &arg.ty));
+        let mut errors = Vec::new();
+        let value = compiled.eval(&row.collect::<Result<Vec<_>>>()?, &mut errors);
+        // In ksqlDB a call that fails is null, which statements rely on to try several formats.
+        match errors.pop().filter(|_| dialect == Dialect::Postgres) {
+            Some(error) => Err(Error::new(code::EXTERNAL_ROUTINE_EXCEPTION, error.to_string())),
+            None => to_standard(value, &result),
+        }
+    });
+    let function = Function::typed(name, parameters, ty.clone(), volatility, false, body);
+    Ok(Some(Scalar { ty, kind: sql_scalar::Kind::Call { function, args: typed } }))
+}
+
+/// Returns a constant that is the same value in ksqlDB's language.
+fn literal(arg: &Scalar) -> Option<&Value> {
+    arg.as_constant().filter(|_| arg.ty.is_string() || arg.ty.is_number())
+}
+
+/// Compiles a call over the row of its arguments. Constants stay, so patterns are prepared once.
+fn compile(compiler: &Compiler, name: &str, args: &[Scalar]) -> Result<Compiled, sql_expr::Error> {
+    let arguments = args.iter().enumerate().map(|(index, arg)| {
+        let column = || ExprKind::Column { source: None, name: index.to_string().into() };
+        Expr::new(literal(arg).cloned().map_or_else(column, ExprKind::Literal), Position::START)
+    });
+    let call = ExprKind::Call { name: name.into(), arguments: arguments.collect() };
+    compiler.compile(&Expr::new(call, Position::START), &|expr: &Expr| {
+        let ExprKind::Column { name, .. } = &expr.kind else { return Ok(None) };
+        Ok(name
+            .parse()
+            .ok()
+            .map(|index: usize| Slot { index, sql_type: ksql_type(&args[index].ty) }))
+    })
+}

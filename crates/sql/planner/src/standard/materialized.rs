@@ -1,0 +1,194 @@
+//! CREATE MATERIALIZED VIEW: a source, and the persistent query that maintains it.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use sql_algebra::Rel;
+use sql_binder::{CreateView, Options};
+use sql_dataflow::{Output, Plan};
+use sql_scalar::{Env, Scalar, Type, Volatility, code};
+
+use super::create::{check_name, created, declare_view};
+use super::{Request, Scope};
+use crate::catalog::{Declaration, Kind};
+use crate::command::StoredSource;
+use crate::error::{Error, Result, fail};
+use crate::planner::Context;
+use crate::run::Dataflow;
+use crate::settings::TOPIC_PREFIX;
+use crate::statement::{Outcome, add_query, check_new_id, is_valid_topic, query_name};
+use crate::table::{self, Attribute, Definition};
+use crate::{PersistentQuery, SourceKind};
+
+const PARALLELISM_MAX: u32 = 256;
+
+/// What a command stores so that every server plans the same view from its text.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Maintenance {
+    /// Of the layout of its state.
+    pub(crate) fingerprint: String,
+    /// The part of the catalog that the text uses, as it was then.
+    pub(crate) sources: Vec<StoredSource>,
+    pub(crate) declarations: Vec<Declaration>,
+}
+
+pub(super) fn plan(
+    context: &Context<'_>,
+    scope: &Scope,
+    mut create: CreateView,
+    request: &Request<'_>,
+) -> Result<Outcome> {
+    let text = request.parsed.text();
+    if create.or_replace {
+        fail!(
+            code::FEATURE_NOT_SUPPORTED, "CREATE OR REPLACE MATERIALIZED VIEW is not supported";
+            "Drop the view, and create it again."
+        );
+    }
+    let new = declare_view(Kind::MaterializedView, scope, &create, text)?;
+    if let Some(outcome) = check_name(context, &new, create.if_not_exists, None)? {
+        return Ok(outcome);
+    }
+    let env = Env::default().with_zone(request.zone)?;
+    let mut options = std::mem::take(&mut create.options);
+    let dead_letter_topic = take(&mut options, "dead_letter_topic");
+    if let Some(topic) = dead_letter_topic.as_ref().filter(|topic| !is_valid_topic(topic)) {
+        fail!(code::INVALID_PARAMETER_VALUE, "\"{topic}\" is not a valid topic name");
+    }
+    let types = create.query.types();
+    let (plan, output) = dataflow(create, &mut options, &env)?;
+    let mut defined = table::define(context, sink(context, &new, types, output, options)?)?;
+    if defined.topic.is_none() {
+        fail!(
+            code::DUPLICATE_OBJECT, "topic \"{}\" already exists", defined.source.topic;
+            "A materialized view needs a topic of its own. Name one with WITH (topic = '...')."
+        );
+    }
+    let id = format!("MV_{}_{}", query_name(&new.name), context.sequence());
+    check_new_id(context, &id)?;
+    defined.source.query_id = Some(id.clone());
+    let mut outcome = created(context, new, &defined)?;
+    outcome.message = format!("Created query with ID {id}");
+    let (catalog, names) = (context.catalog, || scope.resolved.declared.iter());
+    let maintenance = Maintenance {
+        fingerprint: plan.fingerprint(),
+        sources: names()
+            .filter_map(|it| catalog.source(it))
+            .map(|it| StoredSource::brief(it, &id))
+            .collect(),
+        declarations: names()
+            .filter_map(|it| catalog.declaration(it))
+            .map(|it| it.brief())
+            .collect(),
+    };
+    let sources = plan.inputs().iter().map(|input| scope.source(input.scan.relation.id));
+    let dataflow = Dataflow {
+        sources: sources.collect::<Result<_>>()?,
+        plan: Arc::new(plan),
+        sink: Arc::new(defined.source),
+        encoder: defined.encoder,
+        env,
+    };
+    let query =
+        PersistentQuery::of_view(context, id, (dataflow, maintenance), dead_letter_topic.clone())?;
+    add_query(context, query, dead_letter_topic, &mut outcome)?;
+    Ok(outcome)
+}
+
+pub(super) fn explain(mut create: CreateView, env: &Env) -> Result<Vec<String>> {
+    let mut options = std::mem::take(&mut create.options);
+    Ok(dataflow(create, &mut options, env)?.0.explain())
+}
+
+fn take(options: &mut Options, name: &str) -> Option<String> {
+    let index = options.iter().position(|(other, _)| other == name)?;
+    Some(options.remove(index).1)
+}
+
+fn dataflow(create: CreateView, options: &mut Options, env: &Env) -> Result<(Plan, Output)> {
+    let parallelism = take(options, "parallelism").map_or(Ok(1), |text| text.parse());
+    let Ok(parallelism @ 1..=PARALLELISM_MAX) = parallelism else {
+        fail!(code::INVALID_PARAMETER_VALUE, "parallelism must be from 1 to {PARALLELISM_MAX}");
+    };
+    let rel = create.query.into_rel();
+    check_deterministic(&rel, "a materialized view")?;
+    let rel = sql_algebra::optimize_rel(rel, env)?;
+    Ok((Plan::view(&rel, Output::of(&rel), parallelism)?, Output::of(&rel)))
+}
+
+fn sink(
+    context: &Context<'_>,
+    view: &Declaration,
+    types: Vec<Type>,
+    output: Output,
+    mut options: Options,
+) -> Result<Definition> {
+    let columns = view.columns().iter().zip(types);
+    let mut columns: Vec<_> =
+        columns.map(|((name, _), ty)| Attribute::new(name.clone(), ty)).collect();
+    let key = match output {
+        Output::Append => None,
+        Output::Keyed(key) => Some(key),
+        Output::Numbered => {
+            for (name, ty) in [("_row", Type::Text), ("_copy", Type::Int8)] {
+                let mut column = Attribute::new(name.to_owned(), ty);
+                while columns.iter().any(|other| other.name == column.name) {
+                    column.name.push('_');
+                }
+                column.is_hidden = true;
+                columns.push(column);
+            }
+            Some(vec![columns.len() - 2, columns.len() - 1])
+        }
+    };
+    let written_as = super::fallback::created_kind(&view.statement);
+    if written_as == Some(SourceKind::Stream) && key.is_some() {
+        fail!(code::WRONG_OBJECT_TYPE, "the query produces a table"; "Use CREATE TABLE AS SELECT.");
+    }
+    for (ksql, standard) in [("kafka_topic", "topic"), ("value_format", "format")] {
+        if options.iter().all(|(name, _)| name != standard) {
+            let value = take(&mut options, ksql);
+            options.extend(value.map(|value| (standard.to_owned(), value)));
+        }
+    }
+    let prefix = context.settings.text(&TOPIC_PREFIX).unwrap_or_default();
+    let topic = if written_as.is_some() { &view.name } else { &view.standard_name };
+    Ok(Definition {
+        name: view.name.as_str().into(),
+        topic: format!("{prefix}{topic}"),
+        columns,
+        key,
+        checks: Vec::new(),
+        options,
+        is_view: true,
+        statement: view.statement.clone(),
+    })
+}
+
+/// A row is retracted by computing it again, which must give the same values.
+pub(super) fn check_deterministic(rel: &Rel, what: &str) -> Result<()> {
+    let changes = |scalar: &&Scalar| scalar.volatility() > Volatility::Zoned;
+    let Some(mut scalar) = rel.operators().flat_map(Rel::scalars).find(changes) else {
+        return Ok(());
+    };
+    while let Some(child) = scalar.children().into_iter().find(changes) {
+        scalar = child;
+    }
+    let call = scalar.show(&|_| "...".to_owned());
+    fail!(
+        code::FEATURE_NOT_SUPPORTED, "{call} is not supported in {what}, because its value changes";
+        "Use it in a SELECT that reads the result, or in a plain view on top."
+    )
+}
+
+/// Explains a function that exists only in a session.
+pub(super) fn sessionless(error: Error) -> Error {
+    match error {
+        Error::Sql(error) if error.code == code::UNDEFINED_FUNCTION => {
+            let message = format!("{} in a materialized view", error.message);
+            let hint = "It depends on the session. Use it in the query that reads the view.";
+            sql_scalar::Error::new(code::FEATURE_NOT_SUPPORTED, message).with_hint(hint).into()
+        }
+        other => other,
+    }
+}

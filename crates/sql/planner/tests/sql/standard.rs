@@ -1,0 +1,112 @@
+//! The stored commands of standard SQL, on this release and on others.
+//!
+//! `commands_v3.jsonl` has the commands of [`STATEMENTS`] as version 3 first stored them. Never
+//! record a line again to make a test pass: existing views would stop. `UPDATE_TRANSCRIPTS=1` only
+//! appends those of new statements.
+
+use std::path::Path;
+
+use serde_json::Value as Json;
+use sql::Plan;
+use sql::standard::Request;
+use sql_binder::{Dialect, Parameters};
+use sql_scalar::Env;
+use streams_core::RawRecord;
+
+use crate::replay::replay;
+use crate::world::World;
+
+const STORED: &str = include_str!("commands_v3.jsonl");
+
+const STATEMENTS: &[&str] = &[
+    "CREATE TABLE t (id int PRIMARY KEY, g text DEFAULT 'a', n numeric CHECK (n > 0), at timestamptz)",
+    "CREATE VIEW v AS SELECT * FROM t WHERE n > 1",
+    "ALTER TABLE t ADD COLUMN later bool",
+    "CREATE MATERIALIZED VIEW sums WITH (format = 'avro', parallelism = 2) AS \
+     SELECT at::date, sum(n), max(n), count(DISTINCT g), string_agg(g, ',' ORDER BY id) FROM v GROUP BY 1",
+    "CREATE MATERIALIZED VIEW joined AS SELECT g, page FROM t LEFT JOIN clicks USING (id) \
+     WHERE EXISTS (SELECT FROM t o WHERE o.g = t.g AND o.n > t.n)",
+    "CREATE MATERIALIZED VIEW ranked AS \
+     SELECT id, lag(n) OVER (PARTITION BY g ORDER BY id) FROM t ORDER BY n, id LIMIT 3",
+    "CREATE MATERIALIZED VIEW pages AS SELECT page FROM clicks UNION ALL SELECT upper(page) FROM clicks",
+    "CREATE VIEW gone AS SELECT 1",
+    "DROP VIEW gone",
+];
+
+fn defined() -> World {
+    let mut world = World::new();
+    let value = Some(r#"{"id": 1, "page": "home"}"#.into());
+    world.append("clicks", RawRecord { value, ..RawRecord::default() });
+    let zone = "Asia/Tokyo";
+    let env = &Env::default().with_zone(zone).expect("a zone");
+    for text in STATEMENTS {
+        let parsed = &sql_binder::parse(text, Dialect::Postgres).expect(text).expect(text);
+        let request = Request { parsed, parameters: Parameters::None, env, zone, system: None };
+        let plan = world.with_facts(|planner| planner.plan_command(&request)).expect(text);
+        let Plan::Command(plan) = plan else { panic!("{text} is not a command") };
+        world.commit(plan).expect(text);
+    }
+    world
+}
+
+#[test]
+fn stored_views_keep_their_columns_topics_and_state_layouts() {
+    let world = defined();
+    if std::env::var_os("UPDATE_TRANSCRIPTS").is_some() {
+        let new = world.commands.iter().skip(STORED.lines().count()).map(String::as_str);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sql/commands_v3.jsonl");
+        let lines: Vec<_> = STORED.lines().chain(new).collect();
+        return std::fs::write(path, lines.join("\n") + "\n").expect("writes");
+    }
+    assert_eq!(STORED.lines().count(), STATEMENTS.len());
+    let catalog = replay(STORED.lines(), &World::new()).expect("replays");
+    assert!(catalog.views().eq(world.catalog.views()));
+    assert_eq!(catalog.queries().count(), 4);
+    for query in catalog.queries() {
+        query.plan().expect("the same plan").topology(&world.hooks()).expect("a topology");
+    }
+}
+
+#[test]
+fn a_view_whose_state_would_change_fails_alone() {
+    let mut world = defined();
+    world.commands[3] = world.commands[3].replace("count(DISTINCT g)", "count(g)");
+    let catalog = replay(world.commands.iter().map(String::as_str), &world).expect("replays");
+    let failed: Vec<_> = catalog.queries().filter_map(|query| query.plan().err()).collect();
+    assert!(
+        matches!(&failed[..], [only] if only.to_string().contains("another layout")),
+        "{failed:?}"
+    );
+}
+
+fn forget_new_fields(json: &mut Json) {
+    if let Json::Object(members) = json {
+        members.retain(|name, _| !["standard", "declarations", "maintenance"].contains(&&**name));
+        members.values_mut().for_each(forget_new_fields);
+    } else if let Json::Array(items) = json {
+        items.iter_mut().for_each(forget_new_fields);
+    }
+}
+
+#[test]
+fn a_server_that_ignores_the_new_fields_reserves_the_names_and_uses_nothing() {
+    let mut world = defined();
+    world.execute("CREATE TABLE copy AS SELECT id, g FROM t;").expect("reads the table");
+    let commands = world.commands.iter().map(|stored| {
+        let mut command: Json = serde_json::from_str(stored).expect("JSON");
+        assert_eq!(command["version"], 3, "{stored}");
+        forget_new_fields(&mut command);
+        command.to_string()
+    });
+    let (commands, mut old): (Vec<_>, _) = (commands.collect(), World::new());
+    old.catalog = replay(commands.iter().map(String::as_str), &old).expect("replays");
+    for (statement, reason) in [
+        ("INSERT INTO t (id) VALUES (1);", "are unknown"),
+        ("SELECT * FROM sums EMIT CHANGES;", "are unknown"),
+        ("CREATE STREAM t (x INT) WITH (KAFKA_TOPIC='x', FORMAT='JSON');", "already exists"),
+        ("DROP TABLE t;", "MV_SUMS_3"),
+    ] {
+        let error = old.execute(statement).err().expect(statement);
+        assert!(error.contains(reason), "{error}");
+    }
+}
