@@ -1,6 +1,6 @@
 //! The inputs, expressions and columns of each operator.
 
-use sql_scalar::{Env, Scalar, Type, Volatility};
+use sql_scalar::{Env, Kind, Scalar, Type, Volatility};
 
 use crate::expression::is_exact;
 use crate::{ApplyKind, FrameBound, JoinKind, Rel, Scan, SetCall, VERSION_COLUMNS};
@@ -118,7 +118,20 @@ impl Rel {
 
     /// Folds the constants of all operators.
     pub fn fold(&mut self, env: &Env, up_to: Volatility) {
-        self.for_each_scalar(&mut |scalar| scalar.fold(env, up_to));
+        let mut pending = vec![self];
+        while let Some(rel) = pending.pop() {
+            let is_temporal = matches!(rel, Self::TemporalJoin { .. });
+            for scalar in rel.scalars_mut() {
+                match &mut scalar.kind {
+                    // A false conjunct must not take the join's key with it.
+                    Kind::And(parts) if is_temporal => {
+                        parts.iter_mut().for_each(|it| it.fold(env, up_to))
+                    }
+                    _ => scalar.fold(env, up_to),
+                }
+            }
+            pending.extend(rel.inputs_mut());
+        }
     }
 
     /// The highest volatility of any expression.

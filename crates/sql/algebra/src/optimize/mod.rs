@@ -30,7 +30,8 @@ pub fn optimize(mut query: Query, env: &Env) -> Result<Query> {
 /// Returns a plan with the same columns and rows.
 pub fn optimize_rel(mut rel: Rel, env: &Env) -> Result<Rel> {
     check_depth(&rel)?;
-    simplify::operators(&mut rel, env)?;
+    rel.fold(env, Volatility::Zoned);
+    simplify::operators(&mut rel)?;
     // Decorrelation may copy a subquery's input, so the input gets its filters first.
     Pushdown::LikePostgres.run(&mut rel);
     check_depth(&rel)?;

@@ -1,18 +1,15 @@
 //! Brings operators and predicates into the forms that the later passes look for.
 
-use sql_scalar::{Comparison, Env, Kind, Result, Scalar, Volatility};
+use sql_scalar::{Comparison, Kind, Result, Scalar};
 
 use super::guard;
 use super::join::find_temporal_keys;
 use crate::expression::{conjuncts, is_volatile, renumber};
 use crate::{ApplyKind, Join, JoinKind, Rel};
 
-pub(super) fn operators(rel: &mut Rel, env: &Env) -> Result<()> {
+pub(super) fn operators(rel: &mut Rel) -> Result<()> {
     for input in rel.inputs_mut() {
-        operators(input, env)?;
-    }
-    for scalar in rel.scalars_mut() {
-        scalar.fold(env, Volatility::Zoned);
+        operators(input)?;
     }
     match rel {
         Rel::Filter { predicate, .. } | Rel::Apply { kind: ApplyKind::Any(predicate), .. } => {

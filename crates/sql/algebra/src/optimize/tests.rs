@@ -134,6 +134,22 @@ fn joins_are_ordered_along_their_conditions() {
 }
 
 #[test]
+fn a_temporal_join_needs_the_key_and_may_have_any_further_condition() {
+    let temporal = |on| {
+        let Rel::Join(join) =
+            correlated("=").join(JoinKind::Left, Rel::versions(relation('c')), Some(on))
+        else {
+            unreachable!()
+        };
+        let subquery = Rel::TemporalJoin { join, time: Scalar::null(Type::TIMESTAMPTZ) };
+        optimize_rel(table('a').apply(subquery, ApplyKind::Exists), &Env::default())
+    };
+    assert_eq!(temporal(equal(1, 4)).unwrap_err().code, "0A000");
+    temporal(Scalar::and([equal(1, 3), is(5, 1)])).unwrap();
+    temporal(Scalar::and([equal(1, 3), Scalar::boolean(false)])).unwrap();
+}
+
+#[test]
 fn filters_narrow_outer_joins() {
     let full = |predicate| {
         shape(

@@ -98,12 +98,13 @@ fn union(inputs: &mut [Rel], domain: &mut Domain<'_>) -> Result<Flat> {
 
 /// Puts `input` under `rel`, whose first input has been taken.
 fn unary(mut rel: Rel, input: Flat, domain: &mut Domain<'_>) -> Result<Flat> {
-    let is_small = rel.scalars().into_iter().all(|scalar| can_inline(scalar, &input.columns));
+    let can_lift = matches!(rel, Rel::Project { .. } | Rel::Filter { .. })
+        && rel.scalars().into_iter().all(|scalar| can_inline(scalar, &input.columns));
     let lookup = match &mut rel {
-        Rel::Project { columns, .. } if is_small => {
+        Rel::Project { columns, .. } if can_lift => {
             return Ok(Flat { columns: inlined(std::mem::take(columns), &input.columns), ..input });
         }
-        Rel::Filter { predicate, .. } if is_small => {
+        Rel::Filter { predicate, .. } if can_lift => {
             let conditions = inlined(conjuncts(predicate.clone()), &input.columns);
             return Ok(input.restrict(conditions));
         }
