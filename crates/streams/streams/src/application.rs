@@ -301,9 +301,11 @@ impl KafkaStreams {
     }
 
     /// Waits for the transactions that are being committed. Then the stores of the active tasks have
-    /// everything that a consumer could read of this instance's output before the call.
-    pub async fn commits_applied(&self) {
-        drop(self.0.committing.write().await);
+    /// everything that a consumer could read of this instance's output before the call. No other
+    /// transaction commits until the result is dropped.
+    #[doc(hidden)]
+    pub async fn hold_commits(&self) -> impl Send + '_ {
+        self.0.committing.write().await
     }
 
     /// Returns the tasks of this instance, with their lag.
