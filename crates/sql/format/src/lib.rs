@@ -12,6 +12,7 @@ mod kafka;
 mod layout;
 mod number;
 mod registry;
+pub mod standard;
 #[cfg(test)]
 mod tests;
 

@@ -54,11 +54,9 @@ fn fields(context: &Context<'_>, part: Part, topic: &str, name: &str) -> Result<
     let is_value = part == Part::Value;
     let side = if is_value { framing::Part::Value } else { framing::Part::Key };
     let records = if facts.topic(topic)?.is_some() { facts.sample(topic)? } else { &[] };
-    let events = records.iter().filter_map(|record| {
-        let header = record.headers.iter().rfind(|(name, _)| name == side.header());
-        let bytes = if is_value { &record.value } else { &record.key };
-        Event::parse(bytes.as_ref()?, header.and_then(|(_, id)| id.as_deref())).ok()
-    });
+    let samples =
+        if records.is_empty() { Vec::new() } else { undeclared::samples(context, topic, side)? };
+    let events = samples.into_iter().filter_map(|(bytes, header)| Event::parse(bytes, header).ok());
     let events: Vec<_> = events.collect();
     let schema = match events.last() {
         Some(Event::Described { schema, .. }) => {

@@ -45,6 +45,9 @@ pub struct Facts {
     /// The topics whose samples have a key in another partition than murmur2 chooses.
     #[serde(skip)]
     pub misplaced: BTreeSet<String>,
+    /// The sampled topics whose `cleanup.policy` has `compact`.
+    #[serde(skip)]
+    pub compacted: BTreeSet<String>,
     /// What planning concluded from samples, which a command stores in their place.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub findings: BTreeMap<String, String>,
@@ -101,6 +104,10 @@ impl<'a> FactReader<'a> {
 
     pub(crate) fn has_misplaced_keys(&self, topic: &str) -> Result<bool> {
         self.sample(topic).map(|_| self.facts.misplaced.contains(topic))
+    }
+
+    pub(crate) fn is_compacted(&self, topic: &str) -> Result<bool> {
+        self.sample(topic).map(|_| self.facts.compacted.contains(topic))
     }
 
     /// Returns the stored finding of that name, or else what `find` concludes.

@@ -41,12 +41,17 @@ impl InsertPlan {
                 context.catalog.hint(name)
             );
         };
-        if !context.settings.is_on(&INSERT_VALUES) {
+        check_enabled(context)?;
+        if source.shape.is_some() {
             reject!(
-                "The server has disabled INSERT INTO ... VALUES functionality with {}.",
-                INSERT_VALUES.name
+                "{name} was defined in standard SQL, so only an INSERT statement can write to it."
             );
         }
+        Self::of_source(context, source)
+    }
+
+    pub(crate) fn of_source(context: &Context<'_>, source: &Arc<Source>) -> Result<Self> {
+        let name = &source.name;
         if source.read_only {
             reject!("Cannot insert values into read-only {}: {name}", noun(source.kind));
         }
@@ -194,6 +199,16 @@ impl InsertPlan {
         let [key, value] = &self.schemas;
         Ok([self.source.key.writer(key.get())?, self.source.value.writer(value.get())?])
     }
+}
+
+pub(crate) fn check_enabled(context: &Context<'_>) -> Result<()> {
+    if !context.settings.is_on(&INSERT_VALUES) {
+        reject!(
+            "The server has disabled INSERT INTO ... VALUES functionality with {}.",
+            INSERT_VALUES.name
+        );
+    }
+    Ok(())
 }
 
 pub(crate) fn check_no_headers(columns: &[Column]) -> Result<()> {

@@ -22,6 +22,29 @@ const PENDING: i32 = -1;
 pub(crate) struct WriterSchema(Option<(String, RegistrySchema)>);
 
 impl WriterSchema {
+    pub(crate) fn registered(schema: &RegistrySchema) -> Self {
+        WriterSchema(Some((String::new(), schema.clone())))
+    }
+
+    /// Adds the schema to `register`. A stored command knows its id.
+    pub(crate) fn generated(
+        context: &Context<'_>,
+        subject: String,
+        schema_type: &str,
+        text: String,
+        register: &mut Vec<Registration>,
+    ) -> Self {
+        let id = context.command.and_then(|command| command.schema_ids.get(&subject).copied());
+        let schema = RegistrySchema {
+            id: id.unwrap_or(PENDING),
+            schema_type: schema_type.to_owned(),
+            schema: text,
+            references: Vec::new(),
+        };
+        register.push(registration(&subject, &schema));
+        WriterSchema(Some((subject, schema)))
+    }
+
     pub(crate) fn get(&self) -> Option<&RegistrySchema> {
         self.0.as_ref().map(|(_, schema)| schema)
     }
@@ -43,7 +66,7 @@ impl WriterSchema {
     }
 }
 
-fn require_registry(context: &Context<'_>, encoding: &Encoding) -> Result<()> {
+pub(crate) fn require_registry(context: &Context<'_>, encoding: &Encoding) -> Result<()> {
     if context.facts.has_registry() {
         return Ok(());
     }
@@ -191,23 +214,14 @@ pub(crate) fn for_new_sink(
     if let Some(schema) = &encoding.pinned {
         // A registration cannot name the subjects of references.
         register.extend(schema.references.is_empty().then(|| registration(&subject, schema)));
-        return Ok(WriterSchema(Some((String::new(), RegistrySchema::clone(schema)))));
+        return Ok(WriterSchema::registered(schema));
     }
     let mut layout = encoding.layout();
     if encoding.part == Part::Key && layout.format.kind == FormatKind::Avro {
         layout.format.full_name.get_or_insert_with(|| key_record_name(&source.name));
     }
-    let schema = RegistrySchema {
-        id: context
-            .command
-            .and_then(|command| command.schema_ids.get(&subject).copied())
-            .unwrap_or(PENDING),
-        schema_type: schema_type.to_owned(),
-        schema: layout.schema()?.unwrap_or_default(),
-        references: Vec::new(),
-    };
-    register.push(registration(&subject, &schema));
-    Ok(WriterSchema(Some((subject, schema))))
+    let text = layout.schema()?.unwrap_or_default();
+    Ok(WriterSchema::generated(context, subject, schema_type, text, register))
 }
 
 /// Returns the schema for writing to an existing source: its subject's latest, if that has the
@@ -220,13 +234,13 @@ pub(crate) fn for_existing(
 ) -> Result<WriterSchema> {
     encoding.check_writable()?;
     if let Some(schema) = &encoding.pinned {
-        return Ok(WriterSchema(Some((String::new(), RegistrySchema::clone(schema)))));
+        return Ok(WriterSchema::registered(schema));
     }
     if encoding.uses_registry() && !encoding.fields.is_empty() {
         require_registry(context, encoding)?;
         let latest = context.facts.subject(&encoding.subject(&source.topic))?;
         if let Some(latest) = latest.filter(|latest| encoding.writer(Some(latest)).is_ok()) {
-            return Ok(WriterSchema(Some((String::new(), latest.clone()))));
+            return Ok(WriterSchema::registered(latest));
         }
     }
     for_new_sink(context, encoding, source, register)

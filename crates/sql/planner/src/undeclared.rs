@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use schema::framing;
 use schema::json::{self, Dialect, Json};
 use sql_format::FormatKind;
+use sql_format::standard::{is_mostly_framed, primitive};
 use sql_syntax::{SourceKind, quote_name, quote_string};
 use sql_types::{Field, SqlType};
 
@@ -56,6 +57,7 @@ pub(crate) fn source(context: &Context<'_>, topic: &str) -> Result<Option<Source
         timestamp: None,
         ttl_ms: None,
         query_id: None,
+        shape: None,
     }))
 }
 
@@ -99,14 +101,31 @@ pub(crate) fn declaration(context: &Context<'_>, source: &Source) -> Option<Stri
     ))
 }
 
+/// A key or a value, with the header that names its schema.
+type Sample<'a> = (&'a [u8], Option<&'a [u8]>);
+
+/// Returns some of the newest keys or values of a topic that are not null.
+pub(crate) fn samples<'a>(
+    context: &Context<'a>,
+    topic: &str,
+    part: framing::Part,
+) -> Result<Vec<Sample<'a>>> {
+    let samples = context.facts.sample(topic)?.iter().filter_map(|record| {
+        let header = record.headers.iter().rfind(|(name, _)| name == part.header());
+        let bytes = if part == framing::Part::Key { &record.key } else { &record.value };
+        Some((bytes.as_deref()?, header.and_then(|(_, id)| id.as_deref())))
+    });
+    Ok(samples.collect())
+}
+
 fn encoding(context: &Context<'_>, topic: &str, part: Part) -> Result<Encoding> {
-    let records = context.facts.sample(topic)?.iter();
-    let samples: Vec<&Bytes> = records
-        .filter_map(|record| if part == Part::Key { &record.key } else { &record.value }.as_ref())
-        .collect();
+    let side = if part == Part::Key { framing::Part::Key } else { framing::Part::Value };
+    let samples = samples(context, topic, side)?;
     let mut encoding = Encoding::plain(part, FormatKind::Kafka, Arc::new([]));
     encoding.is_guessed = true;
-    let is_framed = samples.last().is_none_or(|bytes| bytes.len() >= 5 && bytes[0] == 0);
+    // The newest record counts by itself, since the topic may just have got its schema.
+    let newest = &samples[samples.len().saturating_sub(1)..];
+    let is_framed = is_mostly_framed(newest) || is_mostly_framed(&samples);
     if is_framed
         && context.facts.has_registry()
         && let Some(schema) = context.facts.subject(&encoding.subject(topic))?
@@ -119,6 +138,7 @@ fn encoding(context: &Context<'_>, topic: &str, part: Part) -> Result<Encoding> 
         encoding.fields = schemas::columns(&encoding, schema, encoding.is_wrapped())?.into();
         return Ok(encoding);
     }
+    let samples: Vec<_> = samples.into_iter().map(|(bytes, _)| bytes).collect();
     let bare = |ty| Arc::from([Field::new(if part == Part::Key { ROWKEY } else { ROWVAL }, ty)]);
     (encoding.format.kind, encoding.fields) = match (json_object(&samples), part) {
         (Some(fields), Part::Value) => (FormatKind::Json, fields),
@@ -126,21 +146,6 @@ fn encoding(context: &Context<'_>, topic: &str, part: Part) -> Result<Encoding> 
         (None, _) => (FormatKind::Kafka, bare(primitive(&samples))),
     };
     Ok(encoding)
-}
-
-/// Text is a STRING, and four or eight other bytes an INTEGER or a BIGINT.
-fn primitive(samples: &[&Bytes]) -> SqlType {
-    let is_text = |bytes: &&Bytes| {
-        std::str::from_utf8(bytes)
-            .is_ok_and(|text| text.chars().all(|c| !c.is_control() || c.is_whitespace()))
-    };
-    let have_length = |length| samples.iter().all(|bytes| bytes.len() == length);
-    match samples.iter().all(is_text) {
-        true => SqlType::String,
-        false if have_length(4) => SqlType::Integer,
-        false if have_length(8) => SqlType::Bigint,
-        false => SqlType::Bytes,
-    }
 }
 
 /// Returns the fields of the samples, if most of them are JSON objects.

@@ -8,6 +8,7 @@ use wire::{ErrorCode, Str};
 
 use crate::error::{ApiError, Code, Result};
 use crate::queries::sample;
+use crate::session::Session;
 use crate::user::User;
 
 /// The topics and schemas that one request may refer to.
@@ -17,7 +18,8 @@ pub(crate) fn empty(user: &User) -> Facts {
     Facts { has_registry: user.registry.is_some(), ..Facts::default() }
 }
 
-pub(crate) async fn fetch(user: &User, need: Need, facts: &mut Facts) -> Result<()> {
+pub(crate) async fn fetch(session: &Session, need: Need, facts: &mut Facts) -> Result<()> {
+    let user = &*session.user;
     if facts.topics.len() + facts.subjects.len() + facts.schemas.len() > FACTS_MAX {
         return Err(ApiError::statement(format!("More than {FACTS_MAX} topics and schemas")));
     }
@@ -47,6 +49,14 @@ pub(crate) async fn fetch(user: &User, need: Need, facts: &mut Facts) -> Result<
                 records.iter().filter_map(|record| Some((record.key.as_ref()?, record.partition)));
             if keys.any(|(key, partition)| partition_of_key(key, partitions) != partition) {
                 facts.misplaced.insert(topic.clone());
+            }
+            // A topic must be the same relation for a user without DescribeConfigs.
+            if partitions > 0
+                && TopicConfigs::fetch(&session.server.own.cluster, &topic)
+                    .await?
+                    .has_policy("compact")
+            {
+                facts.compacted.insert(topic.clone());
             }
             facts.samples.insert(topic, records);
         }
@@ -94,17 +104,38 @@ pub(crate) async fn layout(cluster: &Cluster, name: &str) -> Result<Option<(i32,
 
 async fn topic(user: &User, name: &str) -> Result<Option<TopicFacts>> {
     let Some((partitions, replicas)) = layout(&user.cluster, name).await? else { return Ok(None) };
-    let (admin, names) = (Admin::new(&user.cluster), [Str::copy_from(name)]);
-    let configs = match admin.describe_configs(TOPIC_RESOURCE, &names).await?.pop() {
-        // Reading a topic does not need DescribeConfigs; a sink then has the default retention.
-        None
-        | Some((
-            _,
-            Err(client_core::Error::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }),
-        )) => Vec::new(),
-        Some((_, configs)) => configs?,
-    };
-    let retention = configs.iter().find(|entry| &*entry.name == "retention.ms");
-    let retention_ms = retention.and_then(|entry| entry.value.as_deref()?.parse().ok());
+    // Reading a topic does not need DescribeConfigs; a sink then has the default retention.
+    let retention_ms = TopicConfigs::fetch(&user.cluster, name).await?.number("retention.ms");
     Ok(Some(TopicFacts { partitions, replicas, retention_ms }))
+}
+
+/// The names and values of a topic's configs; none if the client may not describe them.
+pub(crate) struct TopicConfigs(Vec<(Str, Str)>);
+
+impl TopicConfigs {
+    pub(crate) async fn fetch(cluster: &Cluster, topic: &str) -> Result<Self> {
+        let (admin, names) = (Admin::new(cluster), [Str::copy_from(topic)]);
+        let configs =
+            match admin.describe_configs(TOPIC_RESOURCE, &names).await?.pop().map(|(_, it)| it) {
+                None
+                | Some(Err(client_core::Error::Refused {
+                    code: ErrorCode::TopicAuthorizationFailed,
+                    ..
+                })) => Vec::new(),
+                Some(configs) => configs?,
+            };
+        Ok(Self(configs.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()))
+    }
+
+    fn text(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(known, _)| &**known == name).map(|(_, value)| &**value)
+    }
+
+    pub(crate) fn number<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+        self.text(name)?.parse().ok()
+    }
+
+    pub(crate) fn has_policy(&self, policy: &str) -> bool {
+        self.text("cleanup.policy").is_some_and(|policies| policies.contains(policy))
+    }
 }

@@ -3,9 +3,9 @@
 //! A key is a record of the primary key's columns. A value is an envelope with the operation in `op`
 //! and the new row in `after`.
 
-mod plain;
+pub(crate) mod plain;
 mod read;
-mod types;
+pub(crate) mod types;
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use schema::framing::Frame;
 use sql_types::Field;
 
 pub use self::plain::plain_row;
-pub(crate) use self::read::EventReader;
+pub(crate) use self::read::{EventReader, UNAVAILABLE, is_unavailable, unavailable};
 use crate::json::each_member;
 use crate::{Error, RegistrySchema, Result, registry};
 
@@ -87,7 +87,7 @@ fn row_schema(schema: &Arc<Schema>, is_value: bool) -> Result<(&Arc<Schema>, Opt
 }
 
 /// Returns whether an operation leaves a row.
-fn has_row(op: &str) -> Result<bool> {
+pub(crate) fn has_row(op: &str) -> Result<bool> {
     match op {
         "c" | "r" | "u" => Ok(true),
         "d" => Ok(false),
@@ -98,18 +98,21 @@ fn has_row(op: &str) -> Result<bool> {
     }
 }
 
-fn no_envelope() -> Error {
+pub(crate) fn no_envelope() -> Error {
     Error::invalid(
         "the value is not a Debezium change event with 'op' and 'after'; read unwrapped rows as AVRO, JSON, JSON_SR or PROTOBUF",
     )
 }
 
-fn no_row() -> Error {
+pub(crate) fn no_row() -> Error {
     Error::invalid("the key or the field 'after' of the change event is not a record of columns")
 }
 
 /// Returns the JSON of these members of an object.
-fn members<'a, const N: usize>(json: &'a str, names: [&str; N]) -> Result<[Option<&'a str>; N]> {
+pub(crate) fn members<'a, const N: usize>(
+    json: &'a str,
+    names: [&str; N],
+) -> Result<[Option<&'a str>; N]> {
     let mut found = [None; N];
     if json != "null" {
         each_member(json, &mut |name, raw| {

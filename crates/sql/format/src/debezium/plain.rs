@@ -46,7 +46,7 @@ pub(super) fn read(target: Target<'_>, event: &str, row: &mut [Value]) -> Result
     Ok(true)
 }
 
-fn value(raw: &str, ty: &SqlType) -> Result<Value> {
+pub(crate) fn value(raw: &str, ty: &SqlType) -> Result<Value> {
     match (raw.bytes().next(), ty) {
         (Some(b'['), SqlType::Array(item)) => {
             let items =

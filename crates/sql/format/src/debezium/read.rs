@@ -14,7 +14,7 @@ use crate::registry::{Conversion, require_null};
 use crate::{Error, Layout, Result, Schemas};
 
 /// What Debezium writes for a large (TOASTed) value that an update did not change.
-const UNAVAILABLE: &str = "__debezium_unavailable_value";
+pub(crate) const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
 pub(crate) struct EventReader {
     schemas: Arc<dyn Schemas>,
@@ -66,10 +66,7 @@ impl EventReader {
         let target = Target { columns: &layout.columns, wanted, is_value: layout.is_wrapped };
         let is_present = self.columns(target, event, row)?;
         match wanted.iter().find(|&&at| is_unavailable(&row[at])) {
-            Some(&at) => Err(Error::invalid(
-                "the update lacks this unchanged value; set REPLICA IDENTITY FULL on the table",
-            )
-            .inside(&layout.columns[at].name)),
+            Some(&at) => Err(unavailable().inside(&layout.columns[at].name)),
             None => Ok(is_present),
         }
     }
@@ -141,7 +138,11 @@ impl Decoder {
     }
 }
 
-fn is_unavailable(value: &Value) -> bool {
+pub(crate) fn unavailable() -> Error {
+    Error::invalid("the update lacks this unchanged value; set REPLICA IDENTITY FULL on the table")
+}
+
+pub(crate) fn is_unavailable(value: &Value) -> bool {
     match value {
         Value::String(text) => text == UNAVAILABLE,
         Value::Bytes(bytes) => **bytes == *UNAVAILABLE.as_bytes(),

@@ -8,11 +8,11 @@ use crate::number::from_integer;
 use crate::{Error, Result, registry};
 
 /// For a `numeric` without a precision.
-const ANY_DECIMAL: SqlType = SqlType::Decimal { precision: 68, scale: 30 };
+pub(crate) const ANY_DECIMAL: SqlType = SqlType::Decimal { precision: 68, scale: 30 };
 const YEAR_10000_MS: i64 = 253_402_300_800_000;
 /// PostgreSQL's infinite timestamps, as Debezium writes them in microseconds.
-const INFINITY_MICROS: i64 = 9_223_372_036_825_200_000;
-const MINUS_INFINITY_MICROS: i64 = -9_223_372_036_832_400_000;
+pub(crate) const INFINITY_MICROS: i64 = 9_223_372_036_825_200_000;
+pub(crate) const MINUS_INFINITY_MICROS: i64 = -9_223_372_036_832_400_000;
 
 pub(super) fn logical(schema: &Schema) -> Option<SqlType> {
     if registry::is_variable_decimal(schema) {
@@ -53,7 +53,7 @@ pub(super) fn time_of_text(text: &str, ty: &SqlType) -> Result<Value> {
 
 /// Reads microseconds, which most columns have. A number that is also valid as milliseconds, or only
 /// as nanoseconds, is rejected.
-pub(super) fn time_without_unit(number: i64, ty: &SqlType) -> Result<Value> {
+pub(crate) fn time_without_unit(number: i64, ty: &SqlType) -> Result<Value> {
     let limit = if *ty == SqlType::Time { DAY_MS } else { YEAR_10000_MS };
     if matches!(number, 0 | INFINITY_MICROS | MINUS_INFINITY_MICROS)
         || (limit..limit * 1_000).contains(&number.saturating_abs())

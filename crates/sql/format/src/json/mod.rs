@@ -4,9 +4,9 @@ mod read;
 mod write;
 
 pub use read::read_json;
-pub(crate) use read::{each_member, parse, read_row, value};
+pub(crate) use read::{each_member, parse, read_row, string, value};
 pub use write::write_json;
-pub(crate) use write::write_object;
+pub(crate) use write::{put, write_object};
 
 /// How TIME, DATE and TIMESTAMP are written. Reading takes both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

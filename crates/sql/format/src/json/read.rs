@@ -84,7 +84,7 @@ pub(crate) fn value(raw: &str, ty: &SqlType, strictness: Strictness) -> Result<V
     }
 }
 
-fn string(raw: &str) -> Result<Cow<'_, str>> {
+pub(crate) fn string(raw: &str) -> Result<Cow<'_, str>> {
     if raw.contains('\\') {
         parse::<String>(raw).map(Cow::Owned)
     } else {

@@ -73,7 +73,7 @@ fn list<T>(
     out.push(close);
 }
 
-fn put<T: serde::Serialize + ?Sized>(out: &mut Vec<u8>, scalar: &T) {
+pub(crate) fn put<T: serde::Serialize + ?Sized>(out: &mut Vec<u8>, scalar: &T) {
     // A vector takes any scalar.
     let _ = serde_json::to_writer(out, scalar);
 }

@@ -9,7 +9,7 @@ use sql_types::{Field, SqlType};
 use crate::{Error, FormatKind, Layout, ProtobufNulls, Result};
 
 const NAMESPACE: &str = "io.confluent.ksql.avro_schemas";
-pub(super) const PRECISION: &str = "connect.decimal.precision";
+pub(crate) const PRECISION: &str = "connect.decimal.precision";
 
 /// Returns the name of the Avro record of a source's key: `MY_ORDERS` has `MyOrdersKey`.
 pub fn key_record_name(source: &str) -> String {
@@ -91,7 +91,7 @@ pub(super) fn avro_name(name: &str) -> String {
     name.replace(['.', '-'], "_")
 }
 
-fn check_avro_name(name: &str) -> Result<()> {
+pub(crate) fn check_avro_name(name: &str) -> Result<()> {
     let reason = match name
         .chars()
         .position(|letter| !letter.is_ascii_alphanumeric() && letter != '_')

@@ -10,7 +10,7 @@ use super::generate::PRECISION;
 use crate::{Error, Result};
 
 /// Bounds a schema that uses its named types again and again.
-const PARTS_MAX: usize = 100_000;
+pub(crate) const PARTS_MAX: usize = 100_000;
 const PRECISION_DEFAULT: u32 = 64;
 
 /// What a schema describes.
@@ -109,7 +109,7 @@ impl Inference {
     }
 }
 
-pub(super) fn scale(schema: &Schema) -> i32 {
+pub(crate) fn scale(schema: &Schema) -> i32 {
     schema.parameters.get("scale").and_then(|scale| scale.parse().ok()).unwrap_or(0)
 }
 

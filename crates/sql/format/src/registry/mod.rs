@@ -1,8 +1,8 @@
 //! The formats with schemas: AVRO, JSON_SR and PROTOBUF. Kafka Connect's converters do the
 //! encoding, as in ksqlDB; this module maps columns to their schemas and data.
 
-mod generate;
-mod infer;
+pub(crate) mod generate;
+pub(crate) mod infer;
 mod read;
 mod text;
 mod write;
@@ -14,7 +14,7 @@ pub use generate::key_record_name;
 pub(crate) use generate::{generate, generate_protobuf};
 pub use infer::{Inferred, infer};
 pub(crate) use infer::{columns, is_json_union, is_variable_decimal};
-pub(crate) use read::{Conversion, RegistryReader, require_null, scalar};
+pub(crate) use read::{Conversion, RegistryReader, require_null, scalar, units_per_milli};
 use schema::framing::SchemaId;
 use schema::{Checks, ReferencedSchema};
 use serde::{Deserialize, Serialize};

@@ -198,7 +198,7 @@ impl Conversion {
 }
 
 /// Returns how many of a schema's units make a millisecond.
-pub(super) fn units_per_milli(schema: &Schema) -> i64 {
+pub(crate) fn units_per_milli(schema: &Schema) -> i64 {
     match schema.name.as_deref().unwrap_or_default() {
         name if name.ends_with("-micros") || name.starts_with("io.debezium.time.Micro") => 1_000,
         name if name.ends_with("-nanos") || name.starts_with("io.debezium.time.Nano") => 1_000_000,

@@ -1,0 +1,136 @@
+//! Reads JSON by the types of the columns. What no column wants is only skipped.
+
+use base64::Engine as _;
+use serde_json::value::RawValue;
+use sql_scalar::{Field, Type};
+use sql_types::Value;
+
+use super::text::{self, Unit, invalid};
+use super::{Convention, find_name, ksql_type};
+use crate::Result;
+use crate::debezium::{self, members};
+use crate::json::{each_member, parse, string};
+use crate::number::{BASE64, parse_decimal, unread, unscaled_decimal};
+
+/// The fields of a record, and where their values go.
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub(super) fields: &'a [Field],
+    /// The position in the row of each field that is wanted. `None` wants all, in their order.
+    pub(super) slots: Option<&'a [Option<usize>]>,
+    /// Every part of a key needs a column, or different rows would become one.
+    pub(super) is_key: bool,
+}
+
+impl<'a> Target<'a> {
+    pub(super) fn all(fields: &'a [Field]) -> Self {
+        Target { fields, slots: None, is_key: false }
+    }
+
+    pub(super) fn slot(self, field: usize) -> Option<usize> {
+        self.slots.map_or(Some(field), |slots| slots[field])
+    }
+
+    pub(super) fn find(self, name: &str) -> Option<usize> {
+        find_name(self.fields.iter().map(|field| field.name.as_str()), name)
+    }
+}
+
+pub(super) fn object(
+    json: &str,
+    target: Target<'_>,
+    convention: Convention,
+    row: &mut [Value],
+) -> Result<()> {
+    // Members usually come in the order of the fields.
+    let mut next = 0;
+    each_member(json, &mut |name, raw| {
+        let is_next = target.fields.get(next).is_some_and(|field| field.name == name);
+        let Some(at) = is_next.then_some(next).or_else(|| target.find(name)) else {
+            return if target.is_key { Err(unread(name)) } else { Ok(()) };
+        };
+        next = at + 1;
+        let field = &target.fields[at];
+        if let Some(slot) =
+            target.slot(at).filter(|slot| row[*slot].is_null() || field.name == name)
+        {
+            let read = match (&field.ty, convention) {
+                (Type::Jsonb, Convention::Own) => text::parse(raw, &field.ty),
+                _ => value(raw, &field.ty, convention),
+            };
+            row[slot] = read.map_err(|error| error.inside(&field.name))?;
+        }
+        Ok(())
+    })
+}
+
+/// Converts `raw`, which is one valid JSON value without white space around it.
+pub(super) fn value(raw: &str, ty: &Type, convention: Convention) -> Result<Value> {
+    let is_debezium = convention == Convention::Debezium;
+    match (raw.bytes().next().unwrap_or(b'n'), ty) {
+        (b'n', _) => Ok(Value::Null),
+        (b'"', Type::Json | Type::Jsonb) if is_debezium || convention == Convention::Own => {
+            text::parse(&string(raw)?, ty)
+        }
+        (_, Type::Json | Type::Jsonb) => text::parse(raw, ty),
+        (b'"', Type::Bytea) => BASE64
+            .decode(&*string(raw)?)
+            .map(|bytes| Value::Bytes(bytes.into()))
+            .map_err(|_| invalid(ty)),
+        (b'"', Type::Numeric(Some(_))) if is_debezium => {
+            debezium::plain::value(raw, &ksql_type(ty))
+        }
+        (b'"', _) => text::parse(&string(raw)?, ty),
+        (first @ (b't' | b'f'), Type::Bool) => Ok(Value::Boolean(first == b't')),
+        (b'[', Type::Array(item)) => {
+            let items = parse::<Vec<&RawValue>>(raw)?.into_iter();
+            items
+                .map(|raw| value(raw.get(), item, convention))
+                .collect::<Result<_>>()
+                .map(Value::Array)
+        }
+        (b'{', Type::Record(fields)) => {
+            let mut values = vec![Value::Null; fields.len()];
+            object(raw, Target::all(fields), convention, &mut values)?;
+            Ok(Value::Struct(values.into()))
+        }
+        (b'{', Type::Numeric(_)) if is_debezium => {
+            let [scale, unscaled] =
+                members(raw, ["scale", "value"])?.map(Option::unwrap_or_default);
+            let bytes = BASE64.decode(parse::<String>(unscaled)?).map_err(|_| invalid(ty))?;
+            text::from_decimal(
+                unscaled_decimal(&bytes, parse(scale)?).ok_or_else(|| invalid(ty))?,
+                ty,
+            )
+        }
+        (b'-' | b'0'..=b'9', _) => number(raw, ty, is_debezium),
+        _ if ty.is_string() => text::parse(raw, ty),
+        _ => Err(invalid(ty)),
+    }
+}
+
+fn number(raw: &str, ty: &Type, is_debezium: bool) -> Result<Value> {
+    match ty {
+        Type::Int2 | Type::Int4 | Type::Int8 | Type::Bytea => {}
+        Type::Interval if is_debezium => {}
+        _ if text::is_time(ty) => {}
+        _ => return text::parse(raw, ty),
+    }
+    let whole = || i64::try_from(parse_decimal(raw)?.with_scale(0)?.unscaled()).ok();
+    let number = raw.parse().ok().or_else(whole).ok_or_else(|| invalid(ty))?;
+    without_unit(number, ty, is_debezium)
+}
+
+/// Reads an integer that has no logical type. Applications write times in milliseconds, and Debezium
+/// in a unit that depends on the column's precision.
+pub(super) fn without_unit(number: i64, ty: &Type, is_debezium: bool) -> Result<Value> {
+    let unit = match ty {
+        _ if !is_debezium => Unit::Millis,
+        Type::Time(Some(..=3)) | Type::Timestamp(Some(..=3)) => Unit::Millis,
+        Type::Time(None) | Type::Timestamp(None) | Type::Timestamptz(_) => {
+            debezium::types::time_without_unit(number, &ksql_type(ty)).map(|_| Unit::Micros)?
+        }
+        _ => Unit::Micros,
+    };
+    text::from_integer(number, unit, ty)
+}

@@ -1,0 +1,197 @@
+//! Converts the data of a record's schema to the types of the columns.
+
+use std::sync::Arc;
+
+use connector::{Kind, Schema, Value as Data};
+use sql_scalar::Type;
+use sql_types::{Decimal, SmolStr, Value};
+
+use super::json_read::{Target, without_unit};
+use super::text::{self, Unit, invalid};
+use super::{Convention, find_name, json_write, logical};
+use crate::Result;
+use crate::debezium::{UNAVAILABLE, unavailable};
+use crate::json::put;
+use crate::registry::infer::scale;
+use crate::registry::require_null;
+
+/// A mismatch fails only the values that meet it.
+pub(super) enum Conversion {
+    Scalar(Leaf),
+    Array(Box<Conversion>),
+    /// With the number of the type's fields.
+    Record(Members, usize),
+    /// Anything else can only be read as JSON.
+    Json(Arc<Schema>, Type),
+}
+
+pub(super) struct Leaf {
+    /// The type that the schema stands for.
+    from: Type,
+    to: Type,
+    unit: Unit,
+    scale: i32,
+    is_debezium: bool,
+}
+
+pub(super) struct Members {
+    /// A name, its positions in the data and in the row, and its conversion.
+    read: Vec<(SmolStr, usize, usize, Conversion)>,
+    /// The fields of a key that have no column.
+    unread: Vec<(usize, String)>,
+}
+
+impl Members {
+    pub(super) fn new(schema: &Schema, target: Target<'_>, is_debezium: bool) -> Self {
+        let (mut read, mut unread) = (Vec::new(), Vec::new());
+        let names = schema.fields().iter().map(|field| &*field.name);
+        for (index, source) in schema.fields().iter().enumerate() {
+            let is_best =
+                |at: &usize| find_name(names.clone(), &target.fields[*at].name) == Some(index);
+            match target
+                .find(&source.name)
+                .filter(is_best)
+                .map(|at| (&target.fields[at], target.slot(at)))
+            {
+                Some((field, Some(slot))) => {
+                    let conversion = Conversion::new(&source.schema, &field.ty, is_debezium);
+                    read.push((field.name.clone(), index, slot, conversion));
+                }
+                None if target.is_key => unread.push((index, source.name.to_string())),
+                _ => {}
+            }
+        }
+        Members { read, unread }
+    }
+
+    pub(super) fn read(&self, values: &[Data], row: &mut [Value]) -> Result<()> {
+        for (name, index, slot, conversion) in &self.read {
+            let data = values.get(*index).unwrap_or(&Data::Null);
+            row[*slot] = conversion.apply(data).map_err(|error| error.inside(name))?;
+        }
+        require_null(&self.unread, values)
+    }
+}
+
+impl Conversion {
+    pub(super) fn new(schema: &Arc<Schema>, ty: &Type, is_debezium: bool) -> Self {
+        let is_json = matches!(ty, Type::Json | Type::Jsonb) && schema.kind != Kind::String;
+        match (logical::scalar_type(schema), &schema.kind, ty) {
+            (Some(from), ..) if !is_json => {
+                Conversion::Scalar(Leaf::new(schema, from, ty.clone(), is_debezium))
+            }
+            (_, Kind::Array(item), Type::Array(ty)) => {
+                Conversion::Array(Box::new(Self::new(item, ty, is_debezium)))
+            }
+            (_, Kind::Struct(_), Type::Record(fields)) => Conversion::Record(
+                Members::new(schema, Target::all(fields), is_debezium),
+                fields.len(),
+            ),
+            _ => Conversion::Json(Arc::clone(schema), ty.clone()),
+        }
+    }
+
+    pub(super) fn apply(&self, data: &Data) -> Result<Value> {
+        match (self, data) {
+            (_, Data::Null) => Ok(Value::Null),
+            (Conversion::Scalar(leaf), _) => leaf.apply(data),
+            (Conversion::Array(item), Data::Array(items)) => {
+                items.iter().map(|data| item.apply(data)).collect::<Result<_>>().map(Value::Array)
+            }
+            (Conversion::Record(members, count), Data::Struct(values)) => {
+                let mut row = vec![Value::Null; *count];
+                members.read(values, &mut row)?;
+                Ok(Value::Struct(row.into()))
+            }
+            (Conversion::Json(schema, ty @ (Type::Json | Type::Jsonb | Type::Text)), _) => {
+                let mut json = Vec::new();
+                write_json(&mut json, schema, data)?;
+                text::parse(&String::from_utf8_lossy(&json), ty)
+            }
+            (Conversion::Json(_, ty), _) => Err(invalid(ty)),
+            _ => Err(crate::Error::invalid("the data does not match its schema")),
+        }
+    }
+}
+
+impl Leaf {
+    fn new(schema: &Schema, from: Type, to: Type, is_debezium: bool) -> Self {
+        Leaf { from, to, unit: logical::unit(schema), scale: scale(schema), is_debezium }
+    }
+
+    fn apply(&self, data: &Data) -> Result<Value> {
+        let Leaf { from, to, .. } = self;
+        let decimal = |bytes: &[u8], scale| {
+            text::from_decimal(Decimal::from_bytes(bytes, scale).ok_or_else(|| invalid(to))?, to)
+        };
+        let value = match data {
+            Data::String(text) if self.is_debezium && **text == *UNAVAILABLE => {
+                return Err(unavailable());
+            }
+            Data::String(text) if *to == Type::Text => return Ok(Value::string(Arc::clone(text))),
+            Data::String(text) => return text::parse(text, to),
+            Data::Bytes(bytes) if *from != Type::Bytea => return decimal(bytes, self.scale),
+            Data::Struct(parts) => match &parts[..] {
+                [Data::Int32(scale), Data::Bytes(bytes)] => return decimal(bytes, *scale),
+                _ => return Err(invalid(to)),
+            },
+            Data::Bytes(bytes) => Value::Bytes(bytes[..].into()),
+            Data::Boolean(value) => Value::Boolean(*value),
+            Data::Float32(number) => Value::Double(f64::from(*number)),
+            Data::Float64(number) => Value::Double(*number),
+            _ => {
+                let number = data.as_integer().ok_or_else(|| invalid(to))?;
+                if from.is_integer() || to.is_integer() {
+                    return without_unit(number, to, self.is_debezium);
+                }
+                text::from_integer(number, self.unit, from)?
+            }
+        };
+        if from == to { Ok(value) } else { text::parse(&text::show(&value, from), to) }
+    }
+}
+
+fn write_json(out: &mut Vec<u8>, schema: &Schema, data: &Data) -> Result<()> {
+    let scalar = |schema: &Schema, ty: &Type, data| {
+        Leaf::new(schema, ty.clone(), ty.clone(), false).apply(data)
+    };
+    let mut parts = Vec::new();
+    match (logical::scalar_type(schema), &schema.kind, data) {
+        (.., Data::Null) => {
+            return json_write::value(out, &Value::Null, &Type::Jsonb, Convention::Plain);
+        }
+        (Some(ty), ..) => {
+            return json_write::value(out, &scalar(schema, &ty, data)?, &ty, Convention::Plain);
+        }
+        (_, Kind::Array(item), Data::Array(items)) => {
+            parts.extend(items.iter().map(|data| (None, item, data)))
+        }
+        (_, Kind::Struct(fields), Data::Struct(values)) => {
+            parts.extend(
+                fields
+                    .iter()
+                    .zip(values)
+                    .map(|(it, data)| (Some(it.name.to_string()), &it.schema, data)),
+            );
+        }
+        (_, Kind::Map(key, item), Data::Map(entries)) => {
+            let ty = logical::scalar_type(key).ok_or_else(|| invalid(&Type::Jsonb))?;
+            for (name, data) in entries {
+                parts.push((Some(text::show(&scalar(key, &ty, name)?, &ty)), item, data));
+            }
+        }
+        _ => return Err(invalid(&Type::Jsonb)),
+    }
+    let [open, close] = if matches!(data, Data::Array(_)) { *b"[]" } else { *b"{}" };
+    out.push(open);
+    for (index, (name, schema, data)) in parts.into_iter().enumerate() {
+        out.extend((index > 0).then_some(b','));
+        if let Some(name) = name {
+            put(out, &name);
+            out.push(b':');
+        }
+        write_json(out, schema, data)?;
+    }
+    out.push(close);
+    Ok(())
+}

@@ -1,0 +1,243 @@
+//! Records as rows.
+
+use std::sync::Arc;
+
+use schema::framing::Part;
+use smallvec::{SmallVec, smallvec};
+use sql_format::standard::RowReader;
+use sql_format::{Error as ReadError, Schemas};
+use sql_types::{SqlType, Value};
+
+use super::shape::Place;
+use super::{Shape, to_standard};
+use crate::error::Result;
+use crate::format::Reader;
+use crate::run::Suffix;
+use crate::{InputRecord, Role, Source};
+
+#[derive(Clone, Copy)]
+pub struct RecordRef<'a> {
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
+    pub timestamp: i64,
+    pub partition: i32,
+    pub offset: i64,
+    pub headers: &'a [(&'a str, Option<&'a [u8]>)],
+}
+
+pub struct Decoded {
+    /// The values of [`Shape::key`]; empty for an append-only relation.
+    pub key: Vec<Value>,
+    /// The wanted columns. `None` deletes the key's row.
+    pub row: Option<Vec<Value>>,
+}
+
+enum PartReader {
+    Standard(Box<RowReader>),
+    Ksql(Reader),
+}
+
+/// Reads only the keys of a relation's records.
+pub struct KeyDecoder {
+    source: Arc<Source>,
+    count: usize,
+    reader: PartReader,
+}
+
+pub struct Decoder {
+    shape: Arc<Shape>,
+    wanted: Vec<usize>,
+    keys: KeyDecoder,
+    values: PartReader,
+    /// For each field of the value, its position in the row if it is wanted.
+    value_slots: Vec<Option<usize>>,
+    /// The wanted parts of the key, with their positions in the row.
+    key_slots: Vec<(usize, usize)>,
+}
+
+impl<'a> RecordRef<'a> {
+    fn header(&self, name: &str) -> Option<&'a [u8]> {
+        self.headers.iter().rfind(|(known, _)| *known == name)?.1
+    }
+
+    fn with_input<T>(record: &InputRecord, read: impl FnOnce(&RecordRef<'_>) -> T) -> T {
+        let InputRecord { timestamp, partition, offset, .. } = *record;
+        let headers: Vec<_> =
+            record.headers.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        read(&RecordRef { key, value, timestamp, partition, offset, headers: &headers })
+    }
+}
+
+fn converted(value: Value, ty: &SqlType) -> Result<Value, ReadError> {
+    to_standard(value, ty).map_err(|error| ReadError::Invalid(error.message.clone()))
+}
+
+impl KeyDecoder {
+    /// # Errors
+    /// The source's format cannot hold its key columns.
+    pub fn new(source: &Arc<Source>, schemas: &Arc<dyn Schemas>) -> Result<Self> {
+        let shape = Shape::of(source);
+        let fields = shape.fields(&shape.record_key());
+        let count = fields.len();
+        let reader = match shape.codecs {
+            Some([codec, _]) => PartReader::Standard(Box::new(RowReader::new(
+                codec,
+                fields,
+                None,
+                Arc::clone(schemas),
+            ))),
+            None => PartReader::Ksql(source.key.reader(&[], false, schemas)?),
+        };
+        Ok(KeyDecoder { source: Arc::clone(source), count, reader })
+    }
+
+    /// Returns a text that is equal for relations that read the same keys from the same topic.
+    pub fn signature(source: &Source) -> String {
+        let shape = Shape::of(source);
+        let standard = (shape.codecs.map(|[key, _]| key), shape.fields(&shape.record_key()));
+        format!("{} {standard:?} {:?} {:?}", source.topic, source.key.layout(), source.window)
+    }
+
+    /// Returns `None` if the record has no key.
+    ///
+    /// # Errors
+    /// As [`Decoder::decode`].
+    pub fn decode_input(&self, record: &InputRecord) -> Result<Option<Vec<Value>>, ReadError> {
+        RecordRef::with_input(record, |record| self.decode(record))
+    }
+
+    fn decode(&self, record: &RecordRef<'_>) -> Result<Option<Vec<Value>>, ReadError> {
+        let Some(bytes) = record.key else { return Ok(None) };
+        let (mut key, schema_id) =
+            (vec![Value::Null; self.count], record.header(Part::Key.header()));
+        let reader = match &self.reader {
+            PartReader::Standard(reader) => {
+                return Ok(reader.read(bytes, schema_id, &mut key)?.then_some(key));
+            }
+            PartReader::Ksql(reader) => reader,
+        };
+        let (bytes, window) =
+            Suffix(self.source.window).split(bytes).map_err(ReadError::Invalid)?;
+        key.truncate(self.source.key_count());
+        if !reader.read(bytes, schema_id, &mut key)? || matches!(&key[..], [Value::Null]) {
+            return Ok(None);
+        }
+        for (value, field) in key.iter_mut().zip(&*self.source.key.fields) {
+            *value = converted(std::mem::take(value), &field.ty)?;
+        }
+        key.extend(window.iter().flat_map(|window| [window.start, window.end].map(Value::Bigint)));
+        Ok(Some(key))
+    }
+}
+
+impl Decoder {
+    /// `wanted` are distinct columns of the source's [`Shape`]. Only these are decoded.
+    ///
+    /// # Errors
+    /// The source's formats cannot hold its columns.
+    pub fn new(source: &Arc<Source>, wanted: &[usize], schemas: &Arc<dyn Schemas>) -> Result<Self> {
+        let shape = Shape::of(source);
+        let slot = |column: &usize| wanted.iter().position(|it| it == column);
+        let columns = shape.columns_in(Place::Value);
+        let value_slots: Vec<_> = columns.iter().map(slot).collect();
+        let values = if let Some([_, codec]) = shape.codecs {
+            let (fields, slots) = (shape.fields(&columns), Some(value_slots.clone()));
+            PartReader::Standard(Box::new(RowReader::new(
+                codec,
+                fields,
+                slots,
+                Arc::clone(schemas),
+            )))
+        } else {
+            let wanted: Vec<_> = value_slots.iter().map(Option::is_some).collect();
+            PartReader::Ksql(source.value.reader(&wanted, false, schemas)?)
+        };
+        let key_slots = shape
+            .record_key()
+            .iter()
+            .enumerate()
+            .filter_map(|(part, at)| Some((part, slot(at)?)))
+            .collect();
+        let keys = KeyDecoder::new(source, schemas)?;
+        Ok(Decoder { shape, wanted: wanted.to_vec(), keys, values, value_slots, key_slots })
+    }
+
+    /// # Errors
+    /// As [`Self::decode`].
+    pub fn decode_input(&self, record: &InputRecord) -> Result<Option<Decoded>, ReadError> {
+        RecordRef::with_input(record, |record| self.decode(record))
+    }
+
+    /// Returns `None` for a record that changes nothing, such as a tombstone in a stream.
+    ///
+    /// # Errors
+    /// The record does not fit the columns, or Schema Registry is unavailable.
+    pub fn decode(&self, record: &RecordRef<'_>) -> Result<Option<Decoded>, ReadError> {
+        let is_keyed = self.shape.key.is_some();
+        let mut row = record.value.map(|bytes| self.value(bytes, record)).transpose()?.flatten();
+        let key =
+            if is_keyed || !self.key_slots.is_empty() { self.keys.decode(record)? } else { None };
+        if let Some((row, key)) = row.as_mut().zip(key.as_ref()) {
+            for &(part, slot) in &self.key_slots {
+                // The key decides. An equal value is kept for its own form, such as 1.50 for 1.5.
+                let ty = &self.shape.columns[self.wanted[slot]].ty;
+                if row[slot] != key[part] && sql_scalar::compare(&row[slot], &key[part], ty).is_ne()
+                {
+                    row[slot] = key[part].clone();
+                }
+            }
+        }
+        match key {
+            _ if !is_keyed => Ok(row.is_some().then(|| Decoded { key: Vec::new(), row })),
+            Some(key) => Ok(Some(Decoded { key, row })),
+            // As in ksqlDB's own queries.
+            None if self.shape.codecs.is_none() => Ok(None),
+            None => Err(ReadError::Invalid("the record has no key".to_owned())),
+        }
+    }
+
+    fn value(&self, bytes: &[u8], record: &RecordRef<'_>) -> Result<Option<Vec<Value>>, ReadError> {
+        let (source, schema_id) = (&self.keys.source, record.header(Part::Value.header()));
+        let outside = |at: &usize| match self.shape.columns[*at].place {
+            Place::Value | Place::Key => Value::Null,
+            Place::Header => header_column(record, &source.columns[*at].role),
+            Place::Timestamp => record
+                .timestamp
+                .checked_mul(1_000)
+                .filter(|it| *it >= 0)
+                .map_or(Value::Null, Value::Bigint),
+            Place::TimestampMillis => Value::Bigint(record.timestamp),
+            Place::Partition => Value::Integer(record.partition),
+            Place::Offset => Value::Bigint(record.offset),
+        };
+        let mut row: Vec<_> = self.wanted.iter().map(outside).collect();
+        let has_row = match &self.values {
+            PartReader::Standard(reader) => reader.read(bytes, schema_id, &mut row)?,
+            PartReader::Ksql(reader) => {
+                let mut values: SmallVec<[Value; 16]> =
+                    smallvec![Value::Null; self.value_slots.len()];
+                let has_row = reader.read(bytes, schema_id, &mut values)?;
+                for ((value, slot), field) in
+                    values.into_iter().zip(&self.value_slots).zip(&*source.value.fields)
+                {
+                    if let Some(slot) = slot {
+                        row[*slot] = converted(value, &field.ty)?;
+                    }
+                }
+                has_row
+            }
+        };
+        Ok(has_row.then_some(row))
+    }
+}
+
+fn header_column(record: &RecordRef<'_>, role: &Role) -> Value {
+    let bytes =
+        |value: Option<&[u8]>| value.map_or(Value::Null, |bytes| Value::Bytes(bytes.into()));
+    if let Role::Header(name) = role {
+        return bytes(record.header(name));
+    }
+    let entries = record.headers.iter().map(|(name, value)| [Value::string(*name), bytes(*value)]);
+    Value::Array(entries.map(|entry| Value::Struct(entry.into())).collect())
+}

@@ -1,0 +1,23 @@
+//! Topics as relations of standard SQL: their columns, and their records as rows.
+
+mod decode;
+mod define;
+mod encode;
+mod existing;
+mod ksql;
+mod options;
+mod shape;
+mod topic;
+
+pub use sql_format::standard::{ksql_type, standard_type, to_ksql, to_standard};
+
+pub use self::decode::{Decoded, Decoder, KeyDecoder, RecordRef};
+pub(crate) use self::define::{Defined, Definition, add_column, define};
+pub(crate) use self::encode::Encoder;
+pub use self::encode::WritePlan;
+pub use self::shape::{Attribute, Shape};
+pub(crate) use self::topic::topic;
+
+fn error(code: &'static str, message: impl Into<String>) -> crate::Error {
+    sql_scalar::Error::new(code, message).into()
+}

@@ -1,0 +1,122 @@
+//! The columns of a relation as standard SQL sees them, and where its records hold them.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sql_format::standard::Codec;
+use sql_scalar::{Field, Type};
+
+use crate::Source;
+
+/// Commands store this.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Shape {
+    /// The declared columns come first, in their order.
+    pub columns: Vec<Attribute>,
+    /// `None` if it is append-only. With an empty key it has at most one row.
+    pub key: Option<Vec<usize>>,
+    /// The names and conditions of its CHECK constraints.
+    pub checks: Vec<(String, String)>,
+    /// Of the key and of the value. `None` for ksqlDB's streams and tables, which have their own.
+    pub(super) codecs: Option<[Codec; 2]>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Attribute {
+    pub name: String,
+    #[serde(serialize_with = "write_type", deserialize_with = "read_type")]
+    pub ty: Type,
+    /// `*` leaves it out.
+    pub is_hidden: bool,
+    pub not_null: bool,
+    /// An expression in PostgreSQL's dialect.
+    pub default: Option<String>,
+    pub(crate) place: Place,
+}
+
+/// The part of a record that holds a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Place {
+    /// A column of [`Shape::key`] is in the key too.
+    Value,
+    Key,
+    Header,
+    Timestamp,
+    TimestampMillis,
+    Partition,
+    Offset,
+}
+
+impl Attribute {
+    pub fn new(name: impl Into<String>, ty: Type) -> Self {
+        Attribute {
+            name: name.into(),
+            ty,
+            is_hidden: false,
+            not_null: false,
+            default: None,
+            place: Place::Value,
+        }
+    }
+}
+
+impl Shape {
+    pub fn of(source: &Source) -> Arc<Shape> {
+        source.shape.clone().unwrap_or_else(|| Arc::new(super::ksql::shape(source)))
+    }
+
+    /// Appends a hidden column. Its name gets more underscores while another column has it.
+    pub(super) fn add_hidden(&mut self, name: &str, ty: Type, place: Place) {
+        let mut name = name.to_owned();
+        while self.columns.iter().any(|column| column.name == name) {
+            name.insert(0, '_');
+        }
+        self.columns.push(Attribute { is_hidden: true, place, ..Attribute::new(name, ty) });
+    }
+
+    pub(super) fn add_metadata(&mut self) {
+        self.add_hidden("_timestamp", Type::TIMESTAMPTZ, Place::Timestamp);
+        self.add_hidden("_partition", Type::Int4, Place::Partition);
+        self.add_hidden("_offset", Type::Int8, Place::Offset);
+    }
+
+    /// Adds ksqlDB's pseudocolumns. ROWTIME is left out if it is not the record's timestamp.
+    pub(super) fn add_pseudocolumns(&mut self, has_record_time: bool) {
+        if has_record_time {
+            self.add_hidden("rowtime", Type::Int8, Place::TimestampMillis);
+        }
+        self.add_hidden("rowpartition", Type::Int4, Place::Partition);
+        self.add_hidden("rowoffset", Type::Int8, Place::Offset);
+    }
+
+    pub(super) fn columns_in(&self, place: Place) -> Vec<usize> {
+        (0..self.columns.len()).filter(|at| self.columns[*at].place == place).collect()
+    }
+
+    /// Returns the columns in a record's key, which an append-only relation can have too.
+    pub(super) fn record_key(&self) -> Vec<usize> {
+        self.key.clone().unwrap_or_else(|| self.columns_in(Place::Key))
+    }
+
+    pub(super) fn fields(&self, columns: &[usize]) -> Vec<Field> {
+        let columns = columns.iter().map(|at| &self.columns[*at]);
+        columns.map(|column| Field::new(&*column.name, column.ty.clone())).collect()
+    }
+
+    /// Returns bytes that are equal for the values of two keys if SQL calls those equal.
+    pub fn identity<'a>(&self, key: impl IntoIterator<Item = &'a sql_types::Value>) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for (value, at) in key.into_iter().zip(self.key.iter().flatten()) {
+            sql_scalar::sort_key(value, &self.columns[*at].ty, false, false, &mut bytes);
+        }
+        bytes
+    }
+}
+
+fn write_type<S: Serializer>(ty: &Type, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(ty)
+}
+
+fn read_type<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Type, D::Error> {
+    String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+}

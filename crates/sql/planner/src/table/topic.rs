@@ -1,0 +1,111 @@
+//! A topic as a relation without a declaration.
+
+use schema::framing::{Frame, Part, SchemaId};
+use sql_format::standard::{Codec, Convention, Form, Inference, is_mostly_framed};
+use sql_scalar::{Type, code};
+
+use super::shape::Place;
+use super::{Attribute, Shape, error, ksql};
+use crate::error::Result;
+use crate::planner::Context;
+use crate::{Source, undeclared};
+
+/// Returns the topic as a relation, if it exists. A stored view keeps the columns that it found.
+pub(crate) fn topic(context: &Context<'_>, topic: &str) -> Result<Option<Source>> {
+    if !crate::statement::is_valid_topic(topic) || context.facts.topic(topic)?.is_none() {
+        return Ok(None);
+    }
+    let broken =
+        || error(code::INTERNAL_ERROR, format!("the columns of topic \"{topic}\" are invalid"));
+    let find = || serde_json::to_string(&infer(context, topic)?).map_err(|_| broken());
+    let found = context.facts.finding(&format!("{topic} relation"), find)?;
+    let shape: Shape = serde_json::from_str(&found).map_err(|_| broken())?;
+    let codecs = shape.codecs.ok_or_else(broken)?;
+    Ok(Some(Source {
+        read_only: true,
+        ..ksql::source(topic.into(), topic.to_owned(), shape, codecs)
+    }))
+}
+
+fn infer(context: &Context<'_>, topic: &str) -> Result<Shape> {
+    let Some(mut value) = observe(context, topic, Part::Value)? else {
+        let message =
+            format!("topic \"{topic}\" has no schema and no records, so its columns are unknown");
+        let hint = format!("Declare them: CREATE TABLE name (...) WITH (topic = '{topic}').");
+        return Err(sql_scalar::Error::new(code::UNDEFINED_TABLE, message).with_hint(hint).into());
+    };
+    let columns = value.fields.iter().map(|it| Attribute::new(&*it.name, it.ty.clone())).collect();
+    let mut shape = Shape { columns, key: None, checks: Vec::new(), codecs: None };
+    let is_envelope = value.codec.form.is_envelope();
+    let key = match observe(context, topic, Part::Key)? {
+        Some(key) if is_envelope && key.codec.form == Form::Record => {
+            add_primary_key(&mut shape, &key);
+            Codec { convention: Convention::Debezium, ..key.codec }
+        }
+        key => {
+            if (is_envelope && key.is_some()) || context.facts.is_compacted(topic)? {
+                shape.key = Some(vec![shape.columns.len()]);
+            } else if is_envelope {
+                value.codec.form = Form::InsertEnvelope;
+            }
+            let (codec, ty) = whole_key(context, topic, key)?;
+            shape.add_hidden("_key", ty, Place::Key);
+            codec
+        }
+    };
+    shape.codecs = Some([key, value.codec]);
+    shape.add_metadata();
+    shape.add_pseudocolumns(true);
+    Ok(shape)
+}
+
+/// The key of a change event has the columns of the database's primary key.
+fn add_primary_key(shape: &mut Shape, key: &Inference) {
+    let columns = &mut shape.columns;
+    let position = |field: &sql_scalar::Field| {
+        columns.iter().position(|column| column.name == field.name).unwrap_or_else(|| {
+            columns.push(Attribute {
+                place: Place::Key,
+                ..Attribute::new(&*field.name, field.ty.clone())
+            });
+            columns.len() - 1
+        })
+    };
+    shape.key = Some(key.fields.iter().map(position).collect());
+}
+
+/// Returns the key as one column. JSON without a schema stays text, so that no two keys become one.
+fn whole_key(context: &Context<'_>, topic: &str, key: Option<Inference>) -> Result<(Codec, Type)> {
+    let samples = undeclared::samples(context, topic, Part::Key)?;
+    let Inference { codec, fields } = key.filter(has_schema).unwrap_or_else(|| {
+        Inference::of_primitives(&samples.iter().map(|(bytes, _)| *bytes).collect::<Vec<_>>())
+    });
+    Ok(match &fields[..] {
+        [only] if codec.form != Form::Record => (codec, only.ty.clone()),
+        _ => (Codec { form: Form::Bare, ..codec }, Type::record(fields)),
+    })
+}
+
+pub(super) fn has_schema(found: &Inference) -> bool {
+    found.codec.kind.schema_type().is_some() || found.codec.convention == Convention::Connect
+}
+
+/// Returns what the keys or values of a topic hold, unless it has neither any nor a schema for them.
+pub(super) fn observe(context: &Context<'_>, topic: &str, part: Part) -> Result<Option<Inference>> {
+    let (facts, samples) = (&context.facts, undeclared::samples(context, topic, part)?);
+    if facts.has_registry() && is_mostly_framed(&samples) {
+        let newest = samples.iter().rev().find_map(|(bytes, header)| Frame::read(bytes, *header));
+        // A BIGINT also begins with a zero.
+        let may_be_numbers = samples.iter().all(|(bytes, _)| bytes.len() == 8);
+        let schema =
+            match (facts.subject(&part.subject(topic))?, newest.as_ref().map(|frame| frame.id)) {
+                (None, Some(SchemaId::Id(id @ 1..))) if !may_be_numbers => facts.schema(id)?,
+                (latest, _) => latest,
+            };
+        if let Some(schema) = schema {
+            return Ok(Some(Inference::of_schema(schema, newest)?));
+        }
+    }
+    let samples: Vec<_> = samples.into_iter().map(|(bytes, _)| bytes).collect();
+    Ok((!samples.is_empty()).then(|| Inference::of_samples(&samples)))
+}

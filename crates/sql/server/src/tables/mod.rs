@@ -1,0 +1,130 @@
+//! Writes to tables, and reads of their rows by key.
+//!
+//! A table is its topic. A statement takes the topic's transactional ID, reads, decides, and commits
+//! one transaction. The commit fails if another server took the ID meanwhile, and then the statement
+//! starts over, so the statements on one table are serializable.
+//!
+//! The indexes and producers are shared, so they use the server's connections. Each entry point
+//! first asks the brokers what the user may do with the topic.
+
+mod changes;
+mod index;
+mod indexes;
+mod log;
+mod statement;
+mod writer;
+
+use std::sync::{Arc, OnceLock};
+
+use client_core::{BoxFuture, Cluster};
+use security::Operation;
+use sql::standard::Scope;
+use sql::table::Shape;
+use sql::{InputRecord, Source};
+use sql_binder::{CopyFrom, Statement};
+use sql_scalar::Env;
+use sql_types::Value;
+use tokio::sync::oneshot;
+
+use self::indexes::{Indexes, Lookup};
+use self::statement::{Action, Write};
+use self::writer::Writers;
+use crate::error::{ApiError, Result};
+use crate::server::Server;
+use crate::session::Session;
+
+type Row = Vec<Value>;
+
+#[derive(Default)]
+pub(crate) struct Tables {
+    cluster: OnceLock<Cluster>,
+    indexes: Indexes,
+    writers: Writers,
+}
+
+#[derive(Default)]
+pub(crate) struct Written {
+    pub(crate) count: u64,
+    /// Of `RETURNING`.
+    pub(crate) rows: Vec<Row>,
+    pub(crate) topics: Vec<String>,
+}
+
+/// Runs INSERT, UPDATE, DELETE or TRUNCATE. Returns once `read_committed` consumers see the records.
+pub(crate) async fn write(
+    session: &Session,
+    scope: &Scope,
+    statement: Statement,
+    env: &Env,
+) -> Result<Written> {
+    let actions = match statement {
+        Statement::Insert(insert) => vec![Action::Insert(insert)],
+        Statement::Update(update) => vec![Action::Update(update)],
+        Statement::Delete(delete) => vec![Action::Delete(delete)],
+        Statement::Truncate(tables) => tables.into_iter().map(Action::Truncate).collect(),
+        _ => return Err(ApiError::server("The statement writes no rows")),
+    };
+    run(session, scope, actions, env).await
+}
+
+/// Inserts the lines of `COPY FROM`, whose fields have their columns' types.
+pub(crate) async fn copy(
+    session: &Session,
+    scope: &Scope,
+    copy: CopyFrom,
+    lines: Vec<Row>,
+    env: &Env,
+) -> Result<Written> {
+    run(session, scope, vec![Action::Copy(copy, lines)], env).await
+}
+
+async fn run(session: &Session, scope: &Scope, actions: Vec<Action>, env: &Env) -> Result<Written> {
+    let mut writes = Vec::new();
+    for action in actions {
+        writes.push(Box::pin(Write::prepare(session, scope, action, env)).await?);
+    }
+    let work = async move {
+        let mut written = Written::default();
+        for write in writes {
+            (written.count, written.rows) = write.run().await?;
+            written.topics.push(write.topic().to_owned());
+        }
+        Ok(written)
+    };
+    on_workers(&session.server, Box::pin(work)).await
+}
+
+/// Returns the newest records of these keys, or of all. `None` tells the caller to scan the topic.
+pub(crate) async fn lookup(
+    session: &Session,
+    source: &Arc<Source>,
+    keys: Option<&[Row]>,
+) -> Result<Option<Vec<InputRecord>>> {
+    let shape = Shape::of(source);
+    // A scan of any large topic should not evict the indexes of the tables that are written.
+    if shape.key.is_none() || (keys.is_none() && source.read_only) {
+        return Ok(None);
+    }
+    session.user.require(Operation::Read, &source.topic).await?;
+    let keys: Option<Vec<_>> =
+        keys.map(|keys| keys.iter().map(|key| shape.identity(key)).collect());
+    let lookup = Lookup::new(&session.server, source).await?;
+    on_workers(&session.server, Box::pin(async move { lookup.records(keys.as_deref()).await }))
+        .await
+}
+
+/// Runs `work` on the queries' threads, where a decoder may wait for a schema, until this is dropped.
+async fn on_workers<T: Send + 'static>(
+    server: &Server,
+    work: BoxFuture<'static, Result<T>>,
+) -> Result<T> {
+    let (mut sender, result) = oneshot::channel();
+    drop(server.workers().await?.env.spawn("sql table", async move {
+        tokio::select! {
+            biased;
+            () = sender.closed() => {}
+            done = work => drop(sender.send(done)),
+        }
+    }));
+    result.await.map_err(|_| ApiError::server("The statement was interrupted"))?
+}

@@ -1,0 +1,248 @@
+//! One statement's write to one table: its permissions, its reads, and its attempts to commit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use client_core::{ProducerRecord, partition_of_key};
+use security::Operation;
+use sql::standard::Scope;
+use sql::table::WritePlan;
+use sql::{Planner, Source};
+use sql_binder::{CopyFrom, Insert, Modify, OnConflict, Table, Target};
+use sql_scalar::{Env, Error, code};
+
+use super::Row;
+use super::changes::{Changes, Effect, identity, tombstone};
+use super::index::{Content, Records};
+use super::indexes::Lookup;
+use super::writer::{Outcome, Writer, publish};
+use crate::error::Result;
+use crate::facts;
+use crate::queries::writer_schemas;
+use crate::session::Session;
+use crate::statements::register;
+
+/// How long a statement starts over while other servers write to its table.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The first and the largest bound of the random pause before that.
+const BACKOFF_MIN_MS: u64 = 20;
+const BACKOFF_MAX_MS: u64 = 500;
+
+pub(super) enum Action {
+    Insert(Insert),
+    Copy(CopyFrom, Vec<Row>),
+    Update(Modify),
+    Delete(Modify),
+    Truncate(Table),
+}
+
+pub(super) struct Write {
+    session: Session,
+    scope: Scope,
+    env: Env,
+    action: Action,
+    source: Arc<Source>,
+    plan: WritePlan,
+    lookup: Lookup,
+}
+
+impl Write {
+    pub(super) async fn prepare(
+        session: &Session,
+        scope: &Scope,
+        action: Action,
+        env: &Env,
+    ) -> Result<Self> {
+        let Session { server, user, .. } = session;
+        let (table, verb) = match &action {
+            Action::Insert(Insert { target, .. }) | Action::Copy(CopyFrom { target, .. }, _) => {
+                (&target.table, None)
+            }
+            Action::Update(update) => (&update.target.table, Some("update")),
+            Action::Delete(delete) => (&delete.target.table, Some("delete from")),
+            Action::Truncate(table) => (table, Some("truncate")),
+        };
+        let source = scope.writable(table)?;
+        server.check_writable(verb.unwrap_or("insert into"), &source.topic)?;
+        user.require(Operation::Write, &source.topic).await?;
+        // The queries of the other statements check this themselves.
+        if let Action::Insert(Insert { on_conflict: Some(OnConflict::Update { .. }), .. }) = action
+        {
+            user.require(Operation::Read, &source.topic).await?;
+        }
+        let lookup = Lookup::new(server, &source).await?;
+        if let Some(verb) = verb.filter(|_| lookup.shape.key.is_none()) {
+            let message =
+                format!("cannot {verb} \"{}\" because it has no primary key", table.relation.name);
+            let error = Error::new(code::FEATURE_NOT_SUPPORTED, message);
+            return Err(error.with_detail("A table without a primary key is append-only.").into());
+        }
+        let snapshot = server.commands.snapshot();
+        let (settings, mut facts) = (session.settings(&snapshot)?, facts::empty(user));
+        let plan = |planner: &Planner<'_>| WritePlan::new(planner, &source);
+        let mut plan = session.plan((&snapshot.catalog, &settings), &mut facts, plan).await?;
+        for registration in std::mem::take(&mut plan.register) {
+            plan.set_schema_id(&registration.subject, register(user, &registration).await?);
+        }
+        Ok(Write {
+            session: session.clone(),
+            scope: scope.clone(),
+            env: env.clone(),
+            action,
+            source,
+            plan,
+            lookup,
+        })
+    }
+
+    pub(super) fn topic(&self) -> &str {
+        &self.source.topic
+    }
+
+    /// Returns the number of rows, and those of `RETURNING`.
+    pub(super) async fn run(&self) -> Result<(u64, Vec<Row>)> {
+        // Appended rows depend on no others, and one record is atomic by itself.
+        let decided = if self.lookup.shape.key.is_none() {
+            Some(Box::pin(self.decide()).await?)
+        } else {
+            None
+        };
+        let effect = match decided {
+            Some(effect) if self.append(&effect.records).await? => effect,
+            decided => Box::pin(self.transact(decided)).await?,
+        };
+        if matches!(self.action, Action::Insert(_) | Action::Copy(..)) {
+            self.session.server.counters.rows_inserted.add(effect.count);
+        }
+        Ok((effect.count, effect.returned))
+    }
+
+    /// Writes a single record without a transaction. Returns false if it has not tried to.
+    async fn append(&self, records: &[ProducerRecord]) -> Result<bool> {
+        let [record] = records else { return Ok(false) };
+        // The producer would wait for a deleted topic, and may remember the partitions of an older one.
+        let count = self.lookup.log.describe().await?.1.len().max(1);
+        let any = (self.env.random() % count as u64) as i32;
+        let partition = Some(record.key.as_ref().map_or(any, |key| partition_of_key(key, count)));
+        let delivery = match self
+            .session
+            .user
+            .producer()
+            .send(ProducerRecord { partition, ..record.clone() })
+            .await
+        {
+            Err(client_core::Error::NoSuchPartition { .. }) => return Ok(false),
+            delivery => delivery?,
+        };
+        let delivered = delivery.settled().await.map_err(Arc::unwrap_or_clone)?;
+        let end = delivered.offset.map(|offset| (delivered.partition, offset + 1));
+        publish(&self.lookup.log, end.into_iter().collect()).await;
+        Ok(true)
+    }
+
+    async fn transact(&self, mut decided: Option<Effect>) -> Result<Effect> {
+        let env = self.lookup.log.cluster.env();
+        let mut writer = Writer::lock(&self.session.server, &self.lookup.log, &self.source).await;
+        let (deadline, mut backoff_ms) = (env.now() + RETRY_TIMEOUT, BACKOFF_MIN_MS);
+        loop {
+            writer.acquire().await?;
+            let mut effect = match decided.take() {
+                Some(effect) => effect,
+                None => self.decide().await?,
+            };
+            if effect.records.is_empty() {
+                return Ok(effect);
+            }
+            writer = match writer.commit(std::mem::take(&mut effect.records)).await? {
+                Outcome::Committed => return Ok(effect),
+                // The first attempt may only have found that the ID was taken long ago.
+                Outcome::Fenced(writer) if backoff_ms == BACKOFF_MIN_MS || env.now() < deadline => {
+                    writer
+                }
+                Outcome::Fenced(_) => {
+                    let message =
+                        "could not serialize access due to concurrent writes on other servers";
+                    return Err(Error::new(code::SERIALIZATION_FAILURE, message).into());
+                }
+            };
+            env.sleep(Duration::from_millis(env.random().u64() % backoff_ms)).await;
+            backoff_ms = (backoff_ms * 2).min(BACKOFF_MAX_MS);
+        }
+    }
+
+    async fn decide(&self) -> Result<Effect> {
+        let Write { session, scope, env, lookup, .. } = self;
+        let (target, rows, on_conflict) = match &self.action {
+            Action::Insert(Insert { target, rows, on_conflict }) => {
+                (target, session.collect(scope, rows.clone(), env).await?, on_conflict.as_ref())
+            }
+            Action::Update(Modify { target, rows }) | Action::Delete(Modify { target, rows }) => {
+                (target, session.collect(scope, rows.clone(), env).await?, None)
+            }
+            Action::Copy(copy, lines) => {
+                let mut bytes = 0;
+                let row = |line: &Row| {
+                    let row = copy
+                        .row
+                        .iter()
+                        .map(|it| it.eval(line, env))
+                        .collect::<Result<Row, Error>>()?;
+                    self.plan.charge(&mut bytes, &row).map(|()| row)
+                };
+                (&copy.target, lines.iter().map(row).collect::<Result<Vec<Row>, Error>>()?, None)
+            }
+            Action::Truncate(_) => {
+                let all = lookup.find(None, Content::Keys).await?;
+                let records = all.values().map(|old| tombstone(&lookup.log.topic, old)).collect();
+                return Ok(Effect { records, ..Effect::default() });
+            }
+        };
+        let reads_rows = matches!(on_conflict, Some(OnConflict::Update { .. }));
+        let mut changes = self
+            .changes(target, &rows, if reads_rows { Content::Records } else { Content::Keys })
+            .await?;
+        match self.action {
+            Action::Update(_) => changes.update(rows)?,
+            Action::Delete(_) => changes.delete(&rows)?,
+            _ => changes.insert(
+                rows,
+                on_conflict,
+                &self.plan.decoder(&writer_schemas(&session.server, &session.user))?,
+            )?,
+        }
+        Ok(changes.effect)
+    }
+
+    /// Looks up the keys of the rows, which for UPDATE are two rows each.
+    async fn changes<'a>(
+        &'a self,
+        target: &'a Target,
+        rows: &[Row],
+        content: Content,
+    ) -> Result<Changes<'a>> {
+        let Write { lookup, plan, env, .. } = self;
+        let shape = &*lookup.shape;
+        let mut keys = Vec::new();
+        if shape.key.is_some() {
+            keys.extend(
+                rows.iter()
+                    .flat_map(|row| row.chunks_exact(shape.columns.len()))
+                    .map(|row| identity(shape, row)),
+            );
+        }
+        let existing = if keys.is_empty() {
+            Records::new()
+        } else {
+            lookup.find(Some(&keys), content).await?
+        };
+        Ok(Changes {
+            topic: &lookup.log.topic,
+            shape,
+            target,
+            plan,
+            env,
+            existing,
+            effect: Effect::default(),
+        })
+    }
+}

@@ -1,0 +1,192 @@
+//! The transactional producer of a table's topic. All servers use the same transactional ID for it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client_core::{Admin, Delivered, Isolation, Producer, ProducerConfig, ProducerRecord};
+use sql::Source;
+use sql_scalar::{Error, code};
+use tokio::sync::{Mutex, OwnedMutexGuard, oneshot};
+use wire::Str;
+use wire::offset_spec::LATEST;
+
+use super::log::{Log, Offsets};
+use crate::error::{ApiError, Result};
+use crate::server::Server;
+use crate::user::insert_config;
+
+/// Above this number of producers, those that are not in use are closed.
+const PRODUCERS_MAX: usize = 256;
+/// How long another server's open transaction may go on before it is aborted.
+const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
+const TAKEOVER_POLL: Duration = Duration::from_millis(2);
+const BATCH_BYTES: usize = 128 << 10;
+
+/// A producer that has taken the ID and has seen all earlier transactions end, and its table.
+type Ready = Option<(Producer, Arc<Source>)>;
+
+/// By topic.
+#[derive(Default)]
+pub(super) struct Writers(parking_lot::Mutex<BTreeMap<Str, Arc<Mutex<Ready>>>>);
+
+/// While it exists, no other statement of this server writes to the topic.
+pub(super) struct Writer {
+    ready: OwnedMutexGuard<Ready>,
+    log: Log,
+    id: Str,
+    source: Arc<Source>,
+}
+
+pub(super) enum Outcome {
+    Committed,
+    /// Nothing was written, because another server has taken the ID.
+    Fenced(Writer),
+}
+
+impl Writer {
+    pub(super) async fn lock(server: &Server, log: &Log, source: &Arc<Source>) -> Self {
+        let slot = {
+            let mut slots = server.tables.writers.0.lock();
+            if slots.len() > PRODUCERS_MAX {
+                slots.retain(|_, slot| Arc::strong_count(slot) > 1);
+            }
+            Arc::clone(slots.entry(log.topic.clone()).or_default())
+        };
+        let id =
+            format!("{}{}table_{}", system_topics::SQL_PREFIX, server.config.service_id, log.topic);
+        Writer {
+            ready: slot.lock_owned().await,
+            log: log.clone(),
+            id: Str::copy_from(&id),
+            source: Arc::clone(source),
+        }
+    }
+
+    /// Takes the ID, unless this server had it last as far as it knows. Reads must come after this.
+    pub(super) async fn acquire(&mut self) -> Result<()> {
+        // Another definition may have another topic of the same name.
+        if self.ready.as_ref().is_some_and(|(_, source)| Arc::ptr_eq(source, &self.source)) {
+            return Ok(());
+        }
+        *self.ready = None;
+        let (admin, env) = (Admin::new(&self.log.cluster), self.log.cluster.env());
+        let ((_, partitions), deadline) = (self.log.describe().await?, env.now() + TAKEOVER_WAIT);
+        while env.now() < deadline
+            && let Ok((_, described)) = admin.describe_transaction(&self.id).await
+            && matches!(&*described.transaction_state, "Ongoing" | "PrepareCommit")
+        {
+            env.sleep(TAKEOVER_POLL).await;
+        }
+        let config = ProducerConfig {
+            transactional_id: Some(self.id.clone()),
+            batch_size: BATCH_BYTES,
+            ..insert_config()
+        };
+        let producer = Producer::new(&self.log.cluster, config);
+        producer.init_transactions().await?;
+        let ends =
+            self.log.offsets(partitions.collect(), LATEST, Isolation::ReadUncommitted).await?;
+        self.log.await_stable(ends).await?;
+        *self.ready = Some((producer, Arc::clone(&self.source)));
+        Ok(())
+    }
+
+    /// Writes all records or none. The transaction is ended even if this is dropped, since an open
+    /// one would hold up the topic's readers.
+    pub(super) async fn commit(self, records: Vec<ProducerRecord>) -> Result<Outcome> {
+        let (env, (caller, _waiting)) = (self.log.cluster.env().clone(), oneshot::channel());
+        env.spawn("sql table commit", Box::pin(self.transact(records, caller)))
+            .await
+            .map_err(ApiError::server)?
+    }
+
+    async fn transact(
+        mut self,
+        records: Vec<ProducerRecord>,
+        caller: oneshot::Sender<()>,
+    ) -> Result<Outcome> {
+        let Some((producer, source)) = self.ready.take() else { return Ok(Outcome::Fenced(self)) };
+        let ends = match send(&producer, records, &caller).await {
+            Ok(ends) => ends,
+            Err(error) => {
+                _ = producer.abort_transaction().await;
+                return if error.is_fenced() {
+                    Ok(Outcome::Fenced(self))
+                } else {
+                    Err(error.into())
+                };
+            }
+        };
+        if let Err(error) = producer.commit_transaction().await {
+            return self.resolve(ends, error).await;
+        }
+        // Otherwise the next statement must not read before it has waited again.
+        if publish(&self.log, ends).await {
+            *self.ready = Some((producer, source));
+        }
+        Ok(Outcome::Committed)
+    }
+
+    /// Asks the topic whether a failed commit took effect. Even a fenced request may be the retry
+    /// of one that succeeded.
+    async fn resolve(self, ends: Offsets, error: client_core::Error) -> Result<Outcome> {
+        let last = ends.iter().map(|(partition, end)| (*partition, end - 1)).collect();
+        let read = async {
+            if !error.is_fenced() {
+                Admin::new(&self.log.cluster).fence_producer(&self.id).await?;
+            }
+            self.log.await_stable(ends.clone()).await?;
+            self.log.read_at(last).await
+        };
+        match read.await {
+            Ok(found) if !found.is_empty() => Ok(Outcome::Committed),
+            Ok(_) if !ends.is_empty() && error.is_fenced() => Ok(Outcome::Fenced(self)),
+            Ok(_) if !ends.is_empty() => Err(error.into()),
+            _ => {
+                let message = format!("the statement may or may not have been committed: {error}");
+                Err(Error::new(code::STATEMENT_COMPLETION_UNKNOWN, message).into())
+            }
+        }
+    }
+}
+
+/// Waits until readers see what was committed. The statement has succeeded even if this does not.
+pub(super) async fn publish(log: &Log, ends: Offsets) -> bool {
+    let waited = log.await_stable(ends).await;
+    waited
+        .inspect_err(|error| {
+            tracing::warn!("rows written to {} are not visible yet: {error}", log.topic)
+        })
+        .is_ok()
+}
+
+/// Begins a transaction with these records, and returns the offsets after them.
+async fn send(
+    producer: &Producer,
+    records: Vec<ProducerRecord>,
+    caller: &oneshot::Sender<()>,
+) -> Result<Offsets, client_core::Error> {
+    producer.begin_transaction()?;
+    let mut deliveries = Vec::with_capacity(records.len());
+    for record in records {
+        if caller.is_closed() {
+            break;
+        }
+        deliveries.push(producer.send(record).await?);
+    }
+    let (mut ends, mut failure) = (Offsets::new(), None);
+    for delivery in deliveries {
+        match delivery.settled().await.map_err(Arc::unwrap_or_clone) {
+            Ok(Delivered { partition, offset, .. }) => {
+                ends.extend(offset.map(|it| (partition, it + 1)))
+            }
+            // This only follows from another record's error.
+            Err(error @ client_core::Error::Transaction(_)) => failure = Some(error),
+            Err(error) => return Err(error),
+        }
+    }
+    failure
+        .or_else(|| caller.is_closed().then_some(client_core::Error::Closed))
+        .map_or(Ok(ends), Err)
+}
