@@ -32,6 +32,7 @@ const OPEN_ENDED: &[&str] = &[
     "rlmm.config.",
     "rsm.config.",
     "remote.log.metadata.",
+    "sql.",
 ];
 
 /// Settings of the authorizer, which the table does not hold either.

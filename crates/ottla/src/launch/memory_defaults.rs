@@ -4,10 +4,11 @@ use config::{Origin, StaticConfig};
 use env::Env;
 
 /// The settings, with their defaults for a process that has ample memory.
-const BUDGETS: [(&str, usize); 3] = [
+const BUDGETS: [(&str, usize); 4] = [
     ("amqp.temporary.max.bytes", 256 << 20),
     ("ksql.query.transient.state.max.bytes", 256 << 20),
     ("ksql.streams.state.memory.max.bytes", 128 << 20),
+    ("sql.table.index.max.bytes", 256 << 20),
 ];
 
 pub(crate) fn apply(env: &Env, settings: &mut StaticConfig) {
@@ -37,6 +38,9 @@ mod tests {
         let mut settings = StaticConfig::new();
         settings.set(BUDGETS[0].0, "7", Origin::CommandLine);
         lower(&mut settings, |bytes| bytes >> 20);
-        assert_eq!(BUDGETS.map(|(name, _)| settings.get(name).unwrap()), ["7", "256", "128"]);
+        assert_eq!(
+            BUDGETS.map(|(name, _)| settings.get(name).unwrap()),
+            ["7", "256", "128", "256"]
+        );
     }
 }

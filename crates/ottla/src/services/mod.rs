@@ -55,6 +55,19 @@ macro_rules! left_out {
     };
 }
 
+/// Rejects a listener for standard SQL that no service would open.
+pub(crate) fn check_sql_listener(config: &config::ServerConfig) -> Result<(), node::StartError> {
+    const SETTING: &str = "sql.postgres.listener";
+    let is_empty = |name| config.static_config().get(name).map(|it| it.trim().is_empty());
+    match (is_empty(SETTING), is_empty("ksql.listeners")) {
+        (Some(false), Some(true)) => Err(service::start_error(format!(
+            "{SETTING} needs the SQL server, which the empty ksql.listeners turns off"
+        ))),
+        (Some(false), _) => crate::features::SQL.require(SETTING),
+        _ => Ok(()),
+    }
+}
+
 /// The services of a broker. The start line has their URLs in this order.
 pub(crate) const SERVICES: &[Service] = &[
     eviction::SERVICE,

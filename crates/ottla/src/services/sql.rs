@@ -16,7 +16,7 @@ use service::{
     Access, ClusterInstance, ClusterService, Host, REALM, Running, Service, TenantInstances,
     start_error,
 };
-use sql_server::{Config, Endpoint, MakeRegistry, Options, SqlServer};
+use sql_server::{Config, Endpoint, MakeRegistry, Options, PostgresListener, SqlServer};
 use web::Handler;
 use web::client::Target;
 
@@ -275,15 +275,19 @@ async fn listen_postgres(
     server: &SqlServer,
     running: &mut Running,
 ) -> Result<(), StartError> {
-    const SETTING: &str = "ksql.postgres.listener";
-    let Some(listener) = server.postgres_listener() else { return Ok(()) };
-    let url = format!("http://{listener}");
-    if listener.contains('/') || any_address(&url).is_none() {
-        return Err(start_error(format!("{SETTING}={listener}: expected host:port")));
+    for listener in server.postgres_listeners() {
+        let PostgresListener { setting, address, .. } = &listener;
+        let url = format!("http://{address}");
+        if address.contains('/') || any_address(&url).is_none() {
+            return Err(start_error(format!("{setting}={address}: expected host:port")));
+        }
+        let (address, _) = resolve_any(env, setting, &url).await?;
+        let serving =
+            server.serve_postgres((&listener, address), running.tls_in_use(), running.trail());
+        let (task, bound) = serving.await.map_err(start_error)?;
+        running.also(task);
+        running.urls.push(format!("postgresql://{bound}/ottla"));
     }
-    let (address, _) = resolve_any(env, SETTING, &url).await?;
-    let serving = server.serve_postgres(address, running.tls_in_use(), running.trail()).await;
-    running.also(serving.map_err(start_error)?);
     Ok(())
 }
 
@@ -321,7 +325,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let Host { env, config: node, listeners, .. } = host;
     let schemas = host.needed(&system_topics::REGISTRY);
     let statics = node.static_config();
-    let given = statics.iter().filter(|(name, _)| name.starts_with("ksql."));
+    let given =
+        statics.iter().filter(|(name, _)| name.starts_with("ksql.") || name.starts_with("sql."));
     let config = read_config(SMALL_FETCHES.into_iter().chain(given))?;
     if config.queries_file().is_some() {
         return Err(start_error(
@@ -406,7 +411,10 @@ async fn serve_in_node(
             running,
         )));
     }
-    listen_postgres(env, &server, running).await
+    if let Err(error) = listen_postgres(env, &server, running).await {
+        tracing::error!("the SQL server runs without its PostgreSQL listener: {error}");
+    }
+    Ok(())
 }
 
 /// The Kafka Connect of this node, if it runs.

@@ -25,6 +25,7 @@ const INHERITED: &[&str] = &[
     "ksql.query.pull.",
     "ksql.query.push.",
     "ksql.query.retry.",
+    "ksql.query.transient.state.",
     "ksql.server.command.",
     "ksql.streams.cache.max.bytes.buffering",
     "ksql.streams.commit.interval.ms",
@@ -34,6 +35,7 @@ const INHERITED: &[&str] = &[
     "ksql.streams.processing.guarantee",
     "ksql.streams.replication.factor",
     "ksql.streams.state.memory.",
+    "sql.table.",
 ];
 
 /// The settings of a tenant's server, given those of the node. Its queries share one thread.

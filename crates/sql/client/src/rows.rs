@@ -1,5 +1,7 @@
 //! Reads the response to a query as it arrives.
 
+use std::collections::VecDeque;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -19,6 +21,8 @@ pub enum Event {
     Line(String),
     /// Why the query has ended, such as `Limit Reached`.
     Message(String),
+    /// Why the rows of a view may be stale or incomplete. It follows the columns.
+    Warning(String),
 }
 
 /// The values stay JSON text, so numbers keep their digits.
@@ -87,6 +91,7 @@ struct Decoder {
     read: usize,
     /// Whether the array was closed.
     has_ended: bool,
+    warnings: VecDeque<String>,
 }
 
 impl Decoder {
@@ -98,6 +103,9 @@ impl Decoder {
 
     /// Returns the next event if all its bytes are there.
     fn next(&mut self) -> Result<Option<Event>, Error> {
+        if let Some(warning) = self.warnings.pop_front() {
+            return Ok(Some(Event::Warning(warning)));
+        }
         // Empty lines keep the connection alive.
         let separators: &[u8] = if self.is_text { b"\r\n" } else { b"[], \r\n" };
         loop {
@@ -123,6 +131,8 @@ impl Decoder {
                     _ => return Ok(None),
                 };
                 self.read += elements.byte_offset();
+                let warnings = element.header.iter().flat_map(|it| crate::items(&it["warnings"]));
+                self.warnings.extend(warnings.filter_map(Value::as_str).map(str::to_owned));
                 if let Some(event) = element.into_event()? {
                     return Ok(Some(event));
                 }

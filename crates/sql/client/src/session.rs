@@ -46,7 +46,7 @@ impl Session {
             "SET" | "UNSET" | "DEFINE" | "UNDEFINE" | "RUN" => {
                 self.run_locally(statement, &request).await
             }
-            word @ ("SELECT" | "PRINT") => {
+            word if sql_syntax::is_query(statement.text) => {
                 let response = self.server.stream("/query", Some(&request)).await?;
                 Ok(Reply::Rows(Box::new(Rows::new(
                     response,

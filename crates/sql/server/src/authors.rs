@@ -68,10 +68,10 @@ impl Session {
     /// The query that a statement gives to another owner: `RESUME` does so if the session names one.
     pub(crate) async fn handed_over<'a>(
         &self,
-        statement: &Statement,
+        statement: Option<&Statement>,
         catalog: &'a Catalog,
     ) -> Result<Option<&'a PersistentQuery>, ApiError> {
-        let (Some(_), Statement::Control { action: QueryAction::Resume, query: Some(id) }) =
+        let (Some(_), Some(Statement::Control { action: QueryAction::Resume, query: Some(id) })) =
             (&self.owner, statement)
         else {
             return Ok(None);

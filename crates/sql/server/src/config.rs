@@ -78,9 +78,10 @@ settings! {
     PUSH_QUERIES_MAX "ksql.max.push.queries" "100"
         "Concurrent push queries, `PRINT` statements and pull queries on streams, per server.";
     POSTGRES_LISTENER "ksql.postgres.listener" ""
-        "`host:port` for PostgreSQL's protocol, with the REST API's TLS and users. Off if empty.";
+        "`host:port` for ksqlDB's language over PostgreSQL's protocol, with the REST API's TLS and \
+         users. Off if empty.";
     POSTGRES_CONNECTIONS_MAX "ksql.postgres.max.connections" "200"
-        "Connections to that listener.";
+        "Connections to that listener, and as many to `sql.postgres.listener`.";
     DENYLIST "ksql.properties.overrides.denylist" ""
         "Properties that requests may not override.";
     QUERIES_FILE "ksql.queries.file" ""
@@ -129,6 +130,11 @@ settings! {
          or `kafka-streams` in the temporary directory for a standalone server.";
     SUBSTITUTION "ksql.variable.substitution.enable" "true"
         "Whether `${name}` is replaced by a variable's value. A request can override it.";
+    STANDARD_LISTENER "sql.postgres.listener" ""
+        "`host:port` for standard SQL, in PostgreSQL's dialect and protocol, with the REST API's TLS \
+         and users. Off if empty.";
+    TABLE_INDEX_BYTES "sql.table.index.max.bytes" "268435456"
+        "Memory for the indexes with which a server finds the rows of tables by key.";
 }
 
 /// The settings of this table that a request may override.
@@ -246,6 +252,7 @@ pub struct Config {
     pub(crate) pull_timeout: Duration,
     pub(crate) backoff_initial: Duration,
     pub(crate) backoff_max: Duration,
+    pub(crate) table_index_bytes_max: usize,
     pub(crate) threads: usize,
     pub(crate) command_timeout: Duration,
 }
@@ -347,7 +354,7 @@ impl Config {
                     Ok(()) => settings.push((name, value)),
                     Err(reason) => return Err(StartError::Setting { name, value, reason }),
                 }
-            } else if name.starts_with("ksql.") {
+            } else if name.starts_with("ksql.") || name.starts_with("sql.") {
                 let nearest = sql_syntax::nearest(name, defined_names());
                 let hint = nearest.map(|it| format!("; did you mean {it}?")).unwrap_or_default();
                 return Err(StartError::Invalid(format!(
@@ -411,6 +418,7 @@ impl Config {
             pull_timeout: values.millis(PULL_TIMEOUT)?,
             backoff_initial: values.millis(BACKOFF_INITIAL)?,
             backoff_max: values.millis(BACKOFF_MAX)?,
+            table_index_bytes_max: values.get(TABLE_INDEX_BYTES)?,
             threads: values.get(THREADS)?,
             command_timeout: values.millis(COMMAND_TIMEOUT)?,
             values: values.0,
@@ -499,6 +507,7 @@ mod tests {
             "ksql.streams.production.exception.handler",
             "ksql.streams.topology.update.enable",
             "producer.interceptor.classes",
+            "sql.postgres.listeners",
             "ssl.client.auth",
         ] {
             let error = Config::new([(name, "secret")]).unwrap_err().to_string();

@@ -43,13 +43,21 @@ pub(crate) struct ApiError {
     pub(crate) statement: Option<String>,
     /// The results of the request's statements that ran before it.
     pub(crate) entities: Vec<Json>,
+    /// The same with its SQLSTATE, for an error of standard SQL.
+    pub(crate) sql: Option<sql_scalar::Error>,
 }
 
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
 impl ApiError {
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
-        Self { code, message: message.to_string(), statement: None, entities: Vec::new() }
+        Self {
+            code,
+            message: message.to_string(),
+            statement: None,
+            entities: Vec::new(),
+            sql: None,
+        }
     }
 
     pub(crate) fn request(message: impl ToString) -> Self {
@@ -72,7 +80,22 @@ impl ApiError {
     /// Puts what was attempted before the message.
     pub(crate) fn context(mut self, attempt: &str) -> Self {
         self.message = format!("{attempt}: {}", self.message);
+        if let Some(error) = &mut self.sql {
+            error.message = format!("{attempt}: {}", error.message);
+        }
         self
+    }
+
+    pub(crate) fn into_sql(self) -> sql_scalar::Error {
+        let state = match self.code {
+            Code::Unauthorized => "28P01",
+            Code::Forbidden | Code::KafkaAccess => "42501",
+            Code::TooManyPushQueries | Code::TooManyRequests => "53400",
+            Code::ShuttingDown => "57P01",
+            code if code.status() < 500 => "42000",
+            _ => "58000",
+        };
+        self.sql.unwrap_or_else(|| sql_scalar::Error::new(state, self.message))
     }
 
     pub(crate) fn to_json(&self) -> Json {
@@ -129,8 +152,24 @@ impl From<schema_client::RequestError> for ApiError {
 
 impl From<sql::Error> for ApiError {
     fn from(error: sql::Error) -> Self {
-        let is_registry = matches!(error, sql::Error::NoRegistry(_));
-        Self::new(if is_registry { Code::NoRegistry } else { Code::BadStatement }, error)
+        match error {
+            sql::Error::Sql(error) => error.into(),
+            sql::Error::NoRegistry(_) => Self::new(Code::NoRegistry, error),
+            _ => Self::statement(error),
+        }
+    }
+}
+
+impl From<sql_scalar::Error> for ApiError {
+    fn from(error: sql_scalar::Error) -> Self {
+        let code = match error.code.get(..2) {
+            _ if error.code == "42501" => Code::KafkaAccess,
+            Some("08" | "40" | "58" | "XX") => Code::Server,
+            _ => Code::BadStatement,
+        };
+        let lines = [Some(&error.message), error.detail.as_ref(), error.hint.as_ref()];
+        let message = lines.into_iter().flatten().cloned().collect::<Vec<_>>().join("\n");
+        Self { sql: Some(error), ..Self::new(code, message) }
     }
 }
 

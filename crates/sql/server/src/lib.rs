@@ -4,6 +4,7 @@
 //! statement against a `Snapshot` of the catalog. Statements that change the catalog go through the
 //! command topic (`commands`), and every server then starts and stops its persistent queries to
 //! match (`queries`). Push and pull queries run only while their client reads.
+//! `standard` runs standard SQL on the same catalog, and `postgres` serves PostgreSQL's protocol.
 
 mod authors;
 mod commands;
@@ -20,7 +21,9 @@ mod processing_log;
 mod queries;
 mod server;
 mod session;
+mod standard;
 mod statements;
+mod tables;
 mod tenancy;
 #[cfg(test)]
 mod tests;
@@ -31,5 +34,6 @@ mod visibility;
 pub use authors::CheckOwner;
 pub use config::{Config, SETTINGS, Setting};
 pub use error::StartError;
+pub use postgres::PostgresListener;
 pub use server::{Endpoint, MakeRegistry, Options, Router, SqlServer};
 pub use tenancy::TenantNames;

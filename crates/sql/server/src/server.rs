@@ -22,6 +22,7 @@ use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
 use crate::session::Session;
+use crate::tables::Tables;
 use crate::tenancy::TenantNames;
 use crate::user::User;
 
@@ -88,6 +89,7 @@ pub(crate) struct Server {
     /// Held from planning a command until it is applied, so that only other servers can be first.
     pub(crate) command_lock: Mutex<()>,
     pub(crate) queries: Queries,
+    pub(crate) tables: Tables,
     pub(crate) limits: Limits,
     pub(crate) peers: Peers,
     pub(crate) log: Arc<LogWriter>,
@@ -248,6 +250,7 @@ impl Server {
             env: env.clone(),
             command_lock: Mutex::new(()),
             queries: Queries::new(&config),
+            tables: Tables::default(),
             limits: Limits::new(env, &config),
             peers: Peers::new(env, options.peer_tls, is_of_tenant.then(|| commands.servers())),
             log: LogWriter::new(&own.cluster, config.log.clone()),

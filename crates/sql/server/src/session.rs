@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use security::Owner;
 use sql::{Catalog, Facts, Planner, Settings};
 use sql_syntax::{Statement, StatementText, parse_statement, split, substitute};
@@ -13,6 +15,7 @@ use crate::commands::Snapshot;
 use crate::config::{self, PER_REQUEST, SETTINGS};
 use crate::error::{ApiError, Result};
 use crate::server::Server;
+use crate::standard::{Notices, Writes};
 use crate::user::User;
 use crate::{compat, facts};
 
@@ -22,6 +25,7 @@ const HIDDEN_CONFLICT: &str =
     "The statement conflicts with a stream, table or query whose topics you may not describe";
 /// Variables of one session.
 const VARIABLES_MAX: usize = 1_000;
+const WAIT_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone)]
 pub(crate) struct Session {
@@ -32,6 +36,10 @@ pub(crate) struct Session {
     /// The account that owns the persistent queries and connectors of this session, instead of its user.
     pub(crate) owner: Option<String>,
     pub(crate) variables: BTreeMap<String, String>,
+    pub(crate) notices: Arc<Notices>,
+    pub(crate) writes: Arc<Mutex<Writes>>,
+    /// How long a view may take to catch up. No limit if the client hears notices meanwhile.
+    pub(crate) wait_max: Option<Duration>,
 }
 
 /// A statement after its variables were replaced.
@@ -107,8 +115,21 @@ impl Server {
 
 impl Session {
     pub(crate) fn new(server: &Arc<Server>, user: Arc<User>) -> Self {
-        let (properties, variables) = (BTreeMap::new(), BTreeMap::new());
-        Self { server: Arc::clone(server), user, owner: None, properties, variables }
+        Self {
+            server: Arc::clone(server),
+            owner: None,
+            properties: BTreeMap::new(),
+            variables: BTreeMap::new(),
+            notices: Arc::default(),
+            writes: Arc::clone(&user.writes),
+            wait_max: Some(WAIT_MAX),
+            user,
+        }
+    }
+
+    /// Forgets the properties and variables.
+    pub(crate) fn reset(&mut self) {
+        (self.owner, self.properties, self.variables) = Default::default();
     }
 
     pub(crate) fn properties(&self) -> &BTreeMap<String, String> {
@@ -160,21 +181,24 @@ impl Session {
         Ok(snapshot.settings.with(overrides.map(|(name, value)| (name.clone(), value.clone())))?)
     }
 
-    pub(crate) fn parse(&self, catalog: &Catalog, source: StatementText<'_>) -> Result<Parsed> {
+    /// Replaces the variables in a statement.
+    pub(crate) fn substitute(&self, text: &str) -> Result<String> {
         let variable = |name: &str| {
             let found = self.variables.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
             found.map(|(_, value)| value.as_str())
         };
+        let is_on =
+            || self.own(config::SUBSTITUTION).unwrap_or(self.server.config.substitutes_variables);
+        Ok(if text.contains("${") && is_on() {
+            substitute(text, &variable)?
+        } else {
+            text.to_owned()
+        })
+    }
+
+    pub(crate) fn parse(&self, catalog: &Catalog, source: StatementText<'_>) -> Result<Parsed> {
         let parse = || {
-            let text = if source.text.contains("${")
-                && self
-                    .own(config::SUBSTITUTION)
-                    .unwrap_or(self.server.config.substitutes_variables)
-            {
-                substitute(source.text, &variable)?
-            } else {
-                source.text.to_owned()
-            };
+            let text = self.substitute(source.text)?;
             let statement = parse_statement(&text, source.position, &|it| catalog.custom_type(it))?;
             Ok(Parsed { statement, text })
         };
@@ -194,7 +218,7 @@ impl Session {
             let catalog = visible.as_ref().unwrap_or(catalog);
             let need = match plan(&Planner { catalog, settings, facts, host: &self.server.host }) {
                 Err(sql::Error::Needs(need)) => need,
-                Err(sql::Error::Rejected(_))
+                Err(sql::Error::Rejected(_) | sql::Error::Sql(_))
                     if visible.is_none() && self.user.credentials.is_some() =>
                 {
                     visible = Some(Box::pin(self.user.visible(catalog)).await?);
@@ -203,7 +227,7 @@ impl Session {
                 Ok(_) if visible.is_some() => return Err(ApiError::statement(HIDDEN_CONFLICT)),
                 planned => return Ok(planned?),
             };
-            Box::pin(facts::fetch(&self.user, need, facts)).await?;
+            Box::pin(facts::fetch(self, need, facts)).await?;
         }
     }
 

@@ -16,6 +16,7 @@ use wire::{ErrorCode, Str};
 use crate::commands::Origin;
 use crate::error::{ApiError, Code, Result};
 use crate::queries::SchemaCache;
+use crate::standard::{TopicRelations, Writes};
 
 /// How long the brokers' permission for a topic is relied on.
 const GRANT_AGE_MAX: Duration = Duration::from_secs(5);
@@ -33,6 +34,9 @@ pub(crate) struct User {
     pub(crate) cluster: Cluster,
     pub(crate) registry: Option<schema_client::Client>,
     pub(crate) schemas: SchemaCache,
+    pub(crate) topic_relations: TopicRelations,
+    /// Those of all its HTTP requests, which have no session in common.
+    pub(crate) writes: Arc<Mutex<Writes>>,
     producer: OnceLock<Producer>,
     /// The authorized operations of topics as a bit set, and when the brokers said so.
     grants: Mutex<HashMap<String, (i32, Instant)>>,
@@ -46,6 +50,17 @@ pub(crate) fn topic_metadata(topic: &str) -> MetadataRequest {
         allow_auto_topic_creation: false,
         include_topic_authorized_operations: true,
         ..MetadataRequest::default()
+    }
+}
+
+pub(crate) fn insert_config() -> ProducerConfig {
+    ProducerConfig {
+        linger: Duration::ZERO,
+        block_max: INSERT_TIMEOUT,
+        delivery_timeout: INSERT_TIMEOUT,
+        buffer_memory: INSERT_BUFFER_BYTES,
+        may_create_topics: false,
+        ..ProducerConfig::default()
     }
 }
 
@@ -65,6 +80,8 @@ impl User {
             cluster,
             registry,
             schemas: Mutex::default(),
+            topic_relations: Mutex::default(),
+            writes: Arc::default(),
             producer,
             grants,
         })
@@ -92,17 +109,7 @@ impl User {
     }
 
     pub(crate) fn producer(&self) -> &Producer {
-        self.producer.get_or_init(|| {
-            let config = ProducerConfig {
-                linger: Duration::ZERO,
-                block_max: INSERT_TIMEOUT,
-                delivery_timeout: INSERT_TIMEOUT,
-                buffer_memory: INSERT_BUFFER_BYTES,
-                may_create_topics: false,
-                ..ProducerConfig::default()
-            };
-            Producer::new(&self.cluster, config)
-        })
+        self.producer.get_or_init(|| Producer::new(&self.cluster, insert_config()))
     }
 
     pub(crate) fn registry(&self) -> Result<&schema_client::Client> {

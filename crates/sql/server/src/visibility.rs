@@ -29,8 +29,7 @@ impl User {
     }
 
     pub(crate) async fn visible(&self, catalog: &Catalog) -> Result<Catalog> {
-        let topics = catalog.sources().map(|source| source.topic.clone()).collect();
-        Ok(catalog.without_topics(&self.hidden(topics).await?))
+        Ok(catalog.without_topics(&self.hidden(catalog.topics()).await?))
     }
 
     pub(crate) async fn may_read_sources(&self, query: &QueryDefinition) -> bool {

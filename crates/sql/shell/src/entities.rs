@@ -34,6 +34,7 @@ const TOPIC: Columns = &[
 const LISTS: &[(&str, &str, Columns)] = &[
     ("streams", "streams", SOURCE),
     ("tables", "tables", SOURCE),
+    ("views", "views", &[("Name", "/name"), ("Type", "/type"), ("Definition", "/definition")]),
     ("kafka_topics", "topics", TOPIC.split_at(2).0),
     ("kafka_topics_extended", "topics", TOPIC),
     (

@@ -1,11 +1,13 @@
 //! Shows the rows of a query as they arrive.
 
+use std::io::Write as _;
+
 use serde_json::value::RawValue;
 use sql_client::{Event, Row, Rows};
 
 use crate::Error;
 use crate::arguments::OutputFormat;
-use crate::output::Output;
+use crate::output::{Output, printable};
 
 /// Shows a query until it ends, or has given `limit` rows.
 pub(crate) async fn show(
@@ -33,6 +35,9 @@ pub(crate) async fn show(
             Event::Line(line) => {
                 limit -= u64::from(line.starts_with("rowtime:"));
                 output.lines(&line)?;
+            }
+            Event::Warning(text) => {
+                _ = writeln!(std::io::stderr(), "Warning: {}", printable(&text))
             }
             Event::Message(_) if is_json => {}
             Event::Message(message) => output.lines(&message)?,

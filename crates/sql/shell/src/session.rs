@@ -20,9 +20,10 @@ const SCRIPTS_MAX: usize = 16;
 const HELP: &str = "\
 A statement ends with a semicolon. Ctrl-C stops a query, and Tab completes names.
 
-  SHOW TOPICS;  SHOW STREAMS;  SHOW TABLES;  SHOW QUERIES;  SHOW FUNCTIONS;
+  SHOW TOPICS;  SHOW STREAMS;  SHOW TABLES;  SHOW VIEWS;  SHOW QUERIES;  SHOW FUNCTIONS;
   SELECT * FROM orders LIMIT 10;           read a stream, a table or a topic
   SELECT * FROM orders EMIT CHANGES;       follow new records
+  CREATE MATERIALIZED VIEW v AS ...;       keep a query's result up to date
   SET 'auto.offset.reset'='earliest';      make queries start at the first record
 
 Commands of the shell:

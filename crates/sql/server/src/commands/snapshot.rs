@@ -22,6 +22,8 @@ pub(crate) struct Snapshot {
     pub(crate) sources: BTreeMap<Arc<str>, Arc<Origin>>,
     /// By name.
     pub(crate) types: BTreeMap<Arc<str>, Arc<Origin>>,
+    /// Those that are not materialized, by name.
+    pub(crate) views: BTreeMap<Arc<str>, Arc<Origin>>,
     /// By ID.
     pub(crate) queries: BTreeMap<Arc<str>, Arc<Origin>>,
 }
@@ -41,6 +43,7 @@ impl Snapshot {
         Self {
             generation: 0,
             types: BTreeMap::new(),
+            views: BTreeMap::new(),
             version: 0,
             catalog: Catalog::default(),
             settings: settings.clone(),
@@ -90,6 +93,11 @@ impl Snapshot {
         let types = catalog.types().map(|(name, _)| {
             (Arc::from(&**name), origin(self.types.get(&**name).map(|it| (it, true))))
         });
+        let views = catalog.views().map(|view| {
+            let before = self.views.get(&*view.name).zip(self.catalog.view(&view.name));
+            (Arc::from(&*view.name), origin(before.map(|(it, old)| (it, Arc::ptr_eq(old, view)))))
+        });
+        let views = views.collect();
         let (sources, types, queries) = (sources.collect(), types.collect(), queries.collect());
         let mut settings = defaults.clone();
         for property in catalog.system_properties().clone() {
@@ -100,6 +108,9 @@ impl Snapshot {
                 }
             }
         }
-        Ok((Self { generation, version, catalog, settings, sources, types, queries }, applied))
+        Ok((
+            Self { generation, version, catalog, settings, sources, types, views, queries },
+            applied,
+        ))
     }
 }

@@ -41,10 +41,13 @@ struct Started {
 async fn start(session: &mut Session, body: Body, format: Format) -> Result<Started> {
     let text = body.apply_to(session).await?;
     let mut rows = session.query(&text).await?;
-    let writer = Writer::new(format, &rows).map_err(|error| error.in_statement(&text))?;
+    let mut writer = Writer::new(format, &rows).map_err(|error| error.in_statement(&text))?;
+    writer.warnings = session.notices.take_warnings();
     // A table that cannot be read gets an error status, not an error after a header.
-    let first = match rows.kind {
-        RowsKind::Table => rows.next().await.map_err(|error| error.in_statement(&text))?,
+    let first = match (rows.kind, rows.is_standard) {
+        (RowsKind::Table, _) | (RowsKind::Stream, true) => {
+            rows.next().await.map_err(|error| error.in_statement(&text))?
+        }
         _ => None,
     };
     Ok(Started { rows, writer, first: first.unwrap_or_default() })

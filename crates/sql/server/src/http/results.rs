@@ -34,6 +34,8 @@ pub(super) struct Writer {
     protobuf: Option<super::protobuf::RowEncoder>,
     /// An element that waits until it is known whether a comma follows it.
     held: Option<String>,
+    /// Why the rows of a view may be stale or incomplete. The header has them, if there are any.
+    pub(super) warnings: Vec<String>,
 }
 
 pub(super) fn websocket_error(error: &ApiError) -> Vec<Bytes> {
@@ -50,11 +52,18 @@ impl Writer {
     pub(super) fn new(format: Format, rows: &Rows) -> Result<Self> {
         let protobuf =
             (format == Format::Protobuf).then(|| super::protobuf::RowEncoder::new(&rows.columns));
-        Ok(Self { format, kind: rows.kind, protobuf: protobuf.transpose()?, held: None })
+        Ok(Self {
+            format,
+            kind: rows.kind,
+            protobuf: protobuf.transpose()?,
+            held: None,
+            warnings: Vec::new(),
+        })
     }
 
     pub(super) fn header(&mut self, rows: &Rows) -> Option<Bytes> {
         let columns = &rows.columns;
+        let warnings = (!self.warnings.is_empty()).then(|| json!(self.warnings));
         let header = match self.format {
             _ if self.kind == RowsKind::Print => return None,
             Format::WebSocket => result_fields(columns).to_string(),
@@ -63,7 +72,8 @@ impl Writer {
                 let id = json!((self.kind == RowsKind::Push).then_some(&rows.id));
                 let names: Json = columns.iter().map(|it| &*it.name).collect();
                 let types: Json = columns.iter().map(|it| it.sql_type.to_string()).collect();
-                format!(r#"{{"queryId":{id},"columnNames":{names},"columnTypes":{types}}}"#)
+                let rest = warnings.map(|it| format!(r#","warnings":{it}"#)).unwrap_or_default();
+                format!(r#"{{"queryId":{id},"columnNames":{names},"columnTypes":{types}{rest}}}"#)
             }
             Format::Messages | Format::Protobuf => {
                 let column = |it: &ResultColumn| {
@@ -74,6 +84,9 @@ impl Writer {
                 let mut header = json!({"queryId": rows.id, "schema": schema});
                 if let Some(protobuf) = &self.protobuf {
                     header["protoSchema"] = protobuf.schema().into();
+                }
+                if let Some(warnings) = warnings {
+                    header["warnings"] = warnings;
                 }
                 json!({"header": header}).to_string()
             }

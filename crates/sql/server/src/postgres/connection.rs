@@ -8,29 +8,21 @@ use std::time::Duration;
 use env::Socket;
 use pgwire::messages::PgWireFrontendMessage as In;
 use pgwire::messages::data::{NoData, ParameterDescription};
-use pgwire::messages::extendedquery::{
-    Bind, BindComplete, CloseComplete, Parse, ParseComplete, PortalSuspended,
-};
-use pgwire::messages::response::{
-    CommandComplete, EmptyQueryResponse, NoticeResponse, ReadyForQuery, TransactionStatus,
-};
-use tokio::sync::Notify;
+use pgwire::messages::extendedquery::{Bind, BindComplete, CloseComplete, Parse, ParseComplete};
+use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
+use pgwire::messages::startup::ParameterStatus;
+use sql_binder::Dialect;
+use sql_scalar::Error;
 
-use super::error::{
-    self, CANCELLED, CONNECTION_FAILURE, DUPLICATE_STATEMENT, INVALID_STATEMENT, LIMIT_EXCEEDED,
-    PROTOCOL_VIOLATION, PgError, Result, UNKNOWN_PORTAL, UNKNOWN_STATEMENT,
-};
-use super::socket::Wire;
-use super::statement::{Effect, Portal, Prepared, State};
-use super::types::{self, Formats};
-use super::{Frontend, startup};
-use crate::session::statements;
+use super::client::Client;
+use super::columns::{Columns, Formats};
+use super::error::{CONNECTION_FAILURE, PROTOCOL_VIOLATION, PgError, Result, c_string};
+use super::portal::{Portal, Work};
+use super::state::State;
+use super::{Frontend, execution, ksql, startup};
 
 /// How long a client may take to log in.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
-const PREPARED_MAX: usize = 1_000;
-const PREPARED_BYTES_MAX: usize = 8 << 20;
-const PORTALS_MAX: usize = 16;
 
 pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket, client: IpAddr) -> Result<()> {
     let opening = async {
@@ -47,15 +39,11 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket, client: IpAdd
     };
     let error = match opened {
         Ok(None) => return Ok(()),
-        Ok(Some((session, registration))) => {
+        Ok(Some((state, registration))) => {
+            let session = &state.session;
             let (server, user) = (Arc::clone(&session.server), Arc::clone(&session.user));
-            let mut connection = Connection {
-                wire: &mut wire,
-                cancelled: &registration.cancelled,
-                state: State::new(session),
-                prepared: BTreeMap::new(),
-                portals: BTreeMap::new(),
-            };
+            let client = Client::new(&mut wire, &registration.cancelled, session);
+            let mut connection = Connection { client, state, reported: BTreeMap::new() };
             tokio::select! {
                 biased;
                 ended = Box::pin(connection.run()) => match ended {
@@ -76,31 +64,11 @@ pub(super) async fn serve(frontend: Arc<Frontend>, socket: Socket, client: IpAdd
     Err(error)
 }
 
-/// The unnamed statement and portal have the name `None`.
 struct Connection<'a> {
-    wire: &'a mut Wire,
-    cancelled: &'a Notify,
+    client: Client<'a>,
     state: State,
-    prepared: BTreeMap<Option<String>, Prepared>,
-    portals: BTreeMap<Option<String>, Portal>,
-}
-
-/// Waits for work, unless the client cancels it or goes away.
-async fn interruptible<T>(
-    wire: &mut Wire,
-    cancelled: &Notify,
-    work: impl Future<Output = Result<T>>,
-) -> Result<T> {
-    tokio::select! {
-        biased;
-        () = cancelled.notified() => Err(cancellation()),
-        result = work => result,
-        error = wire.closed() => Err(error),
-    }
-}
-
-fn cancellation() -> PgError {
-    PgError::new(CANCELLED, "canceling statement due to user request")
+    /// The run-time parameters as the client knows them.
+    reported: BTreeMap<&'static str, String>,
 }
 
 impl Connection<'_> {
@@ -110,7 +78,7 @@ impl Connection<'_> {
         // After an error in the extended protocol, messages are skipped up to the next Sync.
         let mut is_skipping = false;
         loop {
-            let message = self.wire.read().await?;
+            let message = self.client.wire.read().await?;
             let ends_exchange = matches!(message, In::Query(_) | In::Sync(_));
             let result = match message {
                 In::Terminate(_) => return Ok(()),
@@ -119,176 +87,142 @@ impl Connection<'_> {
                 message => self.answer(message).await,
             };
             if let Err(error) = result {
-                if error.is_fatal() {
+                if error.is_fatal {
                     return Err(error);
                 }
-                self.wire.send(&error.response())?;
-                self.wire.flush().await?;
+                self.state.fail();
+                self.client.send_notices()?;
+                self.client.wire.send(&error.response())?;
+                self.client.wire.flush().await?;
                 is_skipping = true;
             }
             if ends_exchange {
                 is_skipping = false;
                 self.ready().await?;
             }
-            self.wire.flush_if_full().await?;
+            self.client.wire.flush_if_full().await?;
         }
     }
 
     async fn ready(&mut self) -> Result<()> {
-        let mut status = TransactionStatus::Transaction;
-        if !self.state.is_in_transaction() {
-            self.portals.clear();
-            status = TransactionStatus::Idle;
+        let Self { client: Client { wire, .. }, state, reported } = self;
+        let status = match &state.transaction {
+            Some(block) if block.has_failed => TransactionStatus::Error,
+            Some(_) => TransactionStatus::Transaction,
+            None => {
+                state.end_transaction();
+                TransactionStatus::Idle
+            }
+        };
+        let parameters: Vec<_> = match state.dialect {
+            Dialect::Postgres => state.settings.reported().collect(),
+            Dialect::Ksql => ksql::driver::PARAMETERS.to_vec(),
+        };
+        for (name, value) in parameters {
+            if reported.get(name).is_none_or(|known| known != value) {
+                reported.insert(name, value.to_owned());
+                wire.send(&ParameterStatus::new(name.to_owned(), c_string(value)))?;
+            }
         }
-        self.wire.send(&ReadyForQuery::new(status))?;
-        self.wire.flush().await
+        wire.send(&ReadyForQuery::new(status))?;
+        wire.flush().await
     }
 
     async fn answer(&mut self, message: In) -> Result<()> {
+        let Self { client, state, .. } = self;
+        client.begin_message();
+        client.begin_statement(&state.settings);
         match message {
             In::Query(query) => self.simple_query(&query.query).await,
-            In::Parse(parse) => self.parse(parse),
+            In::Parse(parse) => self.parse(parse).await,
             In::Bind(bind) => self.bind(bind).await,
-            In::Describe(it) if it.target_type == b'S' => self.describe_statement(&it.name).await,
-            In::Describe(it) => self.describe_portal(&it.name, true).await,
-            In::Execute(it) => self.execute(&it.name, it.max_rows).await,
-            In::Close(it) => {
-                match it.target_type {
-                    b'S' => drop(self.prepared.remove(&it.name)),
-                    _ => drop(self.portals.remove(&it.name)),
-                }
-                self.wire.send(&CloseComplete::new())
+            In::Describe(it) if it.target_type == b'S' => {
+                let name = it.name.unwrap_or_default();
+                let (oids, columns) = client.wait(Box::pin(state.describe(&name))).await?;
+                client.wire.send(&ParameterDescription::new(oids))?;
+                self.describe(columns.as_ref(), &Formats::default())
             }
-            In::Flush(_) => self.wire.flush().await,
+            In::Describe(it) => {
+                let name = it.name.unwrap_or_default();
+                let mut portal = state.take_portal(&name)?;
+                if matches!(&portal.work, Work::Ksql(text) if ksql::returns_rows(text)) {
+                    execution::start(client, state, &mut portal).await?;
+                }
+                self.describe(portal.columns.as_ref(), &portal.formats)?;
+                self.state.portals.insert(name, portal);
+                Ok(())
+            }
+            In::Execute(it) => {
+                let name = it.name.unwrap_or_default();
+                let limit = if it.max_rows > 0 { it.max_rows as u64 } else { u64::MAX };
+                let mut portal = state.take_portal(&name)?;
+                execution::execute(client, state, &mut portal, limit).await?;
+                state.portals.insert(name, portal);
+                Ok(())
+            }
+            In::Close(it) => {
+                match (it.target_type, it.name.unwrap_or_default()) {
+                    (b'S', name) => drop(state.prepared.remove(&name)),
+                    (_, name) => drop(state.portals.remove(&name)),
+                }
+                client.wire.send(&CloseComplete::new())
+            }
+            In::Flush(_) => client.wire.flush().await,
+            // The rest of a COPY that has failed.
+            In::CopyData(_) | In::CopyDone(_) | In::CopyFail(_) => Ok(()),
             _ => Err(PgError::new(PROTOCOL_VIOLATION, "unexpected message")),
         }
     }
 
-    async fn simple_query(&mut self, text: &str) -> Result<()> {
-        let statements = statements(text)?;
-        if statements.is_empty() {
-            return self.wire.send(&EmptyQueryResponse::new());
+    async fn simple_query(&mut self, script: &str) -> Result<()> {
+        let Self { client, state, .. } = self;
+        state.portals.remove("");
+        let texts = state.split(script)?;
+        if texts.is_empty() {
+            return client.wire.send(&EmptyQueryResponse::new());
         }
-        for statement in statements {
-            self.portals.insert(None, Portal::new(statement.text.to_owned(), Formats::default()));
-            self.describe_portal(&None, false).await?;
-            self.execute(&None, 0).await?;
+        for text in texts {
+            client.begin_statement(&state.settings);
+            let mut portal = client.wait(Box::pin(state.without_parameters(text))).await?;
+            execution::start(client, state, &mut portal).await?;
+            if let Portal { columns: Some(columns), formats, .. } = &*portal {
+                client.wire.send(&columns.description(formats))?;
+            }
+            execution::execute(client, state, &mut portal, u64::MAX).await?;
         }
-        self.portals.remove(&None);
         Ok(())
     }
 
-    fn parse(&mut self, parse: Parse) -> Result<()> {
-        if parse.name.is_some() && self.prepared.contains_key(&parse.name) {
-            return Err(PgError::new(DUPLICATE_STATEMENT, "the prepared statement already exists"));
+    async fn parse(&mut self, parse: Parse) -> Result<()> {
+        let Self { client, state, .. } = self;
+        if parse.name.is_none() {
+            state.prepared.remove("");
         }
-        self.prepared.remove(&None);
-        let text = match statements(&parse.query)?[..] {
-            [] => "",
-            [only] => only.text,
-            _ => {
-                return Err(PgError::new(
-                    INVALID_STATEMENT,
-                    "a prepared statement is one statement",
-                ));
-            }
-        };
-        let prepared = Prepared::new(text, parse.type_oids)?;
-        let all = self.prepared.iter().chain([(&parse.name, &prepared)]);
-        let bytes: usize =
-            all.map(|(name, it)| name.as_ref().map_or(0, String::len) + it.size()).sum();
-        if self.prepared.len() >= PREPARED_MAX || bytes > PREPARED_BYTES_MAX {
-            let message = format!(
-                "a connection has at most {PREPARED_MAX} prepared statements, of {PREPARED_BYTES_MAX} bytes in all"
-            );
-            return Err(PgError::new(LIMIT_EXCEEDED, message));
-        }
-        self.prepared.insert(parse.name, prepared);
-        self.wire.send(&ParseComplete::new())
+        let prepared = client.wait(Box::pin(state.parse(&parse.query, parse.type_oids))).await?;
+        state.add_prepared(parse.name.unwrap_or_default(), prepared)?;
+        client.wire.send(&ParseComplete::new())
     }
 
     async fn bind(&mut self, bind: Bind) -> Result<()> {
-        self.portals.remove(&bind.portal_name);
-        if self.portals.len() >= PORTALS_MAX {
-            return Err(PgError::new(
-                LIMIT_EXCEEDED,
-                format!("a connection has at most {PORTALS_MAX} portals"),
-            ));
+        let Self { client, state, .. } = self;
+        let [name, statement] =
+            [bind.portal_name, bind.statement_name].map(Option::unwrap_or_default);
+        state.portals.remove(&name);
+        let formats = Formats(bind.parameter_format_codes);
+        let mut portal =
+            client.wait(Box::pin(state.bind(&statement, &bind.parameters, &formats))).await?;
+        portal.formats = Formats(bind.result_column_format_codes);
+        if portal.columns.as_ref().is_some_and(|it| !portal.formats.fit(it.oids().len())) {
+            return Err(Error::new(PROTOCOL_VIOLATION, "the formats do not fit the columns").into());
         }
-        let prepared = self.prepared.get_mut(&bind.statement_name).ok_or_else(unknown_statement)?;
-        let formats =
-            (Formats(bind.parameter_format_codes), Formats(bind.result_column_format_codes));
-        let portal = prepared.bind(&self.state, &bind.parameters, formats).await?;
-        self.portals.insert(bind.portal_name, portal);
-        self.wire.send(&BindComplete::new())
+        state.add_portal(name, portal)?;
+        client.wire.send(&BindComplete::new())
     }
 
-    async fn describe_statement(&mut self, name: &Option<String>) -> Result<()> {
-        let prepared = self.prepared.get_mut(name).ok_or_else(unknown_statement)?;
-        let describing = Box::pin(prepared.describe(&self.state));
-        let (oids, columns) = interruptible(self.wire, self.cancelled, describing).await?;
-        self.wire.send(&ParameterDescription::new(oids))?;
+    fn describe(&mut self, columns: Option<&Columns>, formats: &Formats) -> Result<()> {
         match columns {
-            Some(columns) => self.wire.send(&types::row_description(&columns, &Formats::default())),
-            None => self.wire.send(&NoData::new()),
+            Some(columns) => self.client.wire.send(&columns.description(formats)),
+            None => self.client.wire.send(&NoData::new()),
         }
     }
-
-    async fn describe_portal(&mut self, name: &Option<String>, is_extended: bool) -> Result<()> {
-        let portal = self.portals.get_mut(name).ok_or_else(unknown_portal)?;
-        if portal.returns_rows() {
-            interruptible(self.wire, self.cancelled, Box::pin(portal.start(&mut self.state)))
-                .await?;
-            return self.wire.send(&types::row_description(portal.columns(), &portal.formats));
-        }
-        if is_extended { self.wire.send(&NoData::new()) } else { Ok(()) }
-    }
-
-    /// Sends at most `limit` rows; all if it is 0.
-    async fn execute(&mut self, name: &Option<String>, limit: i32) -> Result<()> {
-        let portal = self.portals.get_mut(name).ok_or_else(unknown_portal)?;
-        let starting = Box::pin(portal.start(&mut self.state));
-        match interruptible(self.wire, self.cancelled, starting).await? {
-            Effect::None => {}
-            Effect::Notice(text) => {
-                self.wire.send(&NoticeResponse::new(error::fields("NOTICE", "00000", &text)))?
-            }
-            Effect::Deallocate(Some(name)) => drop(self.prepared.remove(&Some(name))),
-            Effect::Deallocate(None) => self.prepared.clear(),
-        }
-        // It also hears of a cancellation that comes while rows are written.
-        let mut cancelled = std::pin::pin!(self.cancelled.notified());
-        let mut count = 0_u64;
-        while limit <= 0 || count < limit as u64 {
-            if portal.would_wait() {
-                self.wire.flush().await?;
-            }
-            let row = tokio::select! {
-                biased;
-                () = &mut cancelled => Err(cancellation()),
-                row = portal.next() => row,
-                error = self.wire.closed() => Err(error),
-            };
-            let Some(row) = row.inspect_err(|_| portal.fail())? else {
-                return match portal.tag(count) {
-                    Some(tag) => self.wire.send(&CommandComplete::new(tag)),
-                    None => self.wire.send(&EmptyQueryResponse::new()),
-                };
-            };
-            let row = types::data_row(&row, portal.columns(), &portal.formats);
-            portal.count_sent(row.data.len());
-            self.wire.send(&row)?;
-            self.wire.flush_if_full().await?;
-            count += 1;
-        }
-        self.wire.send(&PortalSuspended::new())
-    }
-}
-
-fn unknown_statement() -> PgError {
-    PgError::new(UNKNOWN_STATEMENT, "the prepared statement does not exist")
-}
-
-fn unknown_portal() -> PgError {
-    PgError::new(UNKNOWN_PORTAL, "the portal does not exist")
 }

@@ -1,48 +1,69 @@
 //! Errors with PostgreSQL's SQLSTATE codes.
 
 use pgwire::messages::response::ErrorResponse;
+use sql_scalar::Error;
 
-use crate::error::{ApiError, Code};
+use crate::error::ApiError;
 
 pub(super) const NOT_SUPPORTED: &str = "0A000";
 pub(super) const CONNECTION_FAILURE: &str = "08006";
 pub(super) const PROTOCOL_VIOLATION: &str = "08P01";
 pub(super) const INVALID_VALUE: &str = "22023";
-pub(super) const UNKNOWN_STATEMENT: &str = "26000";
 pub(super) const NOT_AUTHORIZED: &str = "28000";
 pub(super) const INVALID_PASSWORD: &str = "28P01";
-pub(super) const UNKNOWN_PORTAL: &str = "34000";
 pub(super) const INVALID_STATEMENT: &str = "42000";
-pub(super) const DUPLICATE_STATEMENT: &str = "42P05";
 pub(super) const TOO_MANY_CONNECTIONS: &str = "53300";
 pub(super) const LIMIT_EXCEEDED: &str = "54000";
-pub(super) const CANCELLED: &str = "57014";
 
 #[derive(Debug, thiserror::Error)]
-#[error("{message}")]
+#[error("{report}")]
 pub(super) struct PgError {
-    state: &'static str,
-    message: String,
+    report: Error,
+    /// One more field, after its code.
+    extra: Option<(u8, String)>,
+    /// Whether the connection ends: its socket, its messages or its user are no longer good.
+    pub(super) is_fatal: bool,
 }
 
 pub(super) type Result<T, E = PgError> = std::result::Result<T, E>;
 
 impl PgError {
     pub(super) fn new(state: &'static str, message: impl ToString) -> Self {
-        Self { state, message: message.to_string() }
+        let error = Self::from(Error::new(state, message.to_string()));
+        Self { is_fatal: error.is_fatal || state.starts_with("08"), ..error }
     }
 
-    /// Whether the connection ends: its socket, its messages or its user are no longer good.
-    pub(super) fn is_fatal(&self) -> bool {
-        ["08", "28", "57P"].iter().any(|class| self.state.starts_with(class))
+    /// Drivers know this error by the name of PostgreSQL's routine, and prepare the statement again.
+    pub(super) fn changed_result() -> Self {
+        let error = Self::new(NOT_SUPPORTED, "cached plan must not change result type");
+        Self { extra: Some((b'R', "RevalidateCachedQuery".to_owned())), ..error }
+    }
+
+    pub(super) fn within(self, context: String) -> Self {
+        Self { extra: Some((b'W', context)), ..self }
+    }
+
+    /// Whether a write that ends with this error may have taken effect.
+    pub(super) fn leaves_outcome_open(&self) -> bool {
+        ["08", "40003", "57", "58", "XX"].iter().any(|class| self.report.code.starts_with(class))
     }
 
     pub(super) fn response(&self) -> ErrorResponse {
-        ErrorResponse::new(fields("ERROR", self.state, &self.message))
+        self.with_severity("ERROR")
     }
 
     pub(super) fn fatal_response(&self) -> ErrorResponse {
-        ErrorResponse::new(fields("FATAL", self.state, &self.message))
+        self.with_severity("FATAL")
+    }
+
+    fn with_severity(&self, severity: &str) -> ErrorResponse {
+        let report = &self.report;
+        let position = report.position.map(|it| it.to_string());
+        let optional = [(b'D', &report.detail), (b'H', &report.hint), (b'P', &position)];
+        let mut all = fields(severity, report.code, &report.message);
+        all.extend(optional.iter().filter_map(|(code, it)| Some((*code, c_string(it.as_ref()?)))));
+        all.extend(self.extra.iter().map(|(code, text)| (*code, c_string(text))));
+        ErrorResponse::new(all)
     }
 }
 
@@ -57,17 +78,16 @@ pub(super) fn c_string(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
 }
 
+impl From<Error> for PgError {
+    fn from(report: Error) -> Self {
+        let is_fatal = ["28", "57P"].iter().any(|class| report.code.starts_with(class));
+        Self { report, extra: None, is_fatal }
+    }
+}
+
 impl From<ApiError> for PgError {
     fn from(error: ApiError) -> Self {
-        let state = match error.code {
-            Code::Unauthorized => INVALID_PASSWORD,
-            Code::Forbidden | Code::KafkaAccess => "42501",
-            Code::TooManyPushQueries | Code::TooManyRequests => "53400",
-            Code::ShuttingDown => "57P01",
-            code if code.status() < 500 => INVALID_STATEMENT,
-            _ => "58000",
-        };
-        Self::new(state, error)
+        error.into_sql().into()
     }
 }
 

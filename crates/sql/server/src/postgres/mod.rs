@@ -1,18 +1,24 @@
-//! PostgreSQL's wire protocol, version 3.0, for the same statements as the REST API.
+//! PostgreSQL's wire protocol, version 3.0. Each listener has one dialect: PostgreSQL's or ksqlDB's.
 //!
-//! A connection is a [`Session`](crate::session::Session). `connection` answers its messages,
-//! `statement` prepares and runs SQL, and `driver` answers what PostgreSQL's drivers send by
-//! themselves. The language stays ksqlDB's, and there is no `pg_catalog`.
+//! A connection is a [`Session`](crate::session::Session) with a `state` of its own. `connection`
+//! answers its messages, `prepared` turns SQL into portals, and `execution` runs those. `ksql` has
+//! what only ksqlDB's language needs.
 
+mod client;
+mod columns;
 mod connection;
-mod driver;
-mod entities;
+mod copy;
 mod error;
-mod parameters;
+mod execution;
+mod ksql;
+mod portal;
+mod prepared;
+mod settings;
+mod show;
 mod socket;
 mod startup;
-mod statement;
-mod types;
+mod state;
+mod transaction;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -22,10 +28,11 @@ use std::time::Duration;
 
 use env::{ListenOptions, Listener, Task};
 use parking_lot::Mutex;
+use sql_binder::Dialect;
 use tokio::sync::{Notify, Semaphore};
 use web::audit::Trail;
 
-use crate::config::POSTGRES_LISTENER;
+use crate::config::{POSTGRES_LISTENER, STANDARD_LISTENER};
 use crate::error::StartError;
 use crate::server::{Server, SqlServer};
 
@@ -37,6 +44,7 @@ const SPARE_CONNECTIONS: usize = 16;
 /// What the connections of a listener share.
 struct Frontend {
     server: Arc<Server>,
+    dialect: Dialect,
     /// If present, connections must use TLS.
     tls: Option<Arc<tls::Acceptor>>,
     /// The sessions by the secret key with which their statements are cancelled.
@@ -56,35 +64,50 @@ impl Drop for Registration {
     }
 }
 
+/// A listener that the settings ask for.
+pub struct PostgresListener {
+    pub setting: &'static str,
+    /// As `host:port`.
+    pub address: String,
+    dialect: Dialect,
+}
+
 impl SqlServer {
-    /// The `host:port` of `ksql.postgres.listener`, if it is set.
-    pub fn postgres_listener(&self) -> Option<&str> {
-        Some(self.0.config.text(POSTGRES_LISTENER)).filter(|listener| !listener.is_empty())
+    /// The listener for standard SQL comes first.
+    pub fn postgres_listeners(&self) -> Vec<PostgresListener> {
+        let all = [(STANDARD_LISTENER, Dialect::Postgres), (POSTGRES_LISTENER, Dialect::Ksql)];
+        let all = all.into_iter().map(|(setting, dialect)| {
+            let address = self.0.config.text(setting).to_owned();
+            PostgresListener { setting: setting.name, address, dialect }
+        });
+        all.filter(|listener| !listener.address.is_empty()).collect()
     }
 
     /// Serves PostgreSQL's protocol until the task is aborted. With `tls`, clients must use TLS.
+    /// Also returns the address that it has bound.
     ///
     /// # Errors
     /// The address cannot be listened on.
     pub async fn serve_postgres(
         &self,
-        address: SocketAddr,
+        (&PostgresListener { setting, dialect, .. }, address): (&PostgresListener, SocketAddr),
         tls: Option<Arc<tls::Acceptor>>,
         trail: Trail,
-    ) -> Result<Task<()>, StartError> {
-        let failed =
-            |error: &dyn Error| StartError::Invalid(format!("{}: {error}", POSTGRES_LISTENER.name));
+    ) -> Result<(Task<()>, SocketAddr), StartError> {
+        let failed = |error: &dyn Error| StartError::Invalid(format!("{setting}: {error}"));
         let env = &self.0.env;
         let port = env
             .network()
             .bind(address, &ListenOptions::default())
             .map_err(|error| failed(&error))?;
+        let bound = port.address();
         // It has to listen on the threads that serve.
         let listening = env.spawn("postgres", async move { port.listen() }).await;
         let listener =
             listening.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
-        let frontend = Frontend { server: Arc::clone(&self.0), tls, sessions: Mutex::default() };
-        Ok(env.spawn("postgres", accept(Arc::new(frontend), listener, trail)))
+        let frontend =
+            Frontend { server: Arc::clone(&self.0), dialect, tls, sessions: Mutex::default() };
+        Ok((env.spawn("postgres", accept(Arc::new(frontend), listener, trail)), bound))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reads and writes messages on a connection.
 
 use bytes::{Buf, BytesMut};
+use client_core::BoxFuture;
 use env::{SocketReader, SocketWriter};
 use pgwire::messages::startup::PasswordMessageFamily;
 use pgwire::messages::{DecodeContext, Message, PgWireFrontendMessage};
@@ -15,7 +16,9 @@ const OUTPUT_BYTES: usize = 64 * 1024;
 
 pub(super) struct Wire {
     reader: SocketReader,
-    writer: SocketWriter,
+    /// `None` while `writing` has it.
+    writer: Option<SocketWriter>,
+    writing: Option<BoxFuture<'static, (SocketWriter, std::io::Result<()>)>>,
     input: BytesMut,
     output: BytesMut,
     pub(super) context: DecodeContext,
@@ -24,18 +27,25 @@ pub(super) struct Wire {
 impl Wire {
     pub(super) fn new((reader, writer): (SocketReader, SocketWriter)) -> Self {
         let (input, output) = (BytesMut::new(), BytesMut::new());
-        Self { reader, writer, input, output, context: DecodeContext::default() }
+        Self {
+            reader,
+            writer: Some(writer),
+            writing: None,
+            input,
+            output,
+            context: DecodeContext::default(),
+        }
     }
 
     /// Begins TLS. Bytes that came before it could be anybody's, so they end the connection.
     pub(super) fn upgrade(self, acceptor: &tls::Acceptor) -> Result<Self> {
-        if !self.input.is_empty() {
+        let Some(writer) = self.writer.filter(|_| self.input.is_empty()) else {
             return Err(PgError::new(
                 PROTOCOL_VIOLATION,
                 "received plaintext after the SSL request",
             ));
-        }
-        let (reader, writer, _) = acceptor.upgrade((self.reader, self.writer), &[b"postgresql"])?;
+        };
+        let (reader, writer, _) = acceptor.upgrade((self.reader, writer), &[b"postgresql"])?;
         Ok(Self::new((reader, writer)))
     }
 
@@ -95,11 +105,27 @@ impl Wire {
         Ok(message.encode(&mut self.output).inspect_err(|_| self.output.truncate(length))?)
     }
 
+    pub(super) fn has_output(&self) -> bool {
+        !self.output.is_empty()
+    }
+
+    /// It may be cancelled without loss.
     pub(super) async fn flush(&mut self) -> Result<()> {
-        if !self.output.is_empty() {
-            self.writer.write_all(&self.output.split()).await?;
+        loop {
+            if let Some(writing) = &mut self.writing {
+                let (writer, result) = writing.await;
+                (self.writer, self.writing) = (Some(writer), None);
+                result?;
+            }
+            let Some(mut writer) = self.writer.take_if(|_| !self.output.is_empty()) else {
+                return Ok(());
+            };
+            let bytes = self.output.split();
+            self.writing = Some(Box::pin(async move {
+                let result = writer.write_all(&bytes).await;
+                (writer, result)
+            }));
         }
-        Ok(())
     }
 
     pub(super) async fn flush_if_full(&mut self) -> Result<()> {

@@ -6,21 +6,28 @@ use std::sync::Arc;
 use env::Socket;
 use pgwire::messages::response::SslResponse;
 use pgwire::messages::startup::{
-    Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
+    Authentication, BackendKeyData, NegotiateProtocolVersion, SecretKey, Startup,
 };
 use pgwire::messages::{
     PgWireFrontendMessage as In, ProtocolVersion, SslNegotiationMetaMessage as Ssl,
 };
+use sql_binder::Dialect;
 use web::Credentials;
 
 use super::error::{
     INVALID_PASSWORD, NOT_AUTHORIZED, NOT_SUPPORTED, PROTOCOL_VIOLATION, PgError, Result,
     TOO_MANY_CONNECTIONS,
 };
+use super::ksql::driver;
 use super::socket::Wire;
-use super::{Frontend, Registration, driver};
+use super::state::State;
+use super::{Frontend, Registration};
 use crate::error::Code;
 use crate::session::Session;
+use crate::standard::DATABASE;
+
+/// The prefix of the parameters that ask for an extension of the protocol.
+const EXTENSION: &str = "_pq_.";
 
 /// Answers requests for encryption. Returns the connection, and whether it has TLS.
 pub(super) async fn negotiate(frontend: &Frontend, socket: Socket) -> Result<(Wire, bool)> {
@@ -50,7 +57,7 @@ pub(super) async fn open(
     wire: &mut Wire,
     has_tls: bool,
     client: IpAddr,
-) -> Result<Option<(Session, Registration)>> {
+) -> Result<Option<(State, Registration)>> {
     let startup = match wire.read().await? {
         In::Startup(startup) => startup,
         In::CancelRequest(request) => {
@@ -66,35 +73,56 @@ pub(super) async fn open(
     if frontend.tls.is_some() && !has_tls {
         return Err(PgError::new(NOT_AUTHORIZED, "this server requires TLS: set sslmode"));
     }
-    check(&startup, wire)?;
+    decline_extensions(&startup, wire)?;
     let session = log_in(frontend, wire, &startup, client).await?;
     let registration = register(frontend)?;
-    wire.send(&Authentication::Ok)?;
-    for (name, value) in driver::PARAMETERS {
-        wire.send(&ParameterStatus::new((*name).to_owned(), (*value).to_owned()))?;
-    }
     let key = registration.key;
-    wire.send(&BackendKeyData::new((key >> 32) as i32, SecretKey::I32(key as i32)))?;
-    Ok(Some((session, registration)))
+    let given = |name: &str| startup.parameters.get(name).map_or(DATABASE, String::as_str);
+    let identity = sql_system::Session {
+        user: session.user.name().unwrap_or_else(|| given("user")).to_owned(),
+        database: given("database").to_owned(),
+        backend_pid: (key >> 32) as i32,
+        settings: Vec::new(),
+    };
+    let mut state = State::new(session, frontend.dialect, identity);
+    configure(&startup, &mut state)?;
+    wire.send(&Authentication::Ok)?;
+    wire.send(&BackendKeyData::new(state.identity.backend_pid, SecretKey::I32(key as i32)))?;
+    Ok(Some((state, registration)))
 }
 
-/// Refuses parameters that would change the meaning of the session, and declines protocol extensions.
-fn check(startup: &Startup, wire: &mut Wire) -> Result<()> {
-    let mut extensions = Vec::new();
+fn unsupported(name: &str, value: &str) -> PgError {
+    PgError::new(NOT_SUPPORTED, format!("{name}={value} is not supported"))
+}
+
+/// Applies the run-time parameters. ksqlDB's dialect takes only those that change nothing.
+fn configure(startup: &Startup, state: &mut State) -> Result<()> {
     for (name, value) in &startup.parameters {
-        match name.as_str() {
-            "user" | "database" => {}
-            "options" if value.is_empty() => {}
-            _ if name.starts_with("_pq_.") => extensions.push(name.clone()),
-            _ if driver::accepts(name, value) => {}
-            _ => {
-                return Err(PgError::new(
-                    NOT_SUPPORTED,
-                    format!("{name}={value} is not supported"),
-                ));
+        match (name.as_str(), state.dialect) {
+            ("user" | "database", _) => {}
+            ("options", _) if value.is_empty() => {}
+            _ if name.starts_with(EXTENSION) => {}
+            ("options", Dialect::Postgres) => {
+                // No startup message has a zero byte, so one can stand for an escaped space.
+                for word in value.replace("\\ ", "\0").split_whitespace().filter(|it| *it != "-c") {
+                    let bare = word.strip_prefix("--").or_else(|| word.strip_prefix("-c"));
+                    let pair = bare.unwrap_or(word).split_once('=');
+                    let (name, value) = pair.ok_or_else(|| unsupported(name, word))?;
+                    state.set(&name.replace('-', "_"), Some(&value.replace('\0', " ")), false)?;
+                }
             }
+            (_, Dialect::Postgres) => state.set(name, Some(value), false)?,
+            _ if driver::accepts(name, value) => {}
+            _ => return Err(unsupported(name, value)),
         }
     }
+    state.settings.keep_as_initial();
+    Ok(())
+}
+
+fn decline_extensions(startup: &Startup, wire: &mut Wire) -> Result<()> {
+    let names = startup.parameters.keys();
+    let extensions: Vec<_> = names.filter(|name| name.starts_with(EXTENSION)).cloned().collect();
     if startup.protocol_number_minor > 0 || !extensions.is_empty() {
         wire.send(&NegotiateProtocolVersion::new(ProtocolVersion::PROTOCOL3_0.into(), extensions))?;
     }

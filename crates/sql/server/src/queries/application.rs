@@ -109,7 +109,9 @@ pub(super) async fn build(
     }
     let listener = hooks.late_record_listener();
     config.set_late_record_listener(move |late| listener(late));
-    let skips = query.skips_unwritable_results || !fails_on_production(server, origin);
+    // The topic of a materialized view must not differ from its store.
+    let skips = query.exchange_depth().is_none()
+        && (query.skips_unwritable_results || !fails_on_production(server, origin));
     config.set_production_handler(move |error: &ottla_streams::Error| {
         hooks.log_production_error(error);
         // A missing topic is not the record's fault.

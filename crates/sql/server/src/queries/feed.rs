@@ -28,7 +28,7 @@ const SAMPLE_RECORDS: usize = 100;
 
 /// Where a topic is read from.
 #[derive(Clone, Copy)]
-pub(super) enum Start {
+pub(crate) enum Start {
     Beginning,
     End,
     /// This many offsets before the end of each partition.
@@ -49,7 +49,7 @@ pub(super) enum Listing {
 }
 
 /// `T` is a decoded record.
-pub(super) struct Feed<T = InputRecord> {
+pub(crate) struct Feed<T = InputRecord> {
     pub(super) listing: Listing,
     /// The wall-clock time before the end offsets were last listed.
     pub(super) listed_ms: i64,
@@ -71,7 +71,8 @@ pub(super) struct Feed<T = InputRecord> {
     starved: usize,
     /// Whether it ends at the partitions' end offsets of the start.
     is_bounded: bool,
-    progressed: env::Instant,
+    /// How long a backlog has been waited for in vain.
+    stalled: Duration,
 }
 
 struct Partition<T> {
@@ -96,19 +97,22 @@ impl<T> Partition<T> {
     }
 
     fn dequeue(&mut self) -> Option<InputRecord> {
-        let Record { offset, timestamp, key, value, headers } = self.queue.pop_front()?;
-        let headers = headers
-            .into_iter()
-            .map(|it| (String::from_utf8_lossy(&it.key).into_owned(), it.value))
-            .collect();
-        let (topic, partition) = (Arc::clone(&self.topic), self.id.1);
-        Some(InputRecord { topic, partition, offset, timestamp, key, value, headers })
+        Some(input_record(&self.topic, self.id.1, self.queue.pop_front()?))
     }
+}
+
+pub(crate) fn input_record(topic: &Arc<str>, partition: i32, record: Record) -> InputRecord {
+    let Record { offset, timestamp, key, value, headers } = record;
+    let headers = headers
+        .into_iter()
+        .map(|it| (String::from_utf8_lossy(&it.key).into_owned(), it.value))
+        .collect();
+    InputRecord { topic: Arc::clone(topic), partition, offset, timestamp, key, value, headers }
 }
 
 impl Feed {
     /// Returns the next record by timestamp, or `None` if [`fill`](Self::fill) must be called first.
-    pub(super) fn pop(&mut self) -> Option<InputRecord> {
+    pub(crate) fn pop(&mut self) -> Option<InputRecord> {
         let Ok(record) = self.pop_decoded::<Infallible>(|it| Ok(Some(((it.timestamp, false), it))));
         record
     }
@@ -116,7 +120,7 @@ impl Feed {
 
 impl<T> Feed<T> {
     /// Fixes the start offsets, so that every record produced after this returns is read.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         cluster: &Cluster,
         topics: &[(&str, Start)],
         (is_bounded, isolation): (bool, Isolation),
@@ -179,12 +183,17 @@ impl<T> Feed<T> {
             starved: partitions.iter().filter(|it| it.is_starved()).count(),
             partitions,
             is_bounded,
-            progressed: cluster.env().now(),
+            stalled: Duration::ZERO,
         })
     }
 
+    /// The offsets that are yet to be fetched, up to the listed ends.
+    pub(crate) fn backlog(&self) -> i64 {
+        self.partitions.iter().map(|it| (it.end - it.next).max(0)).sum()
+    }
+
     /// Whether every record up to the listed end offsets was returned.
-    pub(super) fn is_caught_up(&self) -> bool {
+    pub(crate) fn is_caught_up(&self) -> bool {
         self.starved == 0 && self.heads.is_empty() && self.undecoded.is_empty()
     }
 
@@ -264,15 +273,16 @@ impl<T> Feed<T> {
     }
 
     /// Waits for more records, at most for `timeout`.
-    pub(super) async fn fill(&mut self, timeout: Duration) -> Result<()> {
+    pub(crate) async fn fill(&mut self, timeout: Duration) -> Result<()> {
         let began = self.env.now();
         if began.saturating_duration_since(self.checked) > CHECK_INTERVAL {
             self.checked = began;
             self.check_topics().await?;
         }
         let polled = self.consumer.poll_partitions(timeout).await?;
+        self.stalled += self.env.now().saturating_duration_since(began);
         if !polled.is_empty() || self.starved == 0 {
-            self.progressed = self.env.now();
+            self.stalled = Duration::ZERO;
         }
         let is_merging = self.listing == Listing::AfterRecords && self.partitions.len() > 1;
         if self.listing == Listing::Always || (is_merging && !polled.is_empty()) {
@@ -298,7 +308,7 @@ impl<T> Feed<T> {
             }
         }
         self.starved = self.partitions.iter().filter(|it| it.is_starved()).count();
-        if began.saturating_duration_since(self.progressed) > STALL_MAX {
+        if self.stalled > STALL_MAX {
             return Err(ApiError::server(
                 "Timed out: a partition of the query's topics is unavailable",
             ));
@@ -308,7 +318,7 @@ impl<T> Feed<T> {
 }
 
 /// The offsets of the partitions, in their order.
-async fn offsets(
+pub(crate) async fn offsets(
     cluster: &Cluster,
     partitions: &BTreeMap<TopicPartition, impl Sync>,
     (timestamp, isolation): (i64, Isolation),

@@ -35,8 +35,11 @@ pub(crate) fn host(env: &Env, functions: sql_expr::Functions) -> Host {
 }
 
 pub(super) fn hooks(server: &Server, user: &Arc<User>, log: &Arc<QueryLog>) -> Hooks {
-    let schemas = Arc::new(WriterSchemas { env: server.env.clone(), user: Arc::clone(user) });
-    Hooks::new(Arc::clone(log) as _, schemas)
+    Hooks::new(Arc::clone(log) as _, writer_schemas(server, user))
+}
+
+pub(crate) fn writer_schemas(server: &Server, user: &Arc<User>) -> Arc<dyn Schemas> {
+    Arc::new(WriterSchemas { env: server.env.clone(), user: Arc::clone(user) })
 }
 
 /// The schemas that a user has fetched by ID.

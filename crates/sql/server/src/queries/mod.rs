@@ -21,14 +21,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub(crate) use feed::sample;
-pub(crate) use hooks::{SchemaCache, host};
+pub(crate) use feed::{Feed, Start, input_record, offsets, sample};
+pub(crate) use hooks::{SchemaCache, host, writer_schemas};
 pub(crate) use persistent::Running;
-pub(crate) use pull::serve_chunk;
+pub(crate) use pull::{Pull, Subject, serve_chunk};
 pub(crate) use report::{ClusterReport, HostReport, QueryReport};
-pub(crate) use rows::{Ending, Rows, RowsKind};
+pub(crate) use rows::{Batches, Ending, Rows, RowsKind, not_a_query};
 pub(crate) use topics::written_topics;
-pub(crate) use transient::{Transient, Transients, is_transient_id};
+pub(crate) use transient::{PREFIX, Transient, Transients, is_transient_id};
 
 use crate::config::Config;
 use crate::server::Server;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use metrics::Counter;
@@ -71,6 +72,8 @@ pub(crate) struct Running {
     pub(super) created: i64,
     pub(crate) log: Arc<QueryLog>,
     pub(crate) restarts: Counter,
+    /// Whether this server has once seen it at the end of its input.
+    pub(crate) has_caught_up: AtomicBool,
     pub(super) status: Mutex<Status>,
     author: AuthorCheck,
     desired: watch::Sender<Desired>,
@@ -90,6 +93,7 @@ impl Running {
             created: origin.created,
             log: QueryLog::new(&server.log, &query.id),
             restarts: Counter::new(),
+            has_caught_up: AtomicBool::new(false),
             status: Mutex::new(Status { is_paused, ..Status::default() }),
             author: AuthorCheck::default(),
             desired: watch::Sender::new(Desired::Run(Arc::clone(query), Arc::clone(origin))),
@@ -156,8 +160,14 @@ impl Running {
         self.status.lock().errors.back().map(|error| error.error_message.clone())
     }
 
+    /// The error that has stopped it, until it is restarted.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let has_failed = self.status.lock().has_failed;
+        has_failed.then(|| self.last_error())?
+    }
+
     /// The application, unless it has failed.
-    pub(super) fn application(&self) -> Option<Arc<KafkaStreams>> {
+    pub(crate) fn application(&self) -> Option<Arc<KafkaStreams>> {
         let status = self.status.lock();
         status.application.clone().filter(|_| !status.has_failed)
     }

@@ -8,7 +8,7 @@ use security::Operation;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use sql::{Merger, PullPlan, ResultRow, ScanPosition};
-use sql_syntax::{Position, StatementText};
+use sql_syntax::{Position, parse_statement};
 use sql_types::Value;
 
 use super::rows::Rows;
@@ -22,6 +22,8 @@ use crate::session::{Parsed, Session};
 
 /// The pause before a partition without an available copy is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// How long one attempt to read a view waits for a commit.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Where a scan continues, in the form that servers exchange. Empty at the start.
 type Cursor = Vec<Json>;
@@ -38,10 +40,71 @@ struct Part {
 /// Rows, and where their partition continues.
 type Chunk = (Vec<Vec<Value>>, Option<Cursor>);
 
-/// A request for a chunk. The other server plans the same text against the same catalog.
+/// What another server needs to make the same plan from the same catalog.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Subject {
+    /// The text of one of ksqlDB's pull queries.
+    Sql(String),
+    /// The rows of a materialized view: all, or those with these keys.
+    View { keys: Option<Vec<Vec<Json>>> },
+    /// How many rows a query has left out. It feeds the view `under`, which the user reads.
+    FailedRows { under: String },
+}
+
+impl Subject {
+    pub(crate) fn view(keys: Option<&[Vec<Value>]>) -> Self {
+        Self::View { keys: keys.map(row_codec::encode_rows) }
+    }
+
+    /// Returns the plan, if the user may read what it reads.
+    async fn plan(&self, session: &Session, query_id: &str) -> Result<PullPlan> {
+        let (snapshot, user) = (session.server.commands.snapshot(), &session.user);
+        let (catalog, changed) =
+            (&snapshot.catalog, || ApiError::statement("The table has changed"));
+        let (view, plan) = match self {
+            Self::Sql(text) => {
+                // Variables were replaced already, and their values may look like variables.
+                let statement =
+                    parse_statement(text, Position::START, &|it| catalog.custom_type(it))?;
+                let parsed = Parsed { statement, text: text.clone() };
+                let plan = match session.plan_pull(&snapshot, &parsed) {
+                    Some(plan) if plan.query_id == query_id => {
+                        user.require(Operation::Read, &plan.topic).await.map(|()| plan)
+                    }
+                    _ => Err(changed()),
+                };
+                if plan.is_err() {
+                    user.check_names(&snapshot, &parsed.statement).await?;
+                }
+                return plan;
+            }
+            Self::View { keys } => {
+                let invalid = || ApiError::request("Invalid keys");
+                let keys = keys.as_deref().map(|it| row_codec::decode_rows(it).ok_or_else(invalid));
+                let (keys, settings) = (keys.transpose()?, session.settings(&snapshot)?);
+                let view = catalog.query(query_id).and_then(|query| query.result());
+                (view, catalog.pull_view(query_id, keys.as_deref(), &settings))
+            }
+            Self::FailedRows { under } => {
+                let view = catalog.source(under);
+                let view =
+                    view.filter(|it| catalog.upstream(it).iter().any(|it| it.id == query_id));
+                (view, catalog.pull_failures(query_id, &snapshot.settings))
+            }
+        };
+        let view = view.ok_or_else(changed)?;
+        if let Err(denied) = user.require(Operation::Read, &view.topic).await {
+            return user.require_visible(catalog, &[&view.name]).await.and(Err(denied));
+        }
+        Ok(plan?)
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct ChunkRequest {
-    sql: String,
+    #[serde(flatten)]
+    subject: Subject,
     properties: BTreeMap<String, String>,
     version: i64,
     query_id: String,
@@ -56,9 +119,9 @@ struct ChunkResponse {
     cursor: Option<Cursor>,
 }
 
-pub(super) struct Pull {
+pub(crate) struct Pull {
     plan: PullPlan,
-    text: String,
+    subject: Subject,
     version: i64,
     /// `None` before the first read.
     parts: Option<VecDeque<Part>>,
@@ -98,14 +161,23 @@ async fn application(session: &Session, plan: &PullPlan) -> Result<std::sync::Ar
 async fn read_here(
     server: &Server,
     application: &KafkaStreams,
-    (plan, part): (&PullPlan, &Part),
-    lag_max: Option<i64>,
+    (subject, plan, part): (&Subject, &PullPlan, &Part),
+    mut lag_max: Option<i64>,
 ) -> Result<Chunk> {
+    let mut held = None;
+    if !matches!(subject, Subject::Sql(_)) {
+        // The session may have waited for a commit, which the brokers show before any store does.
+        let applied = tokio::time::timeout(COMMIT_TIMEOUT, application.hold_commits()).await;
+        held = Some(applied.map_err(|_| unavailable("the view's last commit is pending"))?);
+        // For the same reason, a standby always has to catch up first.
+        lag_max = lag_max.map(|_| -1);
+    }
     let open = || application.store_partition(&plan.store, part.partition, lag_max.is_some());
     let store = open()?;
     if store.role() == TaskRole::Active {
         return read(&store, plan, part);
     }
+    drop(held);
     if store.role() == TaskRole::Standby
         && store.lag().is_some_and(|lag| Some(lag) <= lag_max)
         && let Some(keys) = &part.keys
@@ -143,19 +215,17 @@ impl Pull {
     ) -> Result<Rows> {
         session.user.require(Operation::Read, &plan.topic).await?;
         let admission = session.server.limits.admit_pull()?;
-        let (columns, merger) = (plan.columns.clone(), Some(plan.merger()));
-        let pull = Self {
-            plan,
-            text: parsed.text,
-            version: snapshot.version,
-            parts: None,
-            found: Some(0),
-            merger,
-        };
+        let columns = plan.columns.clone();
+        let pull = Self::new(snapshot, Subject::Sql(parsed.text), plan);
         Ok(Rows::pull(session, (columns, admission), pull))
     }
 
-    pub(super) async fn next(&mut self, session: &Session) -> Result<Option<Vec<ResultRow>>> {
+    pub(crate) fn new(snapshot: &Snapshot, subject: Subject, plan: PullPlan) -> Self {
+        let merger = Some(plan.merger());
+        Self { plan, subject, version: snapshot.version, parts: None, found: Some(0), merger }
+    }
+
+    pub(crate) async fn next(&mut self, session: &Session) -> Result<Option<Vec<ResultRow>>> {
         let env = &session.server.env;
         let (mut out, mut deadline) = (Vec::new(), None);
         while self.merger.is_some() && out.is_empty() {
@@ -194,7 +264,9 @@ impl Pull {
             return Ok(());
         };
         let (rows, cursor) =
-            match read_here(&session.server, &application, (&self.plan, part), None).await {
+            match read_here(&session.server, &application, (&self.subject, &self.plan, part), None)
+                .await
+            {
                 Err(error) if error.code == Code::NotReady => {
                     Box::pin(self.read_elsewhere(session, &application, part, error)).await?
                 }
@@ -257,10 +329,11 @@ impl Pull {
         candidates.sort_by_key(|(address, _)| server.peers.is_suspect(address));
         for (address, standby_lag_max) in candidates {
             let chunk = if Some(&address) == server.peers.own() {
-                read_here(server, application, (&self.plan, part), standby_lag_max).await
+                read_here(server, application, (&self.subject, &self.plan, part), standby_lag_max)
+                    .await
             } else {
                 let request = ChunkRequest {
-                    sql: self.text.clone(),
+                    subject: self.subject.clone(),
                     properties: session.properties().clone(),
                     version: self.version,
                     query_id: self.plan.query_id.clone(),
@@ -306,8 +379,7 @@ impl Pull {
     }
 
     fn decode(&self, response: ChunkResponse) -> Result<Chunk> {
-        let row = |row: Vec<Json>| row.iter().map(row_codec::decode).collect::<Option<Vec<_>>>();
-        let rows: Option<Vec<_>> = response.rows.into_iter().map(row).collect();
+        let rows = row_codec::decode_rows(&response.rows);
         let rows = rows.filter(|rows| rows.iter().all(|row| row.len() >= self.plan.columns.len()));
         Ok((
             rows.ok_or_else(|| ApiError::server("Another server sent invalid rows"))?,
@@ -324,23 +396,7 @@ pub(crate) async fn serve_chunk(mut session: Session, body: &[u8]) -> Result<Str
     }
     let server = &session.server;
     server.commands.reach(request.version.saturating_sub(1), server.config.command_timeout).await?;
-    let snapshot = server.commands.snapshot();
-    // Variables were replaced already, and their values may look like variables.
-    let source = StatementText { text: &request.sql, position: Position::START };
-    let statement = sql_syntax::parse_statement(source.text, source.position, &|it| {
-        snapshot.catalog.custom_type(it)
-    })?;
-    let parsed = Parsed { statement, text: request.sql.clone() };
-    let plan =
-        session.plan_pull(&snapshot, &parsed).filter(|plan| plan.query_id == request.query_id);
-    let plan = match plan {
-        Some(plan) => session.user.require(Operation::Read, &plan.topic).await.map(|()| plan),
-        None => Err(ApiError::statement("The table has changed")),
-    };
-    if plan.is_err() {
-        session.user.check_names(&snapshot, &parsed.statement).await?;
-    }
-    let plan = plan?;
+    let plan = request.subject.plan(&session, &request.query_id).await?;
     let keys = plan.keys.as_ref().map_or(0, Vec::len);
     if request.part.keys.is_some() != plan.keys.is_some()
         || request.part.keys.iter().flatten().any(|it| *it >= keys)
@@ -350,10 +406,10 @@ pub(crate) async fn serve_chunk(mut session: Session, body: &[u8]) -> Result<Str
     let (rows, cursor) = read_here(
         server,
         &*application(&session, &plan).await?,
-        (&plan, &request.part),
+        (&request.subject, &plan, &request.part),
         request.standby_lag_max,
     )
     .await?;
-    let rows = rows.iter().map(|row| row.iter().map(row_codec::encode).collect()).collect();
+    let rows = row_codec::encode_rows(&rows);
     serde_json::to_string(&ChunkResponse { rows, cursor }).map_err(ApiError::server)
 }

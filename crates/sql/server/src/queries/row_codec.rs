@@ -55,6 +55,14 @@ pub(super) fn decode(json: &Json) -> Option<Value> {
     })
 }
 
+pub(super) fn encode_rows(rows: &[Vec<Value>]) -> Vec<Vec<Json>> {
+    rows.iter().map(|row| row.iter().map(encode).collect()).collect()
+}
+
+pub(super) fn decode_rows(rows: &[Vec<Json>]) -> Option<Vec<Vec<Value>>> {
+    rows.iter().map(|row| row.iter().map(decode).collect()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use env::Task;
 use sql::{Plan, ResultColumn, ResultRow};
+use sql_scalar::code::QUERY_CANCELED;
 use sql_syntax::{Statement, StatementText};
 use tokio::sync::mpsc;
 
@@ -45,6 +46,7 @@ pub(crate) struct Rows {
     /// Final once [`next`](Self::next) has returned `None`.
     pub(crate) ending: Ending,
     pub(crate) admission: Admission,
+    pub(crate) is_standard: bool,
     session: Session,
     source: Source,
     /// The rest of a large result, such as a sorted one.
@@ -71,7 +73,7 @@ impl Drop for Producing {
 }
 
 /// Where a query's task sends its rows.
-pub(super) type Batches = mpsc::Sender<Vec<ResultRow>>;
+pub(crate) type Batches = mpsc::Sender<Vec<ResultRow>>;
 
 impl Rows {
     pub(super) fn pull(
@@ -89,11 +91,12 @@ impl Rows {
             admission,
             session,
             source,
+            is_standard: false,
             unsent: Default::default(),
         }
     }
 
-    pub(super) fn task(
+    pub(crate) fn task(
         session: &Session,
         (kind, registration, admission): (RowsKind, Registration, Admission),
         start: impl FnOnce(Batches) -> Task<Result<Ending>>,
@@ -110,6 +113,7 @@ impl Rows {
             admission,
             session: session.clone(),
             source,
+            is_standard: false,
             unsent: Default::default(),
         }
     }
@@ -147,6 +151,8 @@ impl Rows {
                     biased;
                     () = registration.query.closed.notified() => if let Err(error) = server.check_running() {
                         Err(error)
+                    } else if self.is_standard && self.kind != RowsKind::Push {
+                        Err(sql_scalar::Error::new(QUERY_CANCELED, "the query was terminated").into())
                     } else {
                         Ok(None)
                     },
@@ -162,6 +168,13 @@ impl Rows {
     }
 }
 
+pub(crate) fn not_a_query() -> ApiError {
+    ApiError::statement(
+        "Statement type is not supported by this endpoint: it takes SELECT and PRINT; send other \
+         statements to /ksql",
+    )
+}
+
 impl Session {
     /// Starts the one SELECT or PRINT of a request.
     pub(crate) async fn query(&self, text: &str) -> Result<Rows> {
@@ -169,6 +182,11 @@ impl Session {
             [source] => self.start_query(source).await.map_err(|it| it.in_statement(source.text)),
             _ => Err(ApiError::statement("Expected exactly one KSQL statement").in_statement(text)),
         };
+        self.counted(rows)
+    }
+
+    /// Adds the start of a query to the metrics.
+    pub(crate) fn counted(&self, rows: Result<Rows>) -> Result<Rows> {
         let kind = match &rows {
             Ok(Rows { kind: RowsKind::Table | RowsKind::Stream, .. }) => Kind::Pull,
             Ok(_) => Kind::Push,
@@ -206,7 +224,14 @@ impl Session {
 
     async fn start_with_latest(&self, source: StatementText<'_>) -> Result<Rows> {
         let snapshot: Arc<Snapshot> = self.server.commands.latest().await?;
-        let parsed = self.parse(&snapshot.catalog, source)?;
+        let fall_back = async |rejection| {
+            let mut facts = crate::facts::empty(&self.user);
+            self.open(self.fall_back(&snapshot, source, rejection, &mut facts).await?).await
+        };
+        let parsed = match self.parse(&snapshot.catalog, source) {
+            Ok(parsed) => parsed,
+            Err(rejection) => return fall_back(rejection).await,
+        };
         match &parsed.statement {
             Statement::Print { topic, from_beginning, interval, limit } => {
                 let options = print::Options {
@@ -217,15 +242,12 @@ impl Session {
                 return print::start(self, &parsed.text, topic, options).await;
             }
             Statement::Query(_) => {}
-            _ => {
-                let message = "Statement type is not supported by this endpoint: it takes SELECT and \
-                               PRINT; send other statements to /ksql";
-                return Err(ApiError::statement(message));
-            }
+            _ => return Err(not_a_query()),
         }
-        match self.plan_statement(&snapshot, &parsed).await? {
-            Plan::Local(plan) => local::start(self, &snapshot, &parsed.text, plan).await,
-            Plan::Pull(plan) => Pull::start(self, &snapshot, parsed, plan).await,
+        match self.plan_statement(&snapshot, &parsed).await {
+            Err(rejection) => fall_back(rejection).await,
+            Ok(Plan::Local(plan)) => local::start(self, &snapshot, &parsed.text, plan).await,
+            Ok(Plan::Pull(plan)) => Pull::start(self, &snapshot, parsed, plan).await,
             _ => Err(ApiError::server("The statement is not a query")),
         }
     }
@@ -233,25 +255,34 @@ impl Session {
     /// Lists a query that reads topics, unless there are too many.
     pub(super) fn register(
         &self,
-        (prefix, statement): (&str, &str),
+        texts: (&str, &str),
         columns: Vec<ResultColumn>,
         sources: Vec<String>,
     ) -> Result<Registration> {
+        self.server.queries.transient.register(self.transient(texts, columns, sources))
+    }
+
+    pub(crate) fn transient(
+        &self,
+        (prefix, statement): (&str, &str),
+        columns: Vec<ResultColumn>,
+        sources: Vec<String>,
+    ) -> Transient {
         let name = sources.first().map_or("", String::as_str);
         let name: String =
             name.chars().filter(|it| it.is_ascii_alphanumeric() || *it == '_').collect();
-        self.server.queries.transient.register(Transient {
+        Transient {
             id: format!("{prefix}{name}_{}", self.server.env.random().u64() >> 1),
             statement: statement.to_owned(),
             columns,
             sources,
             user: self.user.name().map(str::to_owned),
             closed: tokio::sync::Notify::new(),
-        })
+        }
     }
 
     /// Runs a query's work on the queries' threads, until the user's password is revoked.
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         &self,
         env: &env::Env,
         work: client_core::BoxFuture<'static, Result<Ending>>,

@@ -13,7 +13,7 @@ use crate::http::CLOSE_LOCAL_PATH;
 use crate::server::Server;
 use crate::user::User;
 
-pub(super) const PREFIX: &str = "transient_";
+pub(crate) const PREFIX: &str = "transient_";
 pub(super) const SCALABLE_PREFIX: &str = "SCALABLE_PUSH_QUERY_";
 
 pub(crate) fn is_transient_id(id: &str) -> bool {
@@ -38,7 +38,7 @@ pub(crate) struct Transients {
 }
 
 /// A query is listed until this is dropped.
-pub(super) struct Registration {
+pub(crate) struct Registration {
     pub(super) query: Arc<Transient>,
     all: Arc<Transients>,
 }
@@ -54,7 +54,12 @@ impl Transients {
         Arc::new(Self { count_max, open: Mutex::default() })
     }
 
-    pub(super) fn register(self: &Arc<Self>, query: Transient) -> Result<Registration> {
+    /// For a query that reads only views, or rows by key. It does not count.
+    pub(crate) fn unlisted(self: &Arc<Self>, query: Transient) -> Registration {
+        Registration { query: Arc::new(query), all: Arc::clone(self) }
+    }
+
+    pub(crate) fn register(self: &Arc<Self>, query: Transient) -> Result<Registration> {
         let mut open = self.open.lock();
         if open.len() >= self.count_max as usize {
             let message = format!(

@@ -1,6 +1,6 @@
 //! Describes the statements that change something for the audit log.
 
-use sql_syntax::{QueryAction, SourceKind, Statement as S, Target, TokenKind, tokenize};
+use sql_syntax::{QueryAction, SourceKind, Statement as S, Target, Token, TokenKind, tokenize};
 use web::audit::{self, Outcome};
 
 use crate::error::Result;
@@ -9,7 +9,7 @@ use crate::session::Parsed;
 /// The properties whose values are recorded.
 const PUBLIC: [&str; 4] = ["KAFKA_TOPIC", "FORMAT", "KEY_FORMAT", "VALUE_FORMAT"];
 
-pub(super) fn begin(parsed: &Parsed) {
+pub(crate) fn begin(parsed: &Parsed) {
     let source = |kind: &SourceKind, target: &Target| format!("{kind:?}:{}", target.name.as_str());
     let named = |kind: &str, name: &str| format!("{kind}:{name}");
     let (action, resource) = match &parsed.statement {
@@ -37,7 +37,18 @@ pub(super) fn begin(parsed: &Parsed) {
     audit::detail("statement", without_literals(&super::echo(parsed)));
 }
 
-pub(super) fn finish<T>(result: &Result<T>) {
+/// The text ends before a token that ksqlDB's lexer may read differently, and so may not mask.
+pub(crate) fn begin_standard(action: &'static str, resource: String, text: &str) {
+    let is_foreign = |it: &Token<'_>| it.text.contains(['$', '\\', '`']);
+    let foreign = tokenize(text).find(is_foreign).map(|token| token.offset);
+    let nested = text.find("/*").filter(|first| Some(*first) != text.rfind("/*"));
+    let end = foreign.into_iter().chain(nested).min();
+    let shown = without_literals(&text[..end.unwrap_or(text.len())]);
+    audit::begin(action, resource);
+    audit::detail("statement", shown + end.map_or("", |_| " ..."));
+}
+
+pub(crate) fn finish<T>(result: &Result<T>) {
     audit::finish(
         result
             .as_ref()
@@ -54,7 +65,8 @@ fn without_literals(text: &str) -> String {
         }
         let is_public =
             before[1] == "=" && PUBLIC.iter().any(|it| it.eq_ignore_ascii_case(before[0]));
-        shown += if token.kind == TokenKind::String && !is_public { "?" } else { token.text };
+        let is_text = matches!(token.kind, TokenKind::String | TokenKind::Unterminated);
+        shown += if is_text && !is_public { "?" } else { token.text };
         (end, before) = (token.offset + token.text.len(), [before[1], token.text]);
     }
     shown

@@ -7,7 +7,7 @@ use client_core::{Admin, NewTopic};
 use schema_client::NewSchema;
 use security::Operation;
 use serde_json::{Value as Json, json};
-use sql::{Catalog, CommandPlan, Plan, Registration};
+use sql::{Catalog, CommandPlan, Facts, Plan, Registration};
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
 use wire::{ErrorCode, Str};
@@ -18,46 +18,88 @@ use crate::error::{ApiError, Code, Result};
 use crate::queries::written_topics;
 use crate::server::Server;
 use crate::session::{Parsed, Session};
+use crate::standard::{Call, Severity};
 use crate::user::User;
 use crate::{facts, processing_log};
 
 /// How often a statement is planned again because another server's was first.
 const ATTEMPTS_MAX: u64 = 20;
 
-/// Runs a statement, and returns its `currentStatus` entity once this server has acted on it.
-pub(super) async fn run(session: Session, parsed: Parsed) -> Result<Json> {
+/// A statement that changes the catalog, in either language.
+pub(crate) enum Definition {
+    Ksql(Box<Parsed>),
+    Standard(Box<Call>),
+}
+
+/// The error is the message of a statement that has nothing to do.
+type Outcome = Result<Accepted, String>;
+
+impl Definition {
+    fn ksql(&self) -> Option<&Statement> {
+        if let Self::Ksql(parsed) = self { Some(&parsed.statement) } else { None }
+    }
+
+    fn text(&self) -> &str {
+        match self {
+            Self::Ksql(parsed) => &parsed.text,
+            Self::Standard(call) => call.parsed.text(),
+        }
+    }
+
+    /// Standard SQL rejects a topic that exists, so it keeps the facts from before it made its own.
+    async fn plan(
+        &self,
+        session: &Session,
+        snapshot: &Snapshot,
+        facts: &mut Facts,
+    ) -> Result<Plan> {
+        match self {
+            Self::Ksql(parsed) => session.plan_statement(snapshot, parsed).await,
+            Self::Standard(call) => session.plan_command(snapshot, call, facts).await,
+        }
+    }
+}
+
+/// Returns once this server has acted on the statement.
+pub(crate) async fn run_command(session: &Session, definition: Definition) -> Result<Outcome> {
+    // A client that disconnects must not leave a command half done.
+    let running = Box::pin(run(session.clone(), definition));
+    session.server.env.spawn("sql command", running).await.map_err(ApiError::server)?
+}
+
+async fn run(session: Session, definition: Definition) -> Result<Outcome> {
     let server = &session.server;
-    if let Statement::AlterSystem { .. } = parsed.statement {
+    if let Some(Statement::AlterSystem { .. }) = definition.ksql() {
         session.user.require_administrator("ALTER SYSTEM").await?;
     }
-    let accepted = {
-        server.limits.admit_command(server.config.command_timeout).await?;
-        let _one_at_a_time = server.command_lock.lock().await;
-        server.check_running()?;
-        if server.commands.snapshot().version == 0 {
-            declare_processing_log(&session, &parsed).await?;
-        }
-        match commit(&session, &parsed).await? {
-            Ok(accepted) => accepted,
-            Err(message) => return Ok(entity("warning_entity", json!({"message": message}))),
-        }
-    };
-    if let Statement::Control { action: QueryAction::Terminate, query: None } = parsed.statement {
+    server.limits.admit_command(server.config.command_timeout).await?;
+    let _one_at_a_time = server.command_lock.lock().await;
+    server.check_running()?;
+    if server.commands.snapshot().version == 0 {
+        declare_processing_log(&session, &definition).await?;
+    }
+    let outcome = commit(&session, &definition).await?;
+    if let Some(Statement::Control { action: QueryAction::Terminate, query: None }) =
+        definition.ksql()
+    {
         server.queries.transient.close_all_of(&session.user);
     }
-    let Accepted { id, offset, message, query_id, .. } = accepted;
-    Ok(entity(
+    Ok(outcome)
+}
+
+pub(crate) fn status(Accepted { id, offset, message, query_id, .. }: Accepted) -> Json {
+    entity(
         "currentStatus",
         json!({
             "commandId": id,
             "commandStatus": {"status": "SUCCESS", "message": message, "queryId": query_id},
             "commandSequenceNumber": offset,
         }),
-    ))
+    )
 }
 
 /// Declares the processing log's stream, as the server, unless the first statement is refused.
-async fn declare_processing_log(session: &Session, first: &Parsed) -> Result<()> {
+async fn declare_processing_log(session: &Session, first: &Definition) -> Result<()> {
     let server = &session.server;
     let Some(text) = processing_log::stream_statement(&server.config.log) else { return Ok(()) };
     let snapshot = server.commands.snapshot();
@@ -65,8 +107,8 @@ async fn declare_processing_log(session: &Session, first: &Parsed) -> Result<()>
     if server.config.queries_file().is_some() {
         return Ok(());
     }
-    if !first.text.to_uppercase().contains(&name) {
-        match session.plan_statement(&snapshot, first).await? {
+    if !first.text().to_uppercase().contains(&name) {
+        match first.plan(session, &snapshot, &mut facts::empty(&session.user)).await? {
             Plan::Command(plan) => check_topics(&session.user, &plan).await?,
             _ => return Ok(()),
         }
@@ -75,7 +117,7 @@ async fn declare_processing_log(session: &Session, first: &Parsed) -> Result<()>
     let declared = async {
         server.log.ensure_topic().await?;
         let source = StatementText { text: &text, position: Position::START };
-        commit(&own, &own.parse(&snapshot.catalog, source)?).await
+        commit(&own, &Definition::Ksql(Box::new(own.parse(&snapshot.catalog, source)?))).await
     };
     if let Err(error) = declared.await {
         tracing::warn!("cannot declare the processing log's stream: {error}");
@@ -83,14 +125,36 @@ async fn declare_processing_log(session: &Session, first: &Parsed) -> Result<()>
     Ok(())
 }
 
-/// Plans, prepares and appends until no other server is first. The inner error is the message of a
-/// statement that has nothing to do.
-async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, String>> {
+/// A statement of standard SQL that fails deletes its new topics, which would make the next one fail.
+async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
+    let mut created = Vec::new();
+    let outcome = Box::pin(append(session, definition, &mut created)).await;
+    if definition.ksql().is_none()
+        && !created.is_empty()
+        && let Ok(latest) = session.server.commands.latest().await
+    {
+        let used = latest.catalog.topics();
+        created.retain(|topic| !used.contains(topic));
+        if let Err(error) = delete(&session.server.own, &created, &[]).await {
+            tracing::warn!("a failed statement has left the topics {created:?}: {error}");
+        }
+    }
+    outcome
+}
+
+/// Plans, prepares and appends until no other server is first. `created` gets the new topics, unless
+/// the command may have been accepted.
+async fn append(
+    session: &Session,
+    definition: &Definition,
+    created: &mut Vec<String>,
+) -> Result<Outcome> {
     let Session { server, user, .. } = session;
+    let mut facts = facts::empty(user);
     for attempt in 0..ATTEMPTS_MAX {
         server.commands.check()?;
         let snapshot = server.commands.snapshot();
-        let mut plan = match session.plan_statement(&snapshot, parsed).await? {
+        let mut plan = match definition.plan(session, &snapshot, &mut facts).await? {
             Plan::Command(plan) => plan,
             Plan::Unchanged(message) => return Ok(Err(message)),
             _ => return Err(ApiError::server("The statement is not a command")),
@@ -109,7 +173,7 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         check_topics(user, &plan).await?;
         let new: Vec<_> =
             started.into_iter().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
-        let handed_over = session.handed_over(&parsed.statement, &after).await?;
+        let handed_over = session.handed_over(definition.ksql(), &after).await?;
         let owner = session.owner_for(started.or(handed_over)).await?;
         if let Err(error) = server.check_no_old_state(&new).await {
             // The topics may be those of another server's statement, which was first.
@@ -118,7 +182,7 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
             }
             continue;
         }
-        create_topics(server, user, &plan).await?;
+        create_topics(server, user, &plan, created).await?;
         for registration in &plan.register {
             plan.command.set_schema_id(&registration.subject, register(user, registration).await?);
         }
@@ -131,7 +195,9 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
         entry.set_owner(owner);
         entry.hands_over = handed_over.map(|query| query.id.clone());
         entry.properties.clone_from(session.properties());
+        let pending = std::mem::take(created);
         if let Some(accepted) = server.commands.append(&entry, snapshot.generation).await? {
+            plan.notices.into_iter().for_each(|it| session.notices.push(Severity::Notice, it));
             server.reconcile();
             server
                 .queries
@@ -141,6 +207,7 @@ async fn commit(session: &Session, parsed: &Parsed) -> Result<Result<Accepted, S
             let deleted = delete(user, &plan.delete_topics, &plan.delete_subjects).await;
             return deleted.map(|()| Ok(accepted)).map_err(|error| error.context(attempt));
         }
+        *created = pending;
         server.env.sleep(Duration::from_millis(server.env.random().below(1 + 10 * attempt))).await;
     }
     Err(ApiError::new(Code::TooManyRequests, "Other servers keep changing the catalog; try again"))
@@ -166,6 +233,12 @@ async fn check_ownership(user: &User, before: &Snapshot, after: &Catalog) -> Res
     for (name, origin) in &before.types {
         if after.custom_type(name).is_none() && !user.owns(origin) {
             user.require_administrator("Dropping another user's type").await?;
+        }
+    }
+    for view in before.catalog.views() {
+        let is_kept = after.view(&view.name).is_some_and(|new| Arc::ptr_eq(new, view));
+        if !is_kept && !is_author(before.views.get(&*view.name)) {
+            user.require_administrator("Changing another user's view").await?;
         }
     }
     let mut topics = Vec::new();
@@ -208,7 +281,12 @@ fn permissions(plan: &CommandPlan) -> Vec<(Operation, &String)> {
 }
 
 /// A query's sink and dead letter topic are encrypted at rest like its sources.
-async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Result<()> {
+async fn create_topics(
+    server: &Server,
+    user: &User,
+    plan: &CommandPlan,
+    created: &mut Vec<String>,
+) -> Result<()> {
     let exists = |name: &&String| plan.create_topics.iter().all(|new| new.name != **name);
     let sources: Vec<_> = plan.reads.iter().filter(exists).map(|it| Str::copy_from(it)).collect();
     for topic in &plan.create_topics {
@@ -233,7 +311,7 @@ async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Resu
                     ApiError::from(error).context(&format!("Failed to create topic '{name}'"))
                 );
             }
-            _ => {}
+            _ => created.push(topic.name.clone()),
         }
         // The next statement must find it.
         user.cluster.partitions(&name, false).await?;
@@ -244,7 +322,7 @@ async fn create_topics(server: &Server, user: &User, plan: &CommandPlan) -> Resu
     Ok(())
 }
 
-pub(super) async fn register(user: &User, new: &Registration) -> Result<i32> {
+pub(crate) async fn register(user: &User, new: &Registration) -> Result<i32> {
     let Registration { subject, schema_type, text } = new;
     let schema = NewSchema { subject, schema_type, schema: text, normalize: None };
     user.registry()?.register(schema).await.map_err(|error| {

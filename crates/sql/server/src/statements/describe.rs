@@ -210,7 +210,15 @@ pub(super) async fn explain_query(
     Ok(entity("queryDescription", json!({"queryDescription": description})))
 }
 
-pub(super) async fn explain_statement(
+/// The entity of `EXPLAIN` in standard SQL.
+pub(crate) fn plan_entity(statement: &str, execution_plan: String) -> Json {
+    let (fields, sources, sinks, topology, window_type) = Default::default();
+    let explanation = Explanation { fields, sources, sinks, execution_plan, topology, window_type };
+    let description = explained(&explanation, ("", statement), "PUSH");
+    entity("queryDescription", json!({"queryDescription": description}))
+}
+
+pub(crate) async fn explain_statement(
     session: &Session,
     snapshot: &Snapshot,
     statement: &Statement,

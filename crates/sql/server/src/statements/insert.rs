@@ -94,6 +94,7 @@ impl Inserter {
             .settled()
             .await
             .map_err(|it| ApiError::from(Arc::unwrap_or_clone(it)).context(&attempt()))?;
+        self.session.writes.lock().note(&self.topic);
         self.session.server.counters.rows_inserted.add(1);
         Ok(())
     }

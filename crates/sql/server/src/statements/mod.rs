@@ -1,7 +1,7 @@
 //! The statements of `POST /ksql`: all but queries.
 
 mod assertions;
-mod audit;
+pub(crate) mod audit;
 mod command;
 mod connectors;
 mod describe;
@@ -14,10 +14,11 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use sql_syntax::{QueryAction, Statement};
 
-pub(crate) use command::terminate_cluster;
-pub(crate) use describe::result_fields;
+pub(crate) use command::{Definition, register, run_command, status, terminate_cluster};
+pub(crate) use describe::{explain_statement, plan_entity, result_fields};
 pub(crate) use insert::Inserter;
 pub(crate) use script::{headless, run_script};
+pub(crate) use show::is_listed;
 
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Code, Result};
@@ -25,7 +26,7 @@ use crate::http::Kind;
 use crate::session::{Parsed, Session};
 
 /// Makes an entity of a JSON object.
-fn entity(kind: &str, mut body: Json) -> Json {
+pub(crate) fn entity(kind: &str, mut body: Json) -> Json {
     body["@type"] = kind.into();
     body["warnings"] = json!([]);
     body
@@ -46,6 +47,17 @@ fn is_command(statement: &Statement) -> bool {
             | S::Control { .. }
             | S::AlterSystem { .. }
     )
+}
+
+/// Whether the planner has a plan for a statement that is not a query.
+pub(crate) fn is_planned(statement: &Statement) -> bool {
+    is_command(statement) || matches!(statement, Statement::InsertValues { .. })
+}
+
+pub(crate) fn wrong_endpoint() -> ApiError {
+    let message = "The following statement types should be issued to the websocket endpoint \
+                   '/query':\n\t* PRINT\n\t* SELECT";
+    ApiError::new(Code::QueryEndpoint, message)
 }
 
 /// The text that responses repeat. A connector's properties may be passwords.
@@ -79,11 +91,7 @@ fn apply_to_session(session: &mut Session, statement: &Statement) -> Result<bool
                 Err(error) => Err(error),
             }
         }
-        Statement::Query(_) | Statement::Print { .. } => {
-            let message = "The following statement types should be issued to the websocket \
-                           endpoint '/query':\n\t* PRINT\n\t* SELECT";
-            return Err(ApiError::new(Code::QueryEndpoint, message));
-        }
+        Statement::Query(_) | Statement::Print { .. } => return Err(wrong_endpoint()),
         Statement::RunScript(_) => Err("RUN SCRIPT is a command of the shell".to_owned()),
         _ => return Ok(false),
     };
@@ -91,21 +99,26 @@ fn apply_to_session(session: &mut Session, statement: &Statement) -> Result<bool
 }
 
 /// Runs one statement that is no query. Some have no entity.
-pub(crate) async fn execute(session: &mut Session, parsed: &Parsed) -> Result<Option<Json>> {
+async fn execute(session: &mut Session, parsed: &Parsed) -> Result<Option<Json>> {
     audit::begin(parsed);
     let result = match apply_to_session(session, &parsed.statement) {
         Ok(true) => Ok(None),
         Ok(false) => dispatch(session, parsed).await,
         Err(error) => Err(error),
     };
-    audit::finish(&result);
-    let kind = if is_command(&parsed.statement) { Kind::Command } else { Kind::Other };
-    session.server.counters.count(kind, result.is_ok());
+    record(session, parsed, &result);
     let mut entity = result.map_err(|error| error.in_statement(&echo(parsed)))?;
     if let Some(entity) = &mut entity {
         entity["statementText"] = echo(parsed).into();
     }
     Ok(entity)
+}
+
+/// Adds the end of a statement to the audit log and the metrics.
+pub(crate) fn record<T>(session: &Session, parsed: &Parsed, result: &Result<T>) {
+    audit::finish(result);
+    let kind = if is_command(&parsed.statement) { Kind::Command } else { Kind::Other };
+    session.server.counters.count(kind, result.is_ok());
 }
 
 async fn dispatch(session: &Session, parsed: &Parsed) -> Result<Option<Json>> {
@@ -121,9 +134,8 @@ async fn dispatch(session: &Session, parsed: &Parsed) -> Result<Option<Json>> {
             entity("terminate_query", json!({"queryId": id.as_str(), "wasTerminated": true}))
         }
         statement if is_command(statement) => {
-            // A client that disconnects must not leave a command half done.
-            let running = command::run(session.clone(), parsed.clone());
-            session.server.env.spawn("sql command", running).await.map_err(ApiError::server)??
+            let outcome = run_command(session, Definition::Ksql(Box::new(parsed.clone()))).await?;
+            outcome.map_or_else(|it| entity("warning_entity", json!({"message": it})), status)
         }
         _ => Box::pin(inquire(session, &snapshot, parsed)).await?,
     };

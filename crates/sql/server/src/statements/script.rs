@@ -1,15 +1,18 @@
 //! Several statements in a row: those of a request, or of a headless server's file.
 
+use std::sync::Arc;
+
 use serde_json::Value as Json;
-use sql::{CommandPlan, Facts, Plan, Planner, TopicFacts};
+use sql::{Catalog, CommandPlan, Facts, Plan, Planner, TopicFacts};
 use sql_format::RegistrySchema;
 use sql_syntax::{Statement, StatementText};
 
-use super::{apply_to_session, echo, execute, is_command};
+use super::{apply_to_session, echo, execute, is_planned};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
 use crate::facts;
 use crate::session::{Parsed, Session, statements};
+use crate::standard::Routed;
 
 /// Validates all statements of a request, then runs them in order.
 pub(crate) async fn run_script(session: &mut Session, text: &str) -> Result<Vec<Json>> {
@@ -20,8 +23,11 @@ pub(crate) async fn run_script(session: &mut Session, text: &str) -> Result<Vec<
     }
     let mut entities = Vec::new();
     for source in sources {
-        let result = match session.parse(&session.server.commands.snapshot().catalog, source) {
-            Ok(parsed) => execute(session, &parsed).await,
+        let result = match session.route(source).await {
+            Ok(Routed::Ksql(parsed)) => execute(session, &parsed).await,
+            Ok(Routed::Standard(planned)) => {
+                Box::pin(session.execute_for_entity(planned)).await.map(Some)
+            }
             Err(error) => Err(error),
         };
         match result {
@@ -41,34 +47,50 @@ async fn rehearse(
 ) -> Result<()> {
     let (mut catalog, mut facts) = (snapshot.catalog.clone(), facts::empty(&session.user));
     for source in sources {
-        let parsed = session.parse(&catalog, *source)?;
-        let failed = |error: ApiError| error.in_statement(&echo(&parsed));
-        apply_to_session(&mut session, &parsed.statement).map_err(failed)?;
-        match &parsed.statement {
-            Statement::CreateConnector { .. }
-            | Statement::AssertTopic { .. }
-            | Statement::AssertSchema { .. }
-            | Statement::AlterSystem { .. } => return Ok(()),
-            Statement::Control { query: Some(id), .. } if crate::queries::is_transient_id(id) => {}
-            statement
-                if is_command(statement) || matches!(statement, Statement::InsertValues { .. }) =>
-            {
-                // The processing log's stream, which comes with the first command, shifts query IDs.
-                if snapshot.version == 0 && mentions_what_is_not_there(&session, &parsed) {
-                    return Ok(());
+        let planned = match session.parse(&catalog, *source) {
+            Ok(parsed) => {
+                let failed = |error: ApiError| error.in_statement(&echo(&parsed));
+                apply_to_session(&mut session, &parsed.statement).map_err(failed)?;
+                match &parsed.statement {
+                    Statement::CreateConnector { .. }
+                    | Statement::AssertTopic { .. }
+                    | Statement::AssertSchema { .. }
+                    | Statement::AlterSystem { .. } => return Ok(()),
+                    Statement::Control { query: Some(id), .. }
+                        if crate::queries::is_transient_id(id) =>
+                    {
+                        continue;
+                    }
+                    statement if !is_planned(statement) => continue,
+                    // The processing log's stream, which comes with the first command, shifts query IDs.
+                    _ if snapshot.version == 0 && mentions_what_is_not_there(&session, &parsed) => {
+                        return Ok(());
+                    }
+                    statement => {
+                        session.user.check_names(snapshot, statement).await.map_err(failed)?
+                    }
                 }
-                session.user.check_names(snapshot, statement).await.map_err(failed)?;
                 let settings = session.settings(snapshot).map_err(failed)?;
-                let plan = |planner: &Planner<'_>| planner.plan(statement, &parsed.text);
-                let plan = session.plan((&catalog, &settings), &mut facts, plan).await;
-                if let Plan::Command(plan) = plan.map_err(failed)? {
-                    catalog
-                        .apply(&plan.command, &session.server.host)
-                        .map_err(|it| failed(it.into()))?;
-                    predict(plan, &mut facts);
-                }
+                let plan = |planner: &Planner<'_>| planner.plan(&parsed.statement, &parsed.text);
+                session.plan((&catalog, &settings), &mut facts, plan).await.map_err(failed)
             }
-            _ => {}
+            Err(error) => Err(error),
+        };
+        let plan = match planned {
+            Ok(plan) => plan,
+            Err(rejection) => {
+                let state = Arc::new(Snapshot { catalog: catalog.clone(), ..snapshot.clone() });
+                let planned = session.fall_back(&state, *source, rejection, &mut facts).await?;
+                if !sql::standard::is_command(&planned.bound.statement) {
+                    continue;
+                }
+                session.plan_command(&state, &planned.call, &mut facts).await?
+            }
+        };
+        if let Plan::Command(plan) = plan {
+            let applied = catalog.apply(&plan.command, &session.server.host);
+            applied.map_err(|error| ApiError::from(error).in_statement(source.text))?;
+            predict(plan, &mut facts);
         }
     }
     Ok(())
@@ -109,7 +131,7 @@ pub(crate) async fn headless(session: &mut Session, text: &str) -> Result<()> {
     use Statement as S;
     for source in statements(text)? {
         // Custom types do not exist yet, so this finds only what parses without them.
-        let Ok(parsed) = session.parse(&sql::Catalog::default(), source) else { continue };
+        let Ok(parsed) = session.parse(&Catalog::default(), source) else { continue };
         let is_allowed = matches!(
             parsed.statement,
             S::CreateSource(_)

@@ -12,6 +12,7 @@ use super::{describe, entity};
 use crate::commands::Snapshot;
 use crate::config::{CONNECT_URL, REGISTRY_URL, SETTINGS, STREAMS_PREFIX};
 use crate::error::{ApiError, Result};
+use crate::server::Server;
 use crate::session::Session;
 
 pub(super) async fn list(
@@ -98,11 +99,8 @@ async fn queries(session: &Session, snapshot: &Snapshot, is_extended: bool) -> J
 async fn topics(session: &Session, with_hidden: bool, is_extended: bool) -> Result<Json> {
     let admin = Admin::new(&session.user.cluster);
     let readers = if is_extended { readers(&admin).await? } else { BTreeMap::new() };
-    let hidden = &session.server.config.hidden_topics;
     let topics = admin.list_topics().await?.into_iter().filter_map(|topic| {
-        let name = topic.name.filter(|name| {
-            with_hidden || !(hidden.contains(name) || is_internal_of_tenant(name))
-        })?;
+        let name = topic.name.filter(|name| with_hidden || is_listed(&session.server, name))?;
         let replicas: Json = topic.partitions.iter().map(|it| it.replica_nodes.len()).collect();
         let mut json = json!({"name": &*name, "replicaInfo": replicas});
         if is_extended {
@@ -114,6 +112,10 @@ async fn topics(session: &Session, with_hidden: bool, is_extended: bool) -> Resu
     });
     let kind = if is_extended { "kafka_topics_extended" } else { "kafka_topics" };
     Ok(entity(kind, json!({"topics": topics.collect::<Json>()})))
+}
+
+pub(crate) fn is_listed(server: &Server, topic: &str) -> bool {
+    !(server.config.hidden_topics.contains(topic) || is_internal_of_tenant(topic))
 }
 
 /// Whether a service keeps the topic for a tenant, outside the tenant's prefix or inside.

@@ -10,6 +10,7 @@ mod limits;
 mod migration;
 mod oracle;
 mod queries;
+mod standard;
 mod statements;
 
 use std::sync::Arc;

@@ -160,8 +160,9 @@ pub(super) fn warnings(spec: &super::KafkaSpec) -> Vec<(&'static str, String)> {
     }
     let own = settings(&spec.services);
     let amqp = AMQP.iter().map(|it| (it.setting, "use spec.ottla.amqp"));
-    let postgres = ("ksql.postgres.listener", "add your own Service and NetworkPolicy");
-    for (name, advice) in amqp.chain([postgres]).filter(|(it, _)| spec.config.contains_key(*it)) {
+    let postgres = ["sql.postgres.listener", "ksql.postgres.listener"]
+        .map(|name| (name, "add your own Service and NetworkPolicy"));
+    for (name, advice) in amqp.chain(postgres).filter(|(it, _)| spec.config.contains_key(*it)) {
         warnings.push(if own.contains_key(name) {
             ("IgnoredField", format!("spec.kafka.config.{name} is ignored: the operator sets it"))
         } else {

@@ -3,11 +3,8 @@
 use std::fmt::Write as _;
 
 use bytes::{BufMut, BytesMut};
-use pgwire::messages::data::{DataRow, FieldDescription, RowDescription};
 use sql_types::time::{self, DAY_MS};
-use sql_types::{Decimal, Field, SqlType, Value};
-
-use super::error::c_string;
+use sql_types::{Decimal, SqlType, Value};
 
 pub(super) const UNKNOWN: u32 = 705;
 const JSON: u32 = 114;
@@ -30,7 +27,7 @@ const TYPES: &[(SqlType, &[u32])] = &[
     (SqlType::Timestamp, &[TIMESTAMP, 1184]),
 ];
 
-pub(super) fn oid(ty: &SqlType) -> u32 {
+pub(crate) fn oid(ty: &SqlType) -> u32 {
     TYPES
         .iter()
         .find(|(known, _)| known.base_name() == ty.base_name())
@@ -41,48 +38,20 @@ pub(super) fn of_oid(oid: u32) -> Option<SqlType> {
     TYPES.iter().find(|(_, oids)| oids.contains(&oid)).map(|(ty, _)| ty.clone())
 }
 
-/// Format codes: none for text, one for all values, or one for each.
-#[derive(Default)]
-pub(super) struct Formats(pub(super) Vec<i16>);
-
-impl Formats {
-    pub(super) fn is_binary(&self, index: usize) -> bool {
-        self.0.get(if self.0.len() == 1 { 0 } else { index }) == Some(&1)
-    }
-}
-
-pub(super) fn row_description(columns: &[Field], formats: &Formats) -> RowDescription {
-    let describe = |(index, column): (usize, &Field)| {
-        let (size, modifier) = match column.ty {
-            SqlType::Boolean => (1, -1),
-            SqlType::Integer | SqlType::Date => (4, -1),
-            SqlType::Bigint | SqlType::Double => (8, -1),
-            SqlType::Time | SqlType::Timestamp => (8, 3),
-            SqlType::Decimal { precision, scale } => (-1, ((precision << 16) | scale) as i32 + 4),
-            _ => (-1, -1),
-        };
-        let format = formats.is_binary(index).into();
-        FieldDescription::new(c_string(&column.name), 0, 0, oid(&column.ty), size, modifier, format)
+/// The OID, size and modifier of a type.
+pub(crate) fn shape(ty: &SqlType) -> (u32, i16, i32) {
+    let (size, modifier) = match *ty {
+        SqlType::Boolean => (1, -1),
+        SqlType::Integer | SqlType::Date => (4, -1),
+        SqlType::Bigint | SqlType::Double => (8, -1),
+        SqlType::Time | SqlType::Timestamp => (8, 3),
+        SqlType::Decimal { precision, scale } => (-1, ((precision << 16) | scale) as i32 + 4),
+        _ => (-1, -1),
     };
-    RowDescription::new(columns.iter().enumerate().map(describe).collect())
+    (oid(ty), size, modifier)
 }
 
-pub(super) fn data_row(values: &[Value], columns: &[Field], formats: &Formats) -> DataRow {
-    let mut data = BytesMut::new();
-    for (index, (value, column)) in values.iter().zip(columns).enumerate() {
-        let start = data.len();
-        data.put_i32(-1);
-        if !value.is_null() {
-            let write = if formats.is_binary(index) { write_binary } else { write_text };
-            write(&mut data, value, &column.ty);
-            let length = (data.len() - start - 4) as i32;
-            data[start..start + 4].copy_from_slice(&length.to_be_bytes());
-        }
-    }
-    DataRow::new(data, values.len().min(columns.len()) as i16)
-}
-
-fn write_text(out: &mut BytesMut, value: &Value, ty: &SqlType) {
+pub(crate) fn write_text(out: &mut BytesMut, value: &Value, ty: &SqlType) {
     let date_time = |days: i64, time: String| {
         let (year, month, day) = calendar::date(days);
         let (year, era) = if year > 0 { (year, "") } else { (1 - year, " BC") };
@@ -110,7 +79,7 @@ fn write_text(out: &mut BytesMut, value: &Value, ty: &SqlType) {
 }
 
 /// A time beyond PostgreSQL's range becomes its infinity.
-fn write_binary(out: &mut BytesMut, value: &Value, ty: &SqlType) {
+pub(crate) fn write_binary(out: &mut BytesMut, value: &Value, ty: &SqlType) {
     match value {
         Value::Boolean(value) => out.put_u8((*value).into()),
         Value::Integer(number) => out.put_i32(*number),
@@ -231,7 +200,10 @@ fn read_text(text: &str, ty: &SqlType) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
+    use sql_types::Field;
+
     use super::*;
+    use crate::postgres::columns::{Columns, Formats};
 
     #[test]
     fn values_are_read_as_they_were_written() {
@@ -249,7 +221,8 @@ mod tests {
         for (value, oid) in others.into_iter().chain(decimals.map(|value| (value, 1700))) {
             for format in [0, 1] {
                 let column = Field::new("C", of_oid(oid).unwrap());
-                let row = data_row(std::slice::from_ref(&value), &[column], &Formats(vec![format]));
+                let row = Columns::Ksql(vec![column])
+                    .row(std::slice::from_ref(&value), &Formats(vec![format]));
                 assert_eq!(read(&row.data[4..], oid, format == 1).as_ref(), Some(&value));
             }
         }

@@ -1,17 +1,18 @@
 //! The statements of PostgreSQL that drivers and connection pools send by themselves.
 
+use sql_binder::{SessionCommand as Command, TransactionMode};
 use sql_expr::{Compiler, Options, Slot};
 use sql_syntax::{
     Expr, ExprKind, Position, SelectItem, Statement, Token, TokenKind, parse_statement, tokenize,
 };
 use sql_types::{Field, SqlType, Value};
 
-use super::error::{INVALID_VALUE, NOT_SUPPORTED, PgError, Result};
-use super::statement::Table;
+use super::Table;
+use crate::postgres::error::{INVALID_VALUE, NOT_SUPPORTED, PgError, Result};
 use crate::session::Session;
 
 /// The run-time parameters that a client is told. They never change.
-pub(super) const PARAMETERS: &[(&str, &str)] = &[
+pub(crate) const PARAMETERS: &[(&str, &str)] = &[
     ("server_version", "16.0"),
     ("server_encoding", "UTF8"),
     ("client_encoding", "UTF8"),
@@ -23,7 +24,7 @@ pub(super) const PARAMETERS: &[(&str, &str)] = &[
 ];
 
 /// Whether a value of a run-time parameter leaves results as they are.
-pub(super) fn accepts(name: &str, value: &str) -> bool {
+pub(crate) fn accepts(name: &str, value: &str) -> bool {
     let value = value.trim_matches('\'').to_ascii_uppercase();
     match name.to_ascii_lowercase().as_str() {
         // No type has a time zone, doubles are exact, and there are no schemas.
@@ -41,17 +42,6 @@ pub(super) fn accepts(name: &str, value: &str) -> bool {
     }
 }
 
-/// A statement without rows.
-pub(super) enum Command {
-    Begin,
-    Commit,
-    Rollback,
-    Set,
-    /// Of one prepared statement, or of all.
-    Deallocate(Option<String>),
-    Discard,
-}
-
 /// The first tokens of a statement, without its semicolon.
 fn words(text: &str) -> Vec<Token<'_>> {
     tokenize(text).take(8).filter(|token| !token.is(";")).collect()
@@ -59,10 +49,12 @@ fn words(text: &str) -> Vec<Token<'_>> {
 
 pub(super) fn command(text: &str) -> Result<Option<Command>> {
     Ok(Some(match &words(text)[..] {
-        [first, ..] if first.is("BEGIN") || first.is("START") => Command::Begin,
+        [first, ..] if first.is("BEGIN") || first.is("START") => {
+            Command::Begin(TransactionMode::default())
+        }
         [first, ..] if first.is("COMMIT") || first.is("END") => Command::Commit,
         [first, ..] if first.is("ROLLBACK") || first.is("ABORT") => Command::Rollback,
-        [first, all] if first.is("DISCARD") && all.is("ALL") => Command::Discard,
+        [first, all] if first.is("DISCARD") && all.is("ALL") => Command::Discard("ALL"),
         [first, .., name] if first.is("DEALLOCATE") => Command::Deallocate(match name.kind {
             TokenKind::Word if name.is("ALL") => None,
             TokenKind::Word => Some(name.text.to_ascii_lowercase()),
@@ -83,7 +75,8 @@ pub(super) fn command(text: &str) -> Result<Option<Command>> {
                     format!("{}={value} is not supported", name.text),
                 ));
             }
-            Command::Set
+            // It changes nothing.
+            Command::SetTransaction { mode: TransactionMode::default(), is_default: false }
         }
         _ => return Ok(None),
     }))
@@ -109,7 +102,8 @@ pub(super) fn table(session: &Session, text: &str) -> Result<Option<Table>> {
             for token in tokenize(text) {
                 if token.is("pg_catalog") || token.is("information_schema") {
                     let message = format!(
-                        "there is no {}: use SHOW TABLES, SHOW STREAMS and DESCRIBE",
+                        "there is no {}: use SHOW TABLES, SHOW STREAMS and DESCRIBE, or connect to \
+                         sql.postgres.listener",
                         token.text
                     );
                     return Err(PgError::new(NOT_SUPPORTED, message));

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 use sql_types::{Field, SqlType, Value};
 
-use super::statement::Table;
+use super::Table;
 
 /// The name of a column, and the JSON pointer to its value in an element.
 type Column = (&'static str, &'static str);
@@ -32,6 +32,7 @@ const LISTS: &[(&str, &str, &[Column])] = &[
             ("error", "/error"),
         ],
     ),
+    ("views", "/views", &[NAME, ("type", "/type"), ("definition", "/definition")]),
     ("kafka_topics", "/topics", &[NAME, ("replicas", "/replicaInfo")]),
     ("function_names", "/functions", &[NAME, ("type", "/type"), ("category", "/category")]),
     ("properties", "/properties", &[NAME, ("value", "/value")]),

@@ -8,12 +8,13 @@ use sql_syntax::{
 };
 use sql_types::{PRECISION_MAX, SqlType, Value, time};
 
-use super::error::{INVALID_STATEMENT, INVALID_VALUE, LIMIT_EXCEEDED, PgError, Result};
-use super::types::{self, Formats};
+use super::types;
+use crate::postgres::columns::Formats;
+use crate::postgres::error::{INVALID_STATEMENT, INVALID_VALUE, LIMIT_EXCEEDED, PgError, Result};
 
 /// A statement, cut at its placeholders.
 pub(super) struct Template {
-    text: String,
+    pub(super) text: String,
     placeholders: Vec<Placeholder>,
 }
 

@@ -1,0 +1,192 @@
+//! Runs a portal and sends its result.
+
+use std::sync::Arc;
+
+use pgwire::messages::extendedquery::PortalSuspended;
+use pgwire::messages::response::{CommandComplete, EmptyQueryResponse};
+use sql_binder::{SessionCommand as C, Statement as S};
+use sql_scalar::code;
+
+use super::client::Client;
+use super::columns::Formats;
+use super::error::{PgError, Result};
+use super::portal::{Portal, Work};
+use super::prepared::planned_columns;
+use super::settings::READ_ONLY;
+use super::state::State;
+use super::{copy, ksql, show};
+use crate::standard::{self, Planned};
+
+/// Runs the statement, or starts the query, at the first call.
+pub(super) async fn start(
+    client: &mut Client<'_>,
+    state: &mut State,
+    portal: &mut Portal,
+) -> Result<()> {
+    state.check_not_failed(if let Work::Command(it) = &portal.work { Some(it) } else { None })?;
+    match std::mem::take(&mut portal.work) {
+        Work::None => {}
+        Work::Ksql(text) => client.wait(Box::pin(ksql::start(state, &text, portal))).await?,
+        Work::Standard(planned) => Box::pin(start_standard(client, state, planned, portal)).await?,
+        Work::Command(C::Show(name)) => {
+            portal.rows = client.wait(Box::pin(show::rows(state, name.as_deref()))).await?;
+            portal.tag = "SHOW".into();
+        }
+        Work::Command(C::Prepare { name, types, statement }) => {
+            let preparing = state.prepare(statement, types.into_iter().map(Some).collect());
+            let prepared = client.wait(Box::pin(preparing)).await?;
+            state.add_prepared(name, prepared)?;
+            portal.tag = "PREPARE".into();
+        }
+        // Its rows stay in the cursor until they are sent.
+        fetch @ Work::Command(C::Fetch { is_move, .. }) => {
+            (portal.work, portal.tag) = (fetch, if is_move { "MOVE " } else { "FETCH " }.into());
+        }
+        Work::Command(command) => portal.tag = state.apply(&command)?.into(),
+    }
+    client.send_notices()
+}
+
+async fn start_standard(
+    client: &mut Client<'_>,
+    state: &mut State,
+    mut planned: Box<Planned>,
+    portal: &mut Portal,
+) -> Result<()> {
+    portal.tag = standard::tag(&planned.bound.statement).into();
+    portal.system = Some(Arc::clone(&planned.call.system));
+    match planned.bound.statement {
+        S::Query(_) | S::Subscribe(_) => portal.query = open(client, state, planned).await?.query,
+        S::CopyTo(inner, options) => {
+            planned.bound.statement = *inner;
+            let mut rows = open(client, state, planned).await?;
+            portal.tag += &copy::send(client, &mut rows, &options).await?.to_string();
+        }
+        S::Declare { cursor, with_hold, statement } => {
+            if state.transaction.is_none() && !with_hold {
+                let message = "DECLARE CURSOR can only be used in transaction blocks";
+                return Err(PgError::new(code::NO_ACTIVE_SQL_TRANSACTION, message));
+            }
+            if state.portals.contains_key(&cursor) {
+                let message = format!("cursor \"{cursor}\" already exists");
+                return Err(PgError::new(code::DUPLICATE_CURSOR, message));
+            }
+            planned.bound.statement = *statement;
+            let mut rows = open(client, state, planned).await?;
+            (rows.is_held, rows.tag) = (with_hold, "SELECT ".into());
+            state.add_portal(cursor, rows)?;
+        }
+        _ => run(client, state, planned, portal).await?,
+    }
+    Ok(())
+}
+
+async fn open(
+    client: &mut Client<'_>,
+    state: &State,
+    planned: Box<Planned>,
+) -> Result<Box<Portal>> {
+    let (session, mut portal) =
+        (&state.session, Portal::new(Work::None, planned_columns(&planned)));
+    let opening = async { Ok(session.counted(session.open(planned).await)?) };
+    portal.query = Some(client.wait(Box::pin(opening)).await?);
+    Ok(portal)
+}
+
+pub(super) fn check_writable(state: &State, tag: &str) -> Result<()> {
+    if state.settings.get(READ_ONLY) == "off" {
+        return Ok(());
+    }
+    let action = tag.trim_end_matches([' ', '0']);
+    let message = format!("cannot execute {action} in a read-only transaction");
+    Err(PgError::new(code::READ_ONLY_SQL_TRANSACTION, message))
+}
+
+/// Runs a statement that is not a query.
+async fn run(
+    client: &mut Client<'_>,
+    state: &mut State,
+    planned: Box<Planned>,
+    portal: &mut Portal,
+) -> Result<()> {
+    let (statement, mut copied) = (&planned.bound.statement, Vec::new());
+    let is_change = standard::is_change(statement);
+    if is_change {
+        check_writable(state, &portal.tag)?;
+    }
+    if let S::CopyFrom(copy) = statement {
+        copied = Box::pin(copy::receive(client, &state.session, &planned, copy)).await?;
+    }
+    let running = state.session.execute(planned, copied);
+    let result = client.wait(Box::pin(async { Ok(running.await?) })).await;
+    let may_have_effect = match &result {
+        Ok(done) => done.count > 0 || done.accepted.is_some() || portal.tag == "TRUNCATE TABLE",
+        Err(error) => error.leaves_outcome_open(),
+    };
+    state.changes += u64::from(is_change && may_have_effect);
+    let done = result?;
+    if portal.tag.ends_with(' ') {
+        portal.tag += &done.count.to_string();
+    }
+    portal.rows = done.rows.into();
+    Ok(())
+}
+
+/// Sends at most `limit` rows of a portal, and then its tag or that it has more.
+pub(super) async fn execute(
+    client: &mut Client<'_>,
+    state: &mut State,
+    portal: &mut Portal,
+    limit: u64,
+) -> Result<()> {
+    start(client, state, portal).await?;
+    let formats = portal.formats.clone();
+    let sent = if let Work::Command(C::Fetch { cursor, count, is_move }) = &mut portal.work {
+        let mut source = state.take_portal(cursor)?;
+        start(client, state, &mut source).await?;
+        let wanted = count.unwrap_or(u64::MAX);
+        let (formats, most) =
+            if *is_move { (None, wanted) } else { (Some(&formats), wanted.min(limit)) };
+        let sent = send_rows(client, &mut source, formats, (most, true)).await?;
+        *count = Some(wanted - sent);
+        state.portals.insert(cursor.clone(), source);
+        sent
+    } else {
+        send_rows(client, portal, Some(&formats), (limit, false)).await?
+    };
+    for (name, value, is_local) in portal.system.iter().flat_map(|it| it.take_settings()) {
+        state.set(&name, Some(&value), is_local)?;
+    }
+    client.send_notices()?;
+    match portal.tag.as_str() {
+        _ if sent == limit && portal.columns.is_some() => client.wire.send(&PortalSuspended::new()),
+        "" => client.wire.send(&EmptyQueryResponse::new()),
+        tag if tag.ends_with(' ') => {
+            client.wire.send(&CommandComplete::new(format!("{tag}{sent}")))
+        }
+        tag => client.wire.send(&CommandComplete::new(tag.to_owned())),
+    }
+}
+
+/// Skips the rows if there are no formats. `FETCH` waits only for a subscription's first row.
+async fn send_rows(
+    client: &mut Client<'_>,
+    portal: &mut Portal,
+    formats: Option<&Formats>,
+    (limit, is_fetch): (u64, bool),
+) -> Result<u64> {
+    let mut count = 0;
+    while count < limit
+        && !(is_fetch && count > 0 && portal.is_idle())
+        && let Some(values) = portal.next(client).await?
+    {
+        if let Some((columns, formats)) = portal.columns.as_ref().zip(formats) {
+            let row = columns.row(&values, formats);
+            portal.count_sent(row.data.len());
+            client.wire.send(&row)?;
+            client.wire.flush_if_full().await?;
+        }
+        count += 1;
+    }
+    Ok(count)
+}

@@ -1,0 +1,220 @@
+//! Turns text into prepared statements, and those into portals. Nothing here has an effect.
+
+use bytes::Bytes;
+use sql_binder::{Dialect, Parsed, SessionCommand, Statement};
+use sql_scalar::{CastContext, Env, Error, Type, Value, code};
+
+use super::columns::{Columns, Formats};
+use super::error::{INVALID_STATEMENT, PgError, Result};
+use super::portal::{Portal, Work};
+use super::settings::TIME_ZONE;
+use super::state::{State, unknown_statement};
+use super::{ksql, show};
+use crate::session::statements;
+use crate::standard::{self, Call, Planned};
+
+/// A statement of a request.
+pub(super) enum Text {
+    Ksql(String),
+    Standard(Parsed),
+}
+
+pub(super) enum Prepared {
+    Ksql(ksql::Prepared),
+    Standard { parsed: Parsed, types: Vec<Type>, columns: Option<Columns> },
+}
+
+impl Prepared {
+    /// About the bytes of its text.
+    pub(super) fn size(&self) -> usize {
+        match self {
+            Self::Ksql(prepared) => prepared.size(),
+            Self::Standard { parsed, types, .. } => parsed.text().len() + size_of_val(&types[..]),
+        }
+    }
+}
+
+fn declared_type(oid: u32) -> Result<Option<Type>, Error> {
+    match Type::from_oid(oid) {
+        None if oid != 0 => Err(Error::unsupported(format_args!("the type with OID {oid}"))),
+        ty => Ok(ty.filter(|ty| *ty != Type::Unknown)),
+    }
+}
+
+/// Reads a parameter, or a field of `COPY`.
+pub(super) fn read_value(
+    bytes: &[u8],
+    ty: &Type,
+    is_binary: bool,
+    env: &Env,
+) -> Result<Value, Error> {
+    if is_binary {
+        return sql_scalar::from_binary(bytes, ty, env);
+    }
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or_else(|| {
+        Error::new(code::CHARACTER_NOT_IN_REPERTOIRE, "invalid byte sequence for encoding \"UTF8\"")
+    })?;
+    sql_scalar::from_text(text, ty, env)
+}
+
+impl State {
+    pub(super) fn split(&self, script: &str) -> Result<Vec<Text>> {
+        if self.dialect == Dialect::Ksql || ksql::is_administration(script) {
+            return Ok(statements(script)?.iter().map(|it| Text::Ksql(it.text.into())).collect());
+        }
+        Ok(sql_binder::split(script, self.dialect)?.into_iter().map(Text::Standard).collect())
+    }
+
+    pub(super) async fn parse(&self, script: &str, oids: Vec<u32>) -> Result<Prepared> {
+        let mut texts = self.split(script)?;
+        if texts.len() > 1 {
+            let is_ksql = self.dialect == Dialect::Ksql;
+            let state = if is_ksql { INVALID_STATEMENT } else { code::SYNTAX_ERROR };
+            return Err(PgError::new(state, "a prepared statement is one statement"));
+        }
+        match texts.pop().unwrap_or(Text::Ksql(String::new())) {
+            Text::Ksql(text) => ksql::Prepared::new(&text, oids).map(Prepared::Ksql),
+            Text::Standard(parsed) => {
+                let declared = oids.into_iter().map(declared_type).collect::<Result<_, _>>()?;
+                self.prepare(parsed, declared).await
+            }
+        }
+    }
+
+    pub(super) async fn prepare(
+        &self,
+        parsed: Parsed,
+        declared: Vec<Option<Type>>,
+    ) -> Result<Prepared> {
+        self.check_not_failed(parsed.session_command())?;
+        if let Some(command) = parsed.session_command() {
+            let columns = self.columns_of(command)?;
+            return Ok(Prepared::Standard { parsed, types: Vec::new(), columns });
+        }
+        let mut call = self.call(parsed.clone()).await?;
+        call.declared = Some(declared);
+        let Planned { bound, .. } = *self.session.bind(call).await?;
+        let columns = match &bound.statement {
+            Statement::Execute { name, .. } => self.standard(name)?.2.cloned(),
+            other => standard::columns(other).map(|it| Columns::Standard(it, Env::default())),
+        };
+        Ok(Prepared::Standard { parsed, types: bound.parameters, columns })
+    }
+
+    /// Returns the types of the parameters, and the columns if the statement returns rows.
+    pub(super) async fn describe(&mut self, name: &str) -> Result<(Vec<u32>, Option<Columns>)> {
+        match self.prepared.get_mut(name).ok_or_else(|| unknown_statement(name))? {
+            Prepared::Ksql(prepared) => prepared.describe(&self.session).await,
+            Prepared::Standard { types, columns, .. } => {
+                Ok((types.iter().map(Type::oid).collect(), columns.clone()))
+            }
+        }
+    }
+
+    pub(super) async fn bind(
+        &mut self,
+        name: &str,
+        values: &[Option<Bytes>],
+        formats: &Formats,
+    ) -> Result<Box<Portal>> {
+        if let Some(Prepared::Ksql(prepared)) = self.prepared.get_mut(name) {
+            return prepared.bind(&self.session, values, formats).await;
+        }
+        let (parsed, types, columns) = self.standard(name)?;
+        if values.len() != types.len() || !formats.fit(types.len()) {
+            let message =
+                format!("the statement needs values and formats for {} parameters", types.len());
+            return Err(Error::new(code::PROTOCOL_VIOLATION, message).into());
+        }
+        let read = |index: usize, env: &Env| match &values[index] {
+            Some(bytes) => read_value(bytes, &types[index], formats.is_binary(index), env),
+            None => Ok(Value::Null),
+        };
+        let mut portal = self.portal(parsed, types, &read).await?;
+        portal.described = columns.map(Columns::oids);
+        portal.check_described().map(|()| portal)
+    }
+
+    pub(super) async fn without_parameters(&self, text: Text) -> Result<Box<Portal>> {
+        match text {
+            Text::Ksql(text) => Ok(Portal::new(Work::Ksql(text), None)),
+            Text::Standard(parsed) => self.portal(&parsed, &[], &|_, _| Ok(Value::Null)).await,
+        }
+    }
+
+    async fn portal(
+        &self,
+        parsed: &Parsed,
+        types: &[Type],
+        value: Argument<'_>,
+    ) -> Result<Box<Portal>> {
+        self.check_not_failed(parsed.session_command())?;
+        if let Some(command) = parsed.session_command() {
+            return Ok(Portal::new(Work::Command(command.clone()), self.columns_of(command)?));
+        }
+        let mut planned = self.plan(parsed, types, value).await?;
+        if let Statement::Execute { name, arguments } = &planned.bound.statement {
+            let (parsed, types, _) = self.standard(name)?;
+            if arguments.len() != types.len() {
+                let message =
+                    format!("wrong number of parameters for prepared statement \"{name}\"");
+                return Err(PgError::new(code::SYNTAX_ERROR, message));
+            }
+            let evaluate = |index: usize, env: &Env| {
+                let argument = arguments[index].clone();
+                sql_scalar::cast(argument, &types[index], CastContext::Assignment)?.eval(&[], env)
+            };
+            planned = self.plan(parsed, types, &evaluate).await?;
+        }
+        let columns = planned_columns(&planned);
+        Ok(Portal::new(Work::Standard(planned), columns))
+    }
+
+    async fn plan(
+        &self,
+        parsed: &Parsed,
+        types: &[Type],
+        value: Argument<'_>,
+    ) -> Result<Box<Planned>> {
+        let mut call = self.call(parsed.clone()).await?;
+        for (index, ty) in types.iter().enumerate() {
+            call.values.push((ty.clone(), value(index, &call.env)?));
+        }
+        Ok(self.session.bind(call).await?)
+    }
+
+    async fn call(&self, parsed: Parsed) -> Result<Call> {
+        let settings = self.settings.all().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let identity =
+            sql_system::Session { settings: settings.collect(), ..self.identity.clone() };
+        let clock = self.session.server.env.clock();
+        let now_ms = self.transaction.as_ref().map_or_else(|| clock.wall_ms(), |it| it.began_ms);
+        Ok(self.session.call(parsed, identity, (now_ms, self.settings.get(TIME_ZONE))).await?)
+    }
+
+    fn standard(&self, name: &str) -> Result<(&Parsed, &[Type], Option<&Columns>)> {
+        match self.prepared.get(name) {
+            Some(Prepared::Standard { parsed, types, columns }) => {
+                Ok((parsed, types, columns.as_ref()))
+            }
+            _ => Err(unknown_statement(name)),
+        }
+    }
+
+    fn columns_of(&self, command: &SessionCommand) -> Result<Option<Columns>> {
+        Ok(match command {
+            SessionCommand::Show(name) => Some(show::columns(name.as_deref())?),
+            SessionCommand::Fetch { cursor, is_move: false, .. } => {
+                self.portals.get(cursor).and_then(|portal| portal.columns.clone())
+            }
+            _ => None,
+        })
+    }
+}
+
+/// Returns the value of the parameter at an index.
+type Argument<'a> = &'a (dyn Fn(usize, &Env) -> Result<Value, Error> + Sync);
+
+pub(super) fn planned_columns(Planned { call, bound, .. }: &Planned) -> Option<Columns> {
+    Some(Columns::Standard(standard::columns(&bound.statement)?, call.env.clone()))
+}

@@ -1,0 +1,229 @@
+//! What a connection's statements change, and the statements that change nothing else.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use sql_binder::{Dialect, SessionCommand as C, TransactionMode};
+use sql_scalar::{Error, code};
+
+use super::error::{PgError, Result};
+use super::portal::Portal;
+use super::prepared::Prepared;
+use super::settings::{DEFAULT_READ_ONLY, ISOLATION, READ_ONLY, Settings};
+use super::transaction::Transaction;
+use crate::session::Session;
+use crate::standard::Severity;
+
+const PREPARED_MAX: usize = 1_000;
+const PREPARED_BYTES_MAX: usize = 8 << 20;
+const PORTALS_MAX: usize = 16;
+
+/// The unnamed statement and portal have the empty name. A cursor is a portal.
+pub(super) struct State {
+    pub(super) session: Session,
+    pub(super) dialect: Dialect,
+    /// Without its settings.
+    pub(super) identity: sql_system::Session,
+    pub(super) settings: Settings,
+    pub(super) transaction: Option<Transaction>,
+    /// The statements that have written something, which PostgreSQL could still roll back.
+    pub(super) changes: u64,
+    pub(super) prepared: BTreeMap<String, Prepared>,
+    pub(super) portals: BTreeMap<String, Box<Portal>>,
+}
+
+pub(super) fn unknown_statement(name: &str) -> PgError {
+    let message = format!("prepared statement \"{name}\" does not exist");
+    PgError::new(code::INVALID_SQL_STATEMENT_NAME, message)
+}
+
+pub(super) fn unknown_portal(name: &str) -> PgError {
+    PgError::new(code::INVALID_CURSOR_NAME, format!("portal or cursor \"{name}\" does not exist"))
+}
+
+impl State {
+    pub(super) fn new(
+        mut session: Session,
+        dialect: Dialect,
+        identity: sql_system::Session,
+    ) -> Self {
+        (session.writes, session.wait_max) = (Arc::default(), None);
+        Self {
+            session,
+            dialect,
+            identity,
+            settings: Settings::default(),
+            transaction: None,
+            changes: 0,
+            prepared: BTreeMap::new(),
+            portals: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn add_prepared(&mut self, name: String, prepared: Prepared) -> Result<()> {
+        if self.prepared.contains_key(&name) {
+            let message = format!("prepared statement \"{name}\" already exists");
+            return Err(PgError::new(code::DUPLICATE_PREPARED_STATEMENT, message));
+        }
+        let all = self.prepared.iter().chain([(&name, &prepared)]);
+        let bytes: usize = all.map(|(name, it)| name.len() + it.size()).sum();
+        if self.prepared.len() >= PREPARED_MAX || bytes > PREPARED_BYTES_MAX {
+            let message = format!(
+                "a connection has at most {PREPARED_MAX} prepared statements, of {PREPARED_BYTES_MAX} bytes in all"
+            );
+            return Err(PgError::new(code::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        self.prepared.insert(name, prepared);
+        Ok(())
+    }
+
+    /// The unnamed portal is always accepted, so that a client can close the others.
+    pub(super) fn add_portal(&mut self, name: String, portal: Box<Portal>) -> Result<()> {
+        if !name.is_empty() && self.portals.len() >= PORTALS_MAX {
+            let message = format!("a connection has at most {PORTALS_MAX} portals and cursors");
+            return Err(PgError::new(code::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        self.portals.insert(name, portal);
+        Ok(())
+    }
+
+    pub(super) fn take_portal(&mut self, name: &str) -> Result<Box<Portal>> {
+        self.portals.remove(name).ok_or_else(|| unknown_portal(name))
+    }
+
+    /// After an error in a block, only a statement that ends the error is accepted.
+    pub(super) fn check_not_failed(&self, command: Option<&C>) -> Result<()> {
+        if self.transaction.as_ref().is_some_and(|it| it.has_failed)
+            && !matches!(command, Some(C::Commit | C::Rollback | C::RollbackTo(_)))
+        {
+            let message =
+                "current transaction is aborted, commands ignored until end of transaction block";
+            return Err(PgError::new(code::IN_FAILED_SQL_TRANSACTION, message));
+        }
+        Ok(())
+    }
+
+    /// Notes that a statement has failed.
+    pub(super) fn fail(&mut self) {
+        match &mut self.transaction {
+            _ if self.dialect == Dialect::Ksql => {}
+            Some(transaction) => transaction.fail(&mut self.settings),
+            None if self.changes > 0 => {
+                self.warn("what was written before the error is not rolled back");
+            }
+            None => {}
+        }
+    }
+
+    fn warn(&self, message: &str) {
+        self.session.notices.push(Severity::Warning, message.to_owned());
+    }
+
+    /// Ends a block, or the statements up to a Sync.
+    pub(super) fn end_transaction(&mut self) {
+        (self.transaction, self.changes) = (None, 0);
+        self.settings.end_transaction();
+        self.portals.retain(|_, portal| portal.is_held);
+    }
+
+    /// A name with a dot is a property of the SQL server.
+    pub(super) fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> Result<()> {
+        match value {
+            _ if !name.contains('.') => self.settings.set(name, value, is_local)?,
+            _ if is_local => Err(Error::unsupported(format_args!("SET LOCAL of {name}")))?,
+            Some(value) => self.session.set(name, value).map_err(Error::invalid_parameter)?,
+            None => self.session.unset(name),
+        }
+        Ok(())
+    }
+
+    /// Returns the command tag.
+    pub(super) fn apply(&mut self, command: &C) -> Result<&'static str> {
+        Ok(match command {
+            C::Set { name, value, is_local } => {
+                self.set(name, value.as_deref(), *is_local).map(|()| "SET")?
+            }
+            C::SetTransaction { mode, is_default } => {
+                self.set_mode(*mode, *is_default).map(|()| "SET")?
+            }
+            C::Reset(Some(name)) => self.set(name, None, false).map(|()| "RESET")?,
+            C::Reset(None) => {
+                self.reset();
+                "RESET"
+            }
+            C::Close(Some(name)) => self.take_portal(name).map(|_| "CLOSE CURSOR")?,
+            C::Close(None) => {
+                self.portals.clear();
+                "CLOSE CURSOR ALL"
+            }
+            C::Deallocate(Some(name)) => match self.prepared.remove(name) {
+                None if self.dialect == Dialect::Postgres => return Err(unknown_statement(name)),
+                _ => "DEALLOCATE",
+            },
+            C::Deallocate(None) => {
+                self.prepared.clear();
+                "DEALLOCATE ALL"
+            }
+            C::Discard(what) if what.eq_ignore_ascii_case("ALL") => {
+                if self.transaction.is_some() && self.dialect == Dialect::Postgres {
+                    let message = "DISCARD ALL cannot run inside a transaction block";
+                    return Err(PgError::new(code::ACTIVE_SQL_TRANSACTION, message));
+                }
+                self.reset();
+                (self.transaction, self.prepared, self.portals) = Default::default();
+                "DISCARD ALL"
+            }
+            C::Discard(_) => "DISCARD",
+            C::Unlisten => "UNLISTEN",
+            _ => self.control_transaction(command)?,
+        })
+    }
+
+    fn reset(&mut self) {
+        self.settings.reset_all();
+        self.session.reset();
+    }
+
+    fn set_mode(&mut self, mode: TransactionMode, is_default: bool) -> Result<()> {
+        self.settings.set(ISOLATION, mode.isolation, true)?;
+        if let Some(is_read_only) = mode.is_read_only {
+            let name = if is_default { DEFAULT_READ_ONLY } else { READ_ONLY };
+            self.settings.set(name, Some(if is_read_only { "on" } else { "off" }), false)?;
+        }
+        Ok(())
+    }
+
+    fn control_transaction(&mut self, command: &C) -> Result<&'static str> {
+        let (settings, changes) = (&mut self.settings, self.changes);
+        Ok(match (command, &mut self.transaction) {
+            (C::Begin(mode), _) => {
+                let new = Transaction::new(self.session.server.env.clock().wall_ms(), settings);
+                self.set_mode(*mode, false)?;
+                self.transaction.get_or_insert(new);
+                "BEGIN"
+            }
+            (C::Commit, None | Some(Transaction { has_failed: false, .. })) => {
+                self.end_transaction();
+                "COMMIT"
+            }
+            (C::Rollback, None) if self.dialect == Dialect::Ksql => "ROLLBACK",
+            (C::Commit | C::Rollback, block) => {
+                let mut block = block.take().unwrap_or_else(|| Transaction::new(0, settings));
+                let result = block.roll_back(None, settings, changes);
+                self.end_transaction();
+                result.map(|()| "ROLLBACK")?
+            }
+            (C::Savepoint(name), Some(block)) => {
+                block.save(name, settings, changes).map(|()| "SAVEPOINT")?
+            }
+            (C::Release(name), Some(block)) => block.release(name).map(|()| "RELEASE")?,
+            (C::RollbackTo(name), Some(block)) => {
+                block.roll_back(Some(name), settings, changes).map(|()| "ROLLBACK")?
+            }
+            _ => {
+                let message = "savepoints can only be used in transaction blocks";
+                return Err(PgError::new(code::NO_ACTIVE_SQL_TRANSACTION, message));
+            }
+        })
+    }
+}

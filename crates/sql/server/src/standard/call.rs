@@ -1,0 +1,136 @@
+//! Binds a statement to the catalog, as far as its user may see that.
+
+use std::sync::Arc;
+
+use client_core::BoxFuture;
+use security::Operation;
+use sql::standard::{Bound, Request};
+use sql::{Facts, Plan, Planner};
+use sql_binder::{Parameters, Parsed, Statement};
+use sql_scalar::{Env, Type, Value};
+use sql_system::{Objects, System};
+
+use crate::commands::Snapshot;
+use crate::error::{ApiError, Code, Result};
+use crate::facts;
+use crate::session::Session;
+
+/// A statement, and what its meaning depends on besides the catalog.
+#[derive(Clone)]
+pub(crate) struct Call {
+    pub(crate) parsed: Parsed,
+    pub(crate) values: Vec<(Type, Value)>,
+    /// If present, the parameters have these types or inferred ones, and the statement must not run.
+    pub(crate) declared: Option<Vec<Option<Type>>>,
+    pub(crate) env: Env,
+    pub(crate) system: Arc<System>,
+    zone: String,
+}
+
+pub(crate) struct Planned {
+    pub(crate) call: Call,
+    pub(crate) bound: Bound,
+    pub(super) snapshot: Arc<Snapshot>,
+}
+
+impl Call {
+    pub(super) fn request(&self) -> Request<'_> {
+        let parameters = match &self.declared {
+            Some(types) => Parameters::Infer(types),
+            None if self.values.is_empty() => Parameters::None,
+            None => Parameters::Values(&self.values),
+        };
+        let Self { parsed, env, system, zone, .. } = self;
+        Request { parsed, parameters, env, zone, system: Some(system) }
+    }
+}
+
+impl Session {
+    /// `now_ms` is the value of `now()`.
+    pub(crate) async fn call(
+        &self,
+        parsed: Parsed,
+        identity: sql_system::Session,
+        (now_ms, zone): (i64, &str),
+    ) -> Result<Call> {
+        let objects = if self.may_read_objects(parsed.text()) {
+            Box::pin(self.objects()).await?
+        } else {
+            Objects::default()
+        };
+        let system = System::new(identity, Box::new(move || objects.clone()));
+        let env = Env::new(now_ms.saturating_mul(1_000), self.server.env.random().u64());
+        let env = env.with_zone(zone)?.with_catalog(Arc::clone(&system) as _);
+        Ok(Call { parsed, values: Vec::new(), declared: None, env, system, zone: zone.to_owned() })
+    }
+
+    /// A query of materialized views asks no broker whether the catalog is the newest.
+    pub(crate) fn bind(&self, call: Call) -> BoxFuture<'_, Result<Box<Planned>>> {
+        Box::pin(async move {
+            let commands = &self.server.commands;
+            let (known, mut facts) = (commands.snapshot(), facts::empty(&self.user));
+            let is_replayed = commands.is_replayed();
+            let planned = self.bind_to(&known, &call, &mut facts).await;
+            let is_look_up = planned.as_ref().is_ok_and(|it| {
+                matches!(it.bound.statement, Statement::Query(_))
+                    && it.bound.scope.sources().iter().all(|it| it.is_materialized_view())
+            });
+            if is_replayed && is_look_up {
+                return planned;
+            }
+            let latest = commands.latest().await?;
+            if Arc::ptr_eq(&known, &latest) {
+                return planned;
+            }
+            self.bind_to(&latest, &call, &mut facts::empty(&self.user)).await
+        })
+    }
+
+    pub(super) async fn bind_to(
+        &self,
+        snapshot: &Arc<Snapshot>,
+        call: &Call,
+        facts: &mut Facts,
+    ) -> Result<Box<Planned>> {
+        let settings = self.settings(snapshot)?;
+        let bind = |planner: &Planner<'_>| planner.bind(&call.request());
+        let bound = self.plan((&snapshot.catalog, &settings), facts, bind).await?;
+        let planned =
+            Box::new(Planned { call: call.clone(), bound, snapshot: Arc::clone(snapshot) });
+        if self.user.credentials.is_some() {
+            Box::pin(self.require_visible(&planned)).await?;
+        }
+        Ok(planned)
+    }
+
+    /// The error names no topic, since one under a view may be unknown to the user.
+    async fn require_visible(&self, Planned { bound, snapshot, .. }: &Planned) -> Result<()> {
+        let user = &self.user;
+        let message = "Authorization denied to Describe on a topic of the statement's relations";
+        for source in bound.scope.sources() {
+            if user.require(Operation::Describe, &source.topic).await.is_err()
+                && !user.hidden([source.topic.clone()].into()).await?.is_empty()
+            {
+                return Err(ApiError::new(Code::KafkaAccess, message));
+            }
+        }
+        let named = snapshot.catalog.named_by(&bound.statement);
+        let is_foreign = |name: &&str| !snapshot.sources.get(*name).is_some_and(|it| user.owns(it));
+        let foreign: Vec<_> = named.iter().map(String::as_str).filter(is_foreign).collect();
+        if let Err(denied) = user.require_visible(&snapshot.catalog, &foreign).await {
+            user.require_administrator("").await.map_err(|_| denied)?;
+        }
+        Ok(())
+    }
+
+    /// Plans CREATE, ALTER or DROP.
+    pub(crate) async fn plan_command(
+        &self,
+        snapshot: &Snapshot,
+        call: &Call,
+        facts: &mut Facts,
+    ) -> Result<Plan> {
+        let plan = |planner: &Planner<'_>| planner.plan_command(&call.request());
+        self.plan((&snapshot.catalog, &self.settings(snapshot)?), facts, plan).await
+    }
+}

@@ -1,0 +1,161 @@
+//! Carries out the statements that are not queries.
+
+use client_core::BoxFuture;
+use sql::Planner;
+use sql::standard::is_command;
+use sql_binder::{RelationKind, Statement as S, Target};
+use sql_scalar::{Error, Type, Value};
+
+use super::{Planned, Severity};
+use crate::commands::Accepted;
+use crate::error::Result;
+use crate::facts;
+use crate::http::Kind;
+use crate::session::Session;
+use crate::statements::{Definition, audit, run_command};
+use crate::tables::{self, Written};
+
+pub(crate) type Columns = Vec<(String, Type)>;
+
+/// The result of a statement that has ended.
+#[derive(Default)]
+pub(crate) struct Done {
+    /// The rows that it has written.
+    pub(crate) count: u64,
+    pub(crate) rows: Vec<Vec<Value>>,
+    /// Its command, if it has changed the catalog.
+    pub(crate) accepted: Option<Accepted>,
+}
+
+fn target(statement: &S) -> Option<&Target> {
+    match statement {
+        S::Insert(insert) => Some(&insert.target),
+        S::Update(modify) | S::Delete(modify) => Some(&modify.target),
+        S::CopyFrom(copy) => Some(&copy.target),
+        _ => None,
+    }
+}
+
+/// Whether a statement writes rows or changes the catalog.
+pub(crate) fn is_change(statement: &S) -> bool {
+    is_command(statement) || target(statement).is_some() || matches!(statement, S::Truncate(_))
+}
+
+/// `None` for a statement that returns no rows.
+pub(crate) fn columns(statement: &S) -> Option<Columns> {
+    match statement {
+        S::Query(query) | S::Subscribe(query) => {
+            let diff = matches!(statement, S::Subscribe(_)).then(|| ("diff".into(), Type::Int8));
+            Some(query.names.iter().cloned().zip(query.types()).chain(diff).collect())
+        }
+        S::Explain(_) | S::ExplainView(_) => Some(vec![("QUERY PLAN".into(), Type::Text)]),
+        _ => {
+            let returning = &target(statement).filter(|it| !it.returning.is_empty())?.returning;
+            Some(returning.iter().map(|(name, it)| (name.clone(), it.ty.clone())).collect())
+        }
+    }
+}
+
+/// PostgreSQL's command tag. A count of rows follows one that ends in a space.
+pub(crate) fn tag(statement: &S) -> &'static str {
+    match statement {
+        S::Query(_) | S::Subscribe(_) | S::Execute { .. } | S::Session(_) => "SELECT ",
+        S::Explain(_) | S::ExplainView(_) => "EXPLAIN",
+        S::CreateTable(_) => "CREATE TABLE",
+        S::CreateView(_) => "CREATE VIEW",
+        S::CreateMaterializedView(_) => "CREATE MATERIALIZED VIEW",
+        S::AddColumn(_) => "ALTER TABLE",
+        S::Drop(drop) => match drop.kind {
+            RelationKind::Table => "DROP TABLE",
+            RelationKind::View => "DROP VIEW",
+            RelationKind::MaterializedView => "DROP MATERIALIZED VIEW",
+        },
+        S::Refresh(_) => "REFRESH MATERIALIZED VIEW",
+        S::Insert(_) => "INSERT 0 ",
+        S::Update(_) => "UPDATE ",
+        S::Delete(_) => "DELETE ",
+        S::Truncate(_) => "TRUNCATE TABLE",
+        S::CopyFrom(_) | S::CopyTo(..) => "COPY ",
+        S::Declare { .. } => "DECLARE CURSOR",
+    }
+}
+
+/// The action and the resource of a statement that the audit log records.
+fn audited(statement: &S) -> Option<(&'static str, String)> {
+    let list = |names: &mut dyn Iterator<Item = &str>| names.collect::<Vec<_>>().join(",");
+    Some(match statement {
+        S::CreateTable(it) => ("CREATE", format!("Table:{}", it.name.last())),
+        S::CreateView(it) => ("CREATE", format!("View:{}", it.name.last())),
+        S::CreateMaterializedView(it) => ("CREATE", format!("MaterializedView:{}", it.name.last())),
+        S::AddColumn(it) => ("ALTER", format!("Table:{}", it.table.last())),
+        S::Drop(it) => {
+            ("DROP", format!("{:?}:{}", it.kind, list(&mut it.names.iter().map(|it| it.last()))))
+        }
+        S::Truncate(all) => {
+            ("TRUNCATE", format!("Table:{}", list(&mut all.iter().map(|it| &*it.relation.name))))
+        }
+        _ => return None,
+    })
+}
+
+impl Session {
+    /// `copied` has the rows of `COPY FROM`.
+    pub(crate) fn execute(
+        &self,
+        planned: Box<Planned>,
+        copied: Vec<Vec<Value>>,
+    ) -> BoxFuture<'_, Result<Done>> {
+        Box::pin(async move {
+            let statement = &planned.bound.statement;
+            if let Some((action, resource)) = audited(statement) {
+                audit::begin_standard(action, resource, planned.call.parsed.text());
+            }
+            let kind = if is_command(statement) { Kind::Command } else { Kind::Other };
+            let result = if is_command(statement) {
+                self.change_catalog(planned).await
+            } else if is_change(statement) {
+                Box::pin(self.write(planned, copied)).await
+            } else {
+                Box::pin(self.inquire(&planned)).await
+            };
+            audit::finish(&result);
+            self.server.counters.count(kind, result.is_ok());
+            result
+        })
+    }
+
+    async fn change_catalog(&self, planned: Box<Planned>) -> Result<Done> {
+        let outcome = run_command(self, Definition::Standard(Box::new(planned.call))).await?;
+        let accepted = outcome.map_err(|skipped| self.notices.push(Severity::Notice, skipped));
+        Ok(Done { accepted: accepted.ok(), ..Done::default() })
+    }
+
+    async fn write(&self, planned: Box<Planned>, copied: Vec<Vec<Value>>) -> Result<Done> {
+        let Planned { call, bound, .. } = *planned;
+        let (scope, env) = (&bound.scope, &call.env);
+        let Written { count, rows, topics } = match bound.statement {
+            S::CopyFrom(copy) => tables::copy(self, scope, copy, copied, env).await?,
+            statement => tables::write(self, scope, statement, env).await?,
+        };
+        topics.iter().for_each(|topic| self.writes.lock().note(topic));
+        Ok(Done { count, rows, accepted: None })
+    }
+
+    async fn inquire(&self, Planned { call, bound, snapshot }: &Planned) -> Result<Done> {
+        let lines = match &bound.statement {
+            S::Refresh(name) => {
+                self.refresh(&snapshot.catalog, &*bound.scope.refreshed(name)?).await?;
+                Vec::new()
+            }
+            S::Explain(_) | S::ExplainView(_) => {
+                let (settings, mut facts) = (self.settings(snapshot)?, facts::empty(&self.user));
+                let visible = self.user.visible(&snapshot.catalog).await?;
+                let explain = |planner: &Planner<'_>| planner.explain_standard(&call.request());
+                self.plan((&visible, &settings), &mut facts, explain).await?
+            }
+            _ => return Err(Error::internal("the statement belongs to a connection").into()),
+        };
+        let rows = lines.into_iter().map(|line| vec![Value::string(line)]).collect();
+        Ok(Done { rows, ..Done::default() })
+    }
+}

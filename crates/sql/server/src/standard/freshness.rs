@@ -1,0 +1,155 @@
+//! When a read waits for a materialized view, and what it says about one that is not up to date.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use security::Operation;
+use sql::{Catalog, QueryDefinition, Source};
+use sql_scalar::{Datum as _, Error, code};
+
+use super::Severity;
+use crate::error::{Code, Result};
+use crate::queries::{Pull, Subject};
+use crate::session::Session;
+use crate::visibility::REDACTED;
+
+/// Above this number of topics, all of them count as written.
+const TOPICS_MAX: usize = 10_000;
+
+/// The writes of a session, which are numbered, and how many of them each view reflects.
+#[derive(Default)]
+pub(crate) struct Writes {
+    count: u64,
+    /// The last write to each topic. Other topics have `forgotten`.
+    written: BTreeMap<String, u64>,
+    forgotten: u64,
+    /// By the view's topic.
+    reflected: BTreeMap<String, u64>,
+}
+
+impl Writes {
+    pub(crate) fn note(&mut self, topic: &str) {
+        self.count += 1;
+        if self.written.len() + self.reflected.len() > TOPICS_MAX {
+            *self = Self { count: self.count, forgotten: self.count, ..Self::default() };
+        }
+        self.written.insert(topic.to_owned(), self.count);
+    }
+
+    fn are_missing_from(&self, view: &Source, upstream: &[Arc<QueryDefinition>]) -> bool {
+        let reflected = self.reflected.get(&view.topic).unwrap_or(&0);
+        let mut topics = upstream.iter().flat_map(|query| query.topics());
+        topics.any(|topic| self.written.get(topic).unwrap_or(&self.forgotten) > reflected)
+    }
+}
+
+impl Session {
+    /// Waits until a view reflects everything that was written before the call.
+    pub(super) async fn refresh(&self, catalog: &Catalog, view: &Source) -> Result<()> {
+        self.user.require(Operation::Read, &view.topic).await?;
+        let count = self.writes.lock().count;
+        for query in catalog.upstream(view) {
+            Box::pin(self.catch_up(&query)).await?;
+            if let Some(running) = self.server.queries.get(&query.id) {
+                running.has_caught_up.store(true, Ordering::Relaxed);
+            }
+        }
+        self.writes.lock().reflected.insert(view.topic.clone(), count);
+        Ok(())
+    }
+
+    /// Waits for the session's own writes, and for a view that may still be reading its history.
+    /// Fails if the view has failed, and warns if its rows are stale or incomplete for another reason.
+    pub(super) async fn prepare_view(&self, view: &Source) -> Result<()> {
+        let snapshot = self.server.commands.snapshot();
+        let upstream = snapshot.catalog.upstream(view);
+        let is_own = |it: &QueryDefinition| it.sink.as_ref().is_some_and(|it| it.name == view.name);
+        let (mut is_stopped, mut is_new) = (false, false);
+        for query in &upstream {
+            let running = self.server.queries.get(&query.id);
+            is_new |= !running.is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed));
+            let Some(reason) = self.stoppage(query).await else { continue };
+            if is_own(query) && !snapshot.catalog.is_paused(&query.id) {
+                return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, reason).into());
+            }
+            self.notices.push(Severity::Warning, format!("the result may be stale: {reason}"));
+            is_stopped = true;
+        }
+        let lacks_writes = self.writes.lock().are_missing_from(view, &upstream);
+        if !is_stopped && (is_new || lacks_writes) {
+            self.refresh(&snapshot.catalog, view).await?;
+        }
+        for query in &upstream {
+            match Box::pin(self.warn_of_trouble(view, query)).await {
+                Err(error) if error.code == Code::NotReady && !is_own(query) => {
+                    let name = self.name_of(query).await;
+                    let message = format!("the result may be stale: no server answers for {name}");
+                    self.notices.push(Severity::Warning, message);
+                }
+                result => result?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns why a query makes no progress until somebody acts.
+    pub(super) async fn stoppage(&self, query: &QueryDefinition) -> Option<String> {
+        let catalog = &self.server.commands.snapshot().catalog;
+        let state = if catalog.query(&query.id).is_none() {
+            "was terminated".to_owned()
+        } else if catalog.is_paused(&query.id) {
+            "is paused".to_owned()
+        } else {
+            let cause = self.server.queries.get(&query.id)?.failure()?;
+            format!("has failed: {}", self.redacted(query, cause).await)
+        };
+        Some(format!("{} {state}", self.name_of(query).await))
+    }
+
+    /// Returns the error that a query is retrying.
+    pub(super) async fn retried(&self, query: &QueryDefinition) -> Option<String> {
+        let application = self.server.queries.get(&query.id)?.application()?;
+        Some(self.redacted(query, application.transient_error()?.to_string()).await)
+    }
+
+    async fn redacted(&self, query: &QueryDefinition, error: String) -> String {
+        if Box::pin(self.user.may_read_sources(query)).await { error } else { REDACTED.to_owned() }
+    }
+
+    pub(super) async fn name_of(&self, query: &QueryDefinition) -> String {
+        let topics = query.result().map(|it| it.topic.clone()).into_iter().collect();
+        match Box::pin(self.user.hidden(topics)).await {
+            Ok(hidden) if hidden.is_empty() => format!("query {}", query.id),
+            _ => "a query that feeds the view".to_owned(),
+        }
+    }
+
+    async fn warn_of_trouble(&self, view: &Source, query: &QueryDefinition) -> Result<()> {
+        let warn = |message| self.notices.push(Severity::Warning, message);
+        if let Some(error) = self.retried(query).await {
+            let name = self.name_of(query).await;
+            warn(format!("the result may be stale: {name} is retrying: {error}"));
+        }
+        let is_running =
+            self.server.queries.get(&query.id).is_some_and(|it| it.failure().is_none());
+        if !is_running || !query.sink.as_ref().is_some_and(|it| it.is_materialized_view()) {
+            return Ok(());
+        }
+        let snapshot = self.server.commands.snapshot();
+        let plan = snapshot.catalog.pull_failures(&query.id, &snapshot.settings)?;
+        let subject = Subject::FailedRows { under: view.name.to_string() };
+        let (mut pull, mut count) = (Pull::new(&snapshot, subject, plan), 0);
+        while let Some(rows) = pull.next(self).await? {
+            count += rows.iter().flat_map(|row| &row.values).map(|it| it.int()).sum::<i64>();
+        }
+        if count > 0 {
+            let (name, s) = (self.name_of(query).await, if count == 1 { "" } else { "s" });
+            warn(format!(
+                "the result is incomplete: {name} has left out {count} failed row{s}; the \
+                 processing log has the errors"
+            ));
+        }
+        Ok(())
+    }
+}

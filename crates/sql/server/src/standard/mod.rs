@@ -1,0 +1,28 @@
+//! Statements in standard SQL, from any port.
+//!
+//! A [`Call`] is bound to the catalog (`call`), and `execute` carries out the result. Queries run on
+//! the queries' threads (`query`, `runner`), after the views that they read have caught up
+//! (`freshness`). `fallback` brings here what ksqlDB's language rejects.
+
+mod call;
+mod execute;
+mod fallback;
+mod freshness;
+mod notices;
+mod objects;
+mod progress;
+mod query;
+mod runner;
+
+pub(crate) use call::{Call, Planned};
+pub(crate) use execute::{Columns, columns, is_change, tag};
+pub(crate) use fallback::{Routed, TAGGED_ID};
+pub(crate) use freshness::Writes;
+pub(crate) use notices::{Notices, Severity};
+pub(crate) use objects::{TopicRelations, is_listing, kind_name};
+pub(crate) use query::result_columns;
+
+/// The version of PostgreSQL whose dialect and catalogs are imitated.
+pub(crate) const SERVER_VERSION: &str = "15.0";
+/// The name of the database, unless the client gives another.
+pub(crate) const DATABASE: &str = "ottla";

@@ -1,0 +1,148 @@
+//! Waits until a persistent query has processed what its topics hold now.
+//!
+//! Only the brokers are asked, so it does not matter which servers run the tasks. A task commits its
+//! input offsets after or with its output. So once one stage has passed its ends, the ends of the
+//! next stage's topics cover all that follows from them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client_core::{Admin, Isolation, TopicPartition};
+use env::Instant;
+use sql::QueryDefinition;
+use sql_scalar::{Error, code};
+use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
+
+use super::Severity;
+use crate::error::Result;
+use crate::facts;
+use crate::queries::offsets;
+use crate::session::Session;
+
+/// The pause between two looks is a tenth of the wait so far, within these bounds.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// How often the client hears what a wait is for.
+const NOTICE_INTERVAL: Duration = Duration::from_secs(5);
+
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+struct Wait<'a> {
+    session: &'a Session,
+    query: &'a QueryDefinition,
+    began: Instant,
+    told: Instant,
+}
+
+/// The number of offsets from the positions to the ends.
+fn distance(ends: &Offsets, positions: impl IntoIterator<Item = i64>) -> i64 {
+    ends.values().zip(positions).map(|(end, position)| (end - position).max(0)).sum()
+}
+
+impl Session {
+    pub(super) async fn catch_up(&self, query: &QueryDefinition) -> Result<()> {
+        let (now, group) = (self.server.env.now(), self.server.config.group_of(&query.id));
+        let mut wait = Wait { session: self, query, began: now, told: now };
+        let sources: Vec<_> = query.sources.iter().map(|it| it.topic.clone()).collect();
+        let mut ends = wait.ends(&sources).await?;
+        wait.processed(&group, &ends).await?;
+        let mut exchanges = query.internal_topics(&group);
+        exchanges.retain(|topic| topic.ends_with("-repartition"));
+        for _ in 0..query.plan()?.exchange_depth().unwrap_or(exchanges.len()) {
+            let before = std::mem::replace(&mut ends, wait.ends(&exchanges).await?);
+            if before == ends {
+                break;
+            }
+            wait.processed(&group, &ends).await?;
+        }
+        // The markers of a transaction may reach the group's offsets before they reach the sink.
+        let sinks: Vec<_> = query.sink.iter().map(|it| it.topic.clone()).collect();
+        let ends = wait.ends(&sinks).await?;
+        while wait.has_open_transaction(&ends).await? {
+            wait.pause("its topic has an open transaction").await?;
+        }
+        Ok(())
+    }
+}
+
+impl Wait<'_> {
+    async fn list(&self, partitions: &Offsets, which: (i64, Isolation)) -> Result<Vec<i64>> {
+        if partitions.is_empty() {
+            return Ok(Vec::new());
+        }
+        Box::pin(offsets(&self.session.server.own.cluster, partitions, which)).await
+    }
+
+    /// The high watermarks, since committed records can follow those of an open transaction.
+    async fn ends(&mut self, topics: &[String]) -> Result<Offsets> {
+        let mut partitions = Offsets::new();
+        for topic in topics {
+            let count = loop {
+                match facts::layout(&self.session.server.own.cluster, topic).await? {
+                    Some((count, _)) => break count,
+                    None => self.pause("one of its topics does not exist").await?,
+                }
+            };
+            partitions.extend((0..count).map(|index| ((Str::copy_from(topic), index), 0)));
+        }
+        let ends = self.list(&partitions, (LATEST, Isolation::ReadUncommitted)).await?;
+        Ok(partitions.into_keys().zip(ends).collect())
+    }
+
+    async fn has_open_transaction(&self, ends: &Offsets) -> Result<bool> {
+        Ok(distance(ends, self.list(ends, (LATEST, Isolation::ReadCommitted)).await?) > 0)
+    }
+
+    async fn processed(&mut self, group: &str, ends: &Offsets) -> Result<()> {
+        let (cluster, group) = (&self.session.server.own.cluster, Str::copy_from(group));
+        let admin = Admin::new(cluster);
+        // A task commits nothing for a partition without records.
+        let mut starts = self.list(ends, (EARLIEST, Isolation::ReadUncommitted)).await?;
+        loop {
+            let committed = cluster.retrying(|| admin.group_offsets(&group, None)).await?;
+            let positions = (ends.keys().zip(&starts))
+                .map(|(id, start)| committed.get(id).map_or(*start, |it| it.offset.max(*start)));
+            let mut reason = match distance(ends, positions) {
+                0 => return Ok(()),
+                behind => format!("its lag is {behind}"),
+            };
+            if self.is_notice_due() {
+                starts = self.list(ends, (EARLIEST, Isolation::ReadUncommitted)).await?;
+                if self.has_open_transaction(ends).await? {
+                    reason += ", and an input topic has an open transaction";
+                }
+            }
+            self.pause(&reason).await?;
+        }
+    }
+
+    fn is_notice_due(&self) -> bool {
+        self.session.server.env.now() >= self.told + NOTICE_INTERVAL
+    }
+
+    /// Fails if the query has stopped.
+    async fn pause(&mut self, reason: &str) -> Result<()> {
+        let (session, env) = (self.session, &self.session.server.env);
+        session.server.check_running()?;
+        if let Some(stoppage) = session.stoppage(self.query).await {
+            let message = format!("the view cannot catch up: {stoppage}");
+            return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+        }
+        let waited = env.now().saturating_duration_since(self.began);
+        if self.is_notice_due() {
+            self.told = env.now();
+            let mut message =
+                format!("waiting for {}: {reason}", session.name_of(self.query).await);
+            if let Some(error) = session.retried(self.query).await {
+                message = format!("{message}; it is retrying: {error}");
+            }
+            if session.wait_max.is_some_and(|limit| waited >= limit) {
+                return Err(Error::new(code::QUERY_CANCELED, format!("timed out {message}")).into());
+            }
+            session.notices.push(Severity::Notice, message);
+        }
+        env.sleep((waited / 10).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        Ok(())
+    }
+}

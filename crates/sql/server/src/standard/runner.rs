@@ -1,0 +1,238 @@
+//! The task of an ad hoc query or a subscription. It feeds the operators a slice at a time, so that
+//! it can be cancelled and shares its thread, and it waits while a batch of rows is unread.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Instant;
+use sql::standard::QueryPlan;
+use sql::table::{Decoded, Decoder, to_ksql};
+use sql::{InputRecord, ResultRow, Source};
+use sql_binder::Dialect;
+use sql_dataflow::{Executor, Mode, Status, Upsert};
+use sql_scalar::{Error, Type, Value, code};
+
+use super::Severity;
+use crate::error::{ApiError, Result};
+use crate::queries::{Batches, Ending, Feed, Pull, writer_schemas};
+use crate::session::Session;
+
+const SLICE_RECORDS: usize = 512;
+const POLL_TIMEOUT: Duration = Duration::from_millis(500);
+/// How often a subscription looks whether its views still run.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Where inputs come from. They are given by their positions in the plan.
+pub(super) enum Reader {
+    Store(usize, Box<Pull>),
+    Records(usize, Vec<InputRecord>),
+    Topics(Vec<usize>, Box<Feed>),
+}
+
+impl Reader {
+    /// About the number of its records. That of a store is not known.
+    pub(super) fn size(&self) -> i64 {
+        match self {
+            Self::Store(..) => 0,
+            Self::Records(_, records) => records.len() as i64,
+            Self::Topics(_, feed) => feed.backlog(),
+        }
+    }
+}
+
+struct Input {
+    /// Among the executor's inputs.
+    index: usize,
+    source: Arc<Source>,
+    decoder: Decoder,
+}
+
+pub(super) struct Runner {
+    session: Session,
+    executor: Box<Executor>,
+    inputs: Vec<Input>,
+    is_subscription: bool,
+    /// Whether a subscription sends its changes. Its first rows are those at the ends of its
+    /// topics, so only rows that are never retracted can be sent earlier.
+    is_live: bool,
+    /// Whether the result is complete, or nobody reads it.
+    is_done: bool,
+    /// Present if the rows are sent in ksqlDB's types.
+    conversion: Option<Vec<Type>>,
+    checked: Instant,
+    /// Why the subscription's views did not run at the last check.
+    stoppages: Vec<String>,
+}
+
+impl Runner {
+    pub(super) fn new(session: &Session, plan: &QueryPlan, dialect: Dialect) -> Result<Self> {
+        let mode = if plan.is_subscription { Mode::Changes } else { Mode::Once };
+        let executor =
+            Box::new(Executor::new(&plan.query, mode, plan.env.clone(), plan.bytes_max)?);
+        let (schemas, mut inputs) = (writer_schemas(&session.server, &session.user), Vec::new());
+        for input in &plan.inputs {
+            let mut all = executor.inputs().iter().enumerate();
+            let found = all.find(|(_, it)| it.scan.relation.id == input.id);
+            let (index, read) = found.ok_or_else(|| Error::internal("an input has no scan"))?;
+            inputs.push(Input {
+                index,
+                source: Arc::clone(&input.source),
+                decoder: Decoder::new(&input.source, &read.columns, &schemas)?,
+            });
+        }
+        Ok(Self {
+            session: session.clone(),
+            executor,
+            inputs,
+            is_subscription: plan.is_subscription,
+            is_live: plan.is_subscription
+                && plan.query.limit.is_none()
+                && plan.query.rel.is_append_only(),
+            is_done: false,
+            conversion: (dialect == Dialect::Ksql).then(|| plan.query.types()),
+            checked: session.server.env.now(),
+            stoppages: Vec::new(),
+        })
+    }
+
+    pub(super) async fn run(mut self, readers: Vec<Reader>, out: Batches) -> Result<Ending> {
+        for reader in readers {
+            let ended = match reader {
+                _ if self.is_done => break,
+                Reader::Store(input, mut pull) => {
+                    while !self.is_done
+                        && let Some(rows) = Box::pin(pull.next(&self.session)).await?
+                    {
+                        let index = self.inputs[input].index;
+                        rows.into_iter().for_each(|row| self.executor.insert(index, row.values));
+                        self.work(&out).await?;
+                    }
+                    vec![input]
+                }
+                Reader::Records(input, records) => {
+                    for slice in records.chunks(SLICE_RECORDS) {
+                        slice.iter().try_for_each(|record| self.push(input, record))?;
+                        self.work(&out).await?;
+                        if self.is_done {
+                            break;
+                        }
+                        tokio::task::yield_now().await;
+                    }
+                    vec![input]
+                }
+                Reader::Topics(inputs, mut feed) => {
+                    Box::pin(self.read(&inputs, &mut feed, &out)).await?;
+                    inputs
+                }
+            };
+            ended.into_iter().for_each(|input| self.executor.end(self.inputs[input].index));
+            self.work(&out).await?;
+        }
+        self.executor.finish();
+        self.work(&out).await?;
+        Ok(Ending::Completed)
+    }
+
+    async fn read(&mut self, inputs: &[usize], feed: &mut Feed, out: &Batches) -> Result<()> {
+        loop {
+            let mut count = 0;
+            while count < SLICE_RECORDS
+                && let Some(record) = feed.pop()
+            {
+                for input in inputs {
+                    if inputs.len() == 1 || *self.inputs[*input].source.topic == *record.topic {
+                        self.push(*input, &record)?;
+                    }
+                }
+                count += 1;
+            }
+            self.is_live |= self.is_subscription && feed.is_caught_up();
+            if self.is_live {
+                self.executor.flush();
+                Box::pin(self.check_views()).await?;
+            }
+            self.work(out).await?;
+            if self.is_done || !self.is_subscription && feed.is_caught_up() {
+                return Ok(());
+            }
+            if count < SLICE_RECORDS {
+                feed.fill(POLL_TIMEOUT).await?;
+            } else {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+
+    fn push(&mut self, input: usize, record: &InputRecord) -> Result<()> {
+        let Input { index, decoder, .. } = &self.inputs[input];
+        let decoded = decoder.decode_input(record).map_err(|error| unreadable(record, &error))?;
+        let Some(Decoded { key, row }) = decoded else { return Ok(()) };
+        let InputRecord { timestamp: time_ms, partition, offset, .. } = *record;
+        self.executor.push(*index, Upsert { key, row, time_ms, partition, offset });
+        Ok(())
+    }
+
+    /// Runs the operators until they need input.
+    async fn work(&mut self, out: &Batches) -> Result<()> {
+        while !self.is_done {
+            let mut changes = Vec::new();
+            let status = self.executor.run(&mut changes)?;
+            let rows: Vec<_> =
+                changes.into_iter().map(|change| self.result(change)).collect::<Result<_>>()?;
+            let is_unread = !rows.is_empty() && out.send(rows).await.is_err();
+            self.is_done = is_unread || matches!(status, Status::Done);
+            if !matches!(status, Status::Busy) {
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    fn result(&self, (mut values, weight): (Vec<Value>, i64)) -> Result<ResultRow> {
+        for (value, ty) in values.iter_mut().zip(self.conversion.iter().flatten()) {
+            *value = to_ksql(std::mem::replace(value, Value::Null), ty)?;
+        }
+        values.extend(self.is_subscription.then_some(Value::Bigint(weight)));
+        Ok(ResultRow { values, tombstone: false })
+    }
+
+    /// Warns once of each view that has stopped, since silence would look like idle input. A client
+    /// that cannot be warned gets an error.
+    async fn check_views(&mut self) -> Result<()> {
+        let (session, now) = (&self.session, self.session.server.env.now());
+        if now < self.checked + CHECK_INTERVAL {
+            return Ok(());
+        }
+        let (snapshot, mut stoppages) = (session.server.commands.snapshot(), Vec::new());
+        let stopped = |reason| Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, reason);
+        for Input { source, .. } in &self.inputs {
+            if source.is_materialized_view() && snapshot.catalog.source(&source.name).is_none() {
+                return Err(stopped("a view of the subscription was dropped".to_owned()).into());
+            }
+            for query in snapshot.catalog.upstream(source) {
+                stoppages.extend(session.stoppage(&query).await);
+            }
+        }
+        for reason in stoppages.iter().filter(|it| !self.stoppages.contains(it)) {
+            let message = format!("the subscription is stalled: {reason}");
+            if session.wait_max.is_some() {
+                return Err(stopped(message).into());
+            }
+            session.notices.push(Severity::Warning, message);
+        }
+        (self.checked, self.stoppages) = (now, stoppages);
+        Ok(())
+    }
+}
+
+fn unreadable(record: &InputRecord, error: &sql_format::Error) -> ApiError {
+    let InputRecord { topic, partition, offset, .. } = record;
+    let message = format!(
+        "cannot read the record at offset {offset} of partition {partition} of topic {topic}: {error}"
+    );
+    match error {
+        sql_format::Error::Unavailable(_) => ApiError::server(message),
+        _ => Error::new(code::DATA_EXCEPTION, message).into(),
+    }
+}

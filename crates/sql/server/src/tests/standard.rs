@@ -1,0 +1,135 @@
+//! Standard SQL: reads of views that are up to date on every server, or say why they are not.
+
+use client_core::{Producer, ProducerConfig, ProducerRecord};
+use serde_json::json;
+
+use super::{Api, simulate, simulate_seed};
+
+const SALES: &str = "
+    CREATE TABLE sales (id int PRIMARY KEY, shop text, amount int) WITH (partitions = 3, format = 'json');
+    CREATE MATERIALIZED VIEW totals WITH (parallelism = 2) AS
+      SELECT shop, sum(amount) AS total FROM sales GROUP BY shop;
+    CREATE MATERIALIZED VIEW best AS SELECT max(total) AS total FROM totals;";
+
+impl Api {
+    async fn warnings(&self, sql: &str) -> String {
+        let (status, result) = self.post("/query-stream", json!({"sql": sql})).await;
+        assert_eq!(status, 200, "{result}");
+        result[0]["warnings"].to_string()
+    }
+
+    async fn query_error(&self, sql: &str) -> String {
+        self.refusal("/query-stream", json!({"sql": sql})).await.1
+    }
+}
+
+#[test]
+fn a_chain_of_views_has_own_writes_at_once_and_others_after_a_refresh() {
+    for seed in 0..3 {
+        simulate_seed(seed, async |world| {
+            let (a, b) = (world.start("a", &[]), world.start("b", &[]));
+            a.execute(SALES).await;
+            for id in 1..=12 {
+                a.execute(&format!("INSERT INTO sales VALUES ({id}, 'north', 1);")).await;
+                let reader = if id % 2 == 0 { &a } else { &b };
+                if id % 2 == 1 {
+                    b.execute("REFRESH MATERIALIZED VIEW best;").await;
+                }
+                assert_eq!(reader.rows("SELECT * FROM best;").await, json!([[id]]));
+                let by_key = "SELECT total FROM totals WHERE shop = 'north';";
+                assert_eq!(reader.rows(by_key).await, json!([[id]]));
+                world.sleep(2).await;
+            }
+            for server in [a, b] {
+                assert_ne!(server.metric("ottla_sql_pull_forwarded").await, "0");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_new_view_is_read_only_once_it_has_its_history() {
+    simulate(async |world| {
+        let (a, b) = (world.start("a", &[]), world.start("b", &[]));
+        a.execute(SALES).await;
+        a.execute("INSERT INTO sales SELECT n, 'north', 1 FROM generate_series(1, 300) AS n;")
+            .await;
+        a.execute("CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n FROM sales;").await;
+        assert_eq!(b.rows("SELECT n FROM counted;").await, json!([[300]]));
+    });
+}
+
+#[test]
+fn a_paused_or_failed_view_says_so() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let created = api.execute(SALES).await;
+        let id = created[1]["commandStatus"]["queryId"].as_str().unwrap();
+        api.execute(&format!("PAUSE {id}; INSERT INTO sales VALUES (1, 'north', 5);")).await;
+        let paused = format!("query {id} is paused");
+        assert!(api.warnings("SELECT * FROM best;").await.contains(&paused));
+        let refresh = json!({"ksql": "REFRESH MATERIALIZED VIEW best;"});
+        assert!(api.refusal("/ksql", refresh).await.1.contains(&paused));
+        api.execute(&format!("RESUME {id};")).await;
+        assert_eq!(api.rows("SELECT * FROM best;").await, json!([[5]]));
+        assert_eq!(api.warnings("SELECT * FROM best;").await, "null");
+
+        let described = api.execute("DESCRIBE sales;").await;
+        world.delete(described[0]["sourceDescription"]["topic"].as_str().unwrap()).await;
+        world.sleep(30).await;
+        assert!(api.query_error("SELECT * FROM totals;").await.contains("has failed"));
+        assert!(api.warnings("SELECT * FROM best;").await.contains("has failed"));
+    });
+}
+
+#[test]
+fn failed_rows_are_reported_downstream_until_they_are_corrected() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute(
+            "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (format = 'json');
+             CREATE MATERIALIZED VIEW shares AS SELECT id, 100 / n AS part FROM t;
+             CREATE MATERIALIZED VIEW whole AS SELECT sum(part) AS part FROM shares;
+             INSERT INTO t VALUES (1, 0), (2, 50);",
+        )
+        .await;
+        assert!(api.warnings("SELECT * FROM whole;").await.contains("1 failed row;"));
+        api.execute("UPDATE t SET n = 10 WHERE id = 1;").await;
+        assert_eq!(api.warnings("SELECT * FROM whole;").await, "null");
+        assert_eq!(api.rows("SELECT * FROM whole;").await, json!([[12]]));
+    });
+}
+
+#[test]
+fn an_ad_hoc_query_fails_on_an_unreadable_record_and_over_its_memory() {
+    simulate(async |world| {
+        let api = world.start("a", &[("ksql.query.transient.state.max.bytes", "1000000")]);
+        api.execute(
+            "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');",
+        )
+        .await;
+        let record =
+            ProducerRecord { topic: "s".into(), value: Some("{".into()), ..Default::default() };
+        let producer = Producer::new(&world.cluster, ProducerConfig::default());
+        producer.send(record).await.unwrap().settled().await.unwrap();
+        let error = api
+            .query_error("WITH all_rows AS (SELECT n FROM s) SELECT sum(n) FROM all_rows;")
+            .await;
+        assert!(error.contains("offset 0 of partition 0 of topic s"), "{error}");
+        let error = api
+            .query_error("SELECT count(DISTINCT n) FROM generate_series(1, 1000000) AS n;")
+            .await;
+        assert!(error.contains("memory"), "{error}");
+    });
+}
+
+#[test]
+fn a_script_with_a_mistake_changes_nothing() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        let script = format!("{SALES} CREATE VIEW wrong AS SELECT nope FROM best;");
+        let (_, error) = api.refusal("/ksql", json!({"ksql": script})).await;
+        assert!(error.contains("NOPE"), "{error}");
+        assert_eq!(world.topics().await, [""; 0]);
+    });
+}
