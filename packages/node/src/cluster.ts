@@ -16,6 +16,7 @@ export class Cluster {
   readonly connectUrl?: string;
   readonly restProxyUrl?: string;
   readonly sqlUrl?: string;
+  readonly postgresUrl?: string;
   readonly amqpUrl?: string;
   readonly consoleUrl?: string;
   readonly directory: string;
@@ -33,6 +34,7 @@ export class Cluster {
     this.connectUrl = ready.connect_url;
     this.restProxyUrl = ready.rest_proxy_url;
     this.sqlUrl = ready.sql_url;
+    this.postgresUrl = ready.postgres_url;
     this.amqpUrl = ready.amqp_url;
     this.consoleUrl = ready.console_url;
     this.directory = ready.directory;

@@ -22,6 +22,7 @@ export interface Ready {
   connect_url?: string;
   rest_proxy_url?: string;
   sql_url?: string;
+  postgres_url?: string;
   amqp_url?: string;
   console_url?: string;
   directory: string;

@@ -158,9 +158,11 @@ impl Run {
     /// An ordinary node runs on without a service that failed to start; a test must not.
     fn urls(&self, services: &Services) -> Result<Vec<(&'static str, String)>, StartError> {
         let mut urls = Vec::new();
-        for (service, key, setting, _) in SERVICES {
+        for (service, key, setting, scheme) in SERVICES {
             if self.config.static_config().get(setting).is_some_and(|it| !it.trim().is_empty()) {
-                let found = services.urls().find(|(it, _)| it.name == service.name);
+                let found = services
+                    .urls()
+                    .find(|(it, url)| it.name == service.name && url.starts_with(scheme));
                 let missing = || service::start_error(format!("{} did not start", service.title));
                 urls.push((key, found.ok_or_else(missing)?.1.to_owned()));
             }

@@ -15,12 +15,16 @@ pub(crate) const CLIENT_LISTENER: &str = "PLAINTEXT";
 /// The node that hosts the services.
 pub(crate) const SERVICE_NODE: i32 = 1;
 
+/// Its value has no scheme.
+const POSTGRES_LISTENER: &str = "sql.postgres.listener";
+
 /// Each service with its key in the start line, its setting and its URL scheme.
-pub(crate) const SERVICES: [(&Declaration, &str, &str, &str); 6] = [
+pub(crate) const SERVICES: [(&Declaration, &str, &str, &str); 7] = [
     (&system_topics::REGISTRY, "schema_registry_url", "schema.registry.listeners", "http"),
     (&system_topics::CONNECT, "connect_url", "connect.listeners", "http"),
     (&system_topics::REST, "rest_proxy_url", "rest.proxy.listeners", "http"),
     (&system_topics::SQL, "sql_url", "ksql.listeners", "http"),
+    (&system_topics::SQL, "postgres_url", POSTGRES_LISTENER, "postgresql"),
     (&system_topics::AMQP, "amqp_url", "amqp.listeners", "amqp"),
     (&system_topics::CONSOLE, "console_url", "console.listeners", "http"),
 ];
@@ -95,10 +99,14 @@ pub(crate) fn plan(env: &Env, options: &Options) -> Result<(Vec<NodeSettings>, V
         Ok::<_, Error>(address)
     };
     let mut chosen = StaticConfig::new();
-    for (_, _, setting, scheme) in SERVICES {
+    for (_, _, setting, scheme) in SERVICES.into_iter().filter(|it| it.2 != POSTGRES_LISTENER) {
         chosen.set(setting, format!("{scheme}://{}", reserve()?), Origin::CommandLine);
     }
     options.overrides.iter().try_for_each(|argument| chosen.set_argument(argument))?;
+    let has_sql = chosen.get("ksql.listeners").is_some_and(|it| !it.trim().is_empty());
+    if has_sql && chosen.get(POSTGRES_LISTENER).is_none() {
+        chosen.set(POSTGRES_LISTENER, reserve()?.to_string(), Origin::CommandLine);
+    }
     chosen.iter().try_for_each(|(name, value)| check_override(name, value, options.nodes))?;
     let controllers = (1..=options.nodes).map(|id| Ok((id, reserve()?)));
     let controllers = controllers.collect::<Result<Vec<_>, Error>>()?;

@@ -40,6 +40,7 @@ class Cluster:
         self.connect_url: str | None = ready.get("connect_url")
         self.rest_proxy_url: str | None = ready.get("rest_proxy_url")
         self.sql_url: str | None = ready.get("sql_url")
+        self.postgres_url: str | None = ready.get("postgres_url")
         self.amqp_url: str | None = ready.get("amqp_url")
         self.console_url: str | None = ready.get("console_url")
         self.directory = Path(ready["directory"])

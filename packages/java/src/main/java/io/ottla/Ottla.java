@@ -56,6 +56,10 @@ public final class Ottla implements AutoCloseable {
         return address("sql_url");
     }
 
+    public String postgresUrl() {
+        return address("postgres_url");
+    }
+
     public String amqpUrl() {
         return address("amqp_url");
     }
