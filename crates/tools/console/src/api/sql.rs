@@ -22,8 +22,20 @@ const COLLECTION_TIME: Duration = Duration::from_secs(15);
 const COLLECTED_ROWS: usize = 100;
 const COLLECTED_ROWS_MAX: usize = 10_000;
 const COLLECTED_BYTES_MAX: usize = 16 << 20;
-/// The first words of the statements that change nothing.
-const READING: [&str; 7] = ["SELECT", "PRINT", "SHOW", "LIST", "DESCRIBE", "EXPLAIN", "SET"];
+/// The first words of the statements that change nothing. One that begins as a query goes to the
+/// endpoint for queries, which rejects a write after `WITH`.
+const READING: [&str; 10] = [
+    "SELECT",
+    "WITH",
+    "VALUES",
+    "SUBSCRIBE",
+    "PRINT",
+    "SHOW",
+    "LIST",
+    "DESCRIBE",
+    "EXPLAIN",
+    "SET",
+];
 
 /// A persistent query.
 #[derive(Debug, Default, Serialize)]
@@ -154,7 +166,25 @@ fn source(description: &Value) -> Value {
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let snapshot = call.console.survey().latest().await?.picture;
-    respond(&catalog(&call.console, &snapshot).await?)
+    let mut catalog = catalog(&call.console, &snapshot).await?;
+    // ksqlDB itself rejects this statement.
+    let entities = describe(&call.console, "SHOW VIEWS;").await.unwrap_or_default();
+    items(&entities[0]["views"]).for_each(|view| add_view(&mut catalog.sources, view));
+    respond(&catalog)
+}
+
+/// A materialized view is among the sources already, as a stream or a table.
+fn add_view(sources: &mut Vec<Value>, view: &Value) {
+    let column =
+        |it: &Value| json!({"name": it["name"], "type": it["type"], "is_key": false, "fields": []});
+    let index = sources.iter().position(|it| it["name"] == view["name"]).unwrap_or_else(|| {
+        let columns: Value = items(&view["columns"]).map(column).collect();
+        sources.push(json!({"name": view["name"], "columns": columns}));
+        sources.len() - 1
+    });
+    for member in ["type", "definition"] {
+        sources[index][member] = view[member].clone();
+    }
 }
 
 #[derive(Deserialize)]

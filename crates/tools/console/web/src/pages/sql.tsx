@@ -28,7 +28,7 @@ function useSource(name: string | undefined, { sources, describe }: Vocabulary):
 }
 
 function Examples({ open, vocabulary, onRun }: { open: Source | undefined; vocabulary: Vocabulary; onRun: (sql: string) => void }): JSX.Element {
-  const chosen = open ?? vocabulary.sources.find(({ topic }) => !topic.endsWith("ksql_processing_log"));
+  const chosen = open ?? vocabulary.sources.find(({ topic }) => !topic?.endsWith("ksql_processing_log"));
   const source = chosen?.problem === undefined ? chosen : undefined;
   const title = source ? `Examples for ${source.name}` : "Examples";
   return (

@@ -7,11 +7,11 @@ export interface Example {
   sql: string;
 }
 
-export const follow = (source: Source, { quote }: Vocabulary): string => `SELECT * FROM ${quote(source.name)} EMIT CHANGES;`;
+export const follow = (source: Source, { quote }: Vocabulary): string => (source.definition ? `SUBSCRIBE ${quote(source.name)};` : `SELECT * FROM ${quote(source.name)} EMIT CHANGES;`);
 
 function counts(source: Source, { quote }: Vocabulary): Example[] {
   const column = source.columns?.find(({ type, is_key }) => !is_key && (type === "STRING" || type === "BOOLEAN"));
-  if (!column || source.is_windowed || source.type === "TABLE") return [];
+  if (!column || source.is_windowed || source.definition || source.type === "TABLE") return [];
   const [by, total] = [quote(column.name), column.name === "RECORDS" ? "TOTAL" : "RECORDS"];
   const counted = `COUNT(*) AS ${total}\nFROM ${quote(source.name)}`;
   // Only a topic can be aggregated by a pull query.

@@ -1,4 +1,4 @@
-// The streams, tables and topics beside the editor. The open one shows its columns.
+// The streams, tables, views and topics beside the editor. The open one shows its columns.
 
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -19,7 +19,7 @@ interface ExplorerProps {
   onRun: (sql: string) => void;
 }
 
-const KINDS = [["STREAM", "Streams"], ["TABLE", "Tables"], ["TOPIC", "Topics"]] as const;
+const KINDS = [["STREAM", "Streams"], ["TABLE", "Tables"], ["MATERIALIZED VIEW", "Materialized views"], ["VIEW", "Views"], ["TOPIC", "Topics"]] as const;
 const PAGE_SIZE = 50;
 
 function Fields({ fields, parent, ...props }: ExplorerProps & { fields: Field[]; parent: string }): JSX.Element {
@@ -40,16 +40,17 @@ function Fields({ fields, parent, ...props }: ExplorerProps & { fields: Field[];
   );
 }
 
-function Details({ source: { columns, problem, declaration, topic, value_format }, ...props }: ExplorerProps & { source: Source }): JSX.Element {
+function Details({ source: { columns, problem, declaration, definition, topic, value_format }, ...props }: ExplorerProps & { source: Source }): JSX.Element {
   const element = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => void element.current?.parentElement?.scrollIntoView({ block: "nearest" }), [columns?.length, problem]);
   return (
     <div ref={element} class="sql-details">
       {columns ? <Fields {...props} fields={columns} parent="" /> : <p role="status" class={problem ? "trouble" : "quiet"}>{problem ?? "Loading columns…"}</p>}
+      {definition && <pre class="sql-text">{definition}</pre>}
       <p class="quiet">
         {declaration && <Button small icon="plus" onClick={() => props.onEdit(declaration)}>CREATE STREAM</Button>}
         {declaration === null && <span>To declare a stream, list its columns: the schemas have a reserved or repeated name.</span>}
-        <a href={to("topics", topic)} title={topic}>Open topic</a>
+        {topic && <a href={to("topics", topic)} title={topic}>Open topic</a>}
         {value_format}
       </p>
     </div>

@@ -14,9 +14,10 @@ function Rows({ result, isRunning }: { result: Result; isRunning: boolean }): JS
   );
 }
 
-export function Results({ run: { results, isRunning, error } }: { run: Run }): JSX.Element {
+export function Results({ run: { results, warnings, isRunning, error } }: { run: Run }): JSX.Element {
   return (
     <>
+      {warnings.map((warning, at) => <Notice key={at} tone="warn">{warning}</Notice>)}
       {results.map((result, at) => (result.columns ? <Rows key={at} result={result} isRunning={isRunning && at === results.length - 1} /> : <Notice key={at}>{result.text}</Notice>))}
       {error !== undefined && <Notice tone="bad"><pre class="sql-text">{error}</pre></Notice>}
       {!isRunning && error === undefined && results.length === 0 && <Notice>Done.</Notice>}

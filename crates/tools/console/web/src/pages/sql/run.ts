@@ -20,6 +20,7 @@ export interface Result {
 
 export interface Run {
   results: Result[];
+  warnings: string[];
   isRunning: boolean;
   error?: string;
 }
@@ -61,6 +62,7 @@ function take(run: Run, text: string): void {
   else if (kind === "row" && last) addRow(last, itemsOf(member(value, "columns")).map((item) => (member(value, "tombstone") && cell(item) === "null" ? "<TOMBSTONE>" : cell(item))));
   else if (kind === "line" && last?.columns?.[0] === "Record") addRow(last, [cell(value)]);
   else if (kind === "line") run.results.push({ columns: ["Record"], rows: [{ id: 0, cells: [cell(value)] }], total: 1 });
+  else if (kind === "warning") run.warnings.push(cell(value));
   else if (kind === "error") run.error = cell(value);
   if (kind === "error" || kind === "end") run.isRunning = false;
 }
@@ -73,7 +75,7 @@ export function useRun(onEnd: () => void): { run: Run | undefined; start: (sql: 
     running.current?.abort();
     const controller = new AbortController();
     running.current = controller;
-    const next: Run = { results: [], isRunning: true };
+    const next: Run = { results: [], warnings: [], isRunning: true };
     const draw = (): void => {
       if (running.current === controller) setRun({ ...next, results: next.results.map((result) => ({ ...result, rows: result.rows.slice(-ROWS_MAX) })) });
     };

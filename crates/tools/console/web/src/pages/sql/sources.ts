@@ -1,4 +1,4 @@
-// What a query can read: streams, tables and topics, with their columns.
+// What a query can read: streams, tables, views and topics, with their columns.
 
 import { useMemo } from "preact/hooks";
 import { type Failure, get } from "../../ui";
@@ -14,8 +14,11 @@ export interface Field {
 /** Of a topic, only the name is known until it is described. */
 export interface Source {
   name: string;
-  type: "STREAM" | "TABLE" | "TOPIC";
-  topic: string;
+  type: "STREAM" | "TABLE" | "MATERIALIZED VIEW" | "VIEW" | "TOPIC";
+  /** A view has one only if it is materialized. */
+  topic?: string;
+  /** The query of a view. */
+  definition?: string;
   value_format?: string;
   is_windowed?: boolean;
   /** Whether it is a table that serves pull queries. */
