@@ -149,6 +149,10 @@ impl StreamsMember {
         let mut state = self.0.poll()?;
         let has_news = std::mem::take(&mut state.has_news);
         let is_lost = state.is_lost;
+        if has_news {
+            let protocol = &mut state.protocol;
+            protocol.owned.active.extend(protocol.assignment.target.active.iter().cloned());
+        }
         Ok(has_news.then(|| StreamsAssignment { is_lost, ..state.protocol.assignment.clone() }))
     }
 
@@ -157,8 +161,8 @@ impl StreamsMember {
         self.0.changed().await;
     }
 
-    /// Reports the tasks that the member runs. A task goes to another member only after it is
-    /// missing here.
+    /// Reports the tasks that the member runs. An active task that [`poll`](Self::poll) has returned
+    /// goes to another member only after it is missing here.
     pub fn set_owned(&self, tasks: StreamsTasks) {
         self.0.report(|protocol| std::mem::replace(&mut protocol.owned, tasks) != protocol.owned);
     }

@@ -46,6 +46,9 @@ impl Protocol for StreamsProtocol {
     fn request(&self, member: &GroupMetadata) -> Self::Request {
         let config = &self.config;
         let joins = member.epoch == JOINING;
+        // The coordinator moves a task at once if it is not reported. The owner may start an assigned
+        // task while this request is on its way, so it counts as owned already.
+        let active = &self.owned.active | &self.assignment.target.active;
         let owned = |tasks: &BTreeSet<(Str, i32)>| {
             let ids = |(subtopology_id, partitions)| request::TaskIds {
                 subtopology_id,
@@ -67,9 +70,9 @@ impl Protocol for StreamsProtocol {
                 subtopologies: config.subtopologies.iter().map(subtopology).collect(),
                 ..Default::default()
             }),
-            active_tasks: owned(&self.owned.active),
-            standby_tasks: owned(&self.owned.standby),
-            warmup_tasks: owned(&self.owned.warmup),
+            active_tasks: owned(&active),
+            standby_tasks: owned(&(&self.owned.standby - &active)),
+            warmup_tasks: owned(&(&self.owned.warmup - &active)),
             process_id: Some(config.process_id.clone()),
             user_endpoint: config.endpoint.as_ref().map(|at| request::Endpoint {
                 host: at.host.clone(),

@@ -87,7 +87,8 @@ async fn until(member: &StreamsMember, is_it: fn(&StreamsAssignment) -> bool) ->
 fn a_task_moves_only_after_its_owner_has_given_it_up() {
     simulate(async |cluster, _| {
         let one = join(cluster, "one");
-        one.set_owned(until(&one, |it| it.target.active.len() == 4).await);
+        // It may be starting the tasks, although it has not reported them yet.
+        until(&one, |it| it.target.active.len() == 4).await;
         let two = join(cluster, "two");
         let kept = until(&one, |it| it.target.active.len() == 2).await;
         cluster.env().sleep(Duration::from_secs(20)).await;
