@@ -21,8 +21,9 @@ pub fn interval_with_fields(text: &str, leading: &str, last: Option<&str>) -> Re
         None => verbose(&text.to_ascii_lowercase(), unit, starts_at_minutes),
     };
     let value = read.and_then(|interval| {
+        interval.value().map_err(|_| Invalid::Field)?;
         let truncated = interval.truncated(unit).filter(|_| unit != Micros(SECOND));
-        truncated.unwrap_or(interval).value().map_err(|_| Invalid::Field)
+        Ok(truncated.unwrap_or(interval).value()?)
     });
     value.map_err(|invalid| invalid.report(text, &Type::Interval))
 }
@@ -49,7 +50,7 @@ fn verbose(text: &str, mut unit: Unit, starts_at_minutes: bool) -> Result<Interv
             )
         } else if let Some((years, months)) = digits.split_once('-') {
             unit = Months(1);
-            if tokens::integer(months)? > 11 {
+            if tokens::integer(years).and(tokens::integer(months))? > 11 {
                 return Err(Invalid::Field);
             }
             quantity(years, Months(12))?.plus(quantity(months, unit)?)

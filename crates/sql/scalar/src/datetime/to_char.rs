@@ -121,6 +121,7 @@ fn word(field: Field, civil: &Civil, is_interval: bool) -> Result<String> {
             dotted(if civil.time / HOUR % 24 >= 12 { "P.M." } else { "A.M." })
         }
         "Y,YYY" => format!("{},{:03}", year / 1000, year % 1000),
+        "RM" if is_interval => return Err(Error::unsupported("\"RM\" for an interval")),
         _ if is_interval => {
             let error = Error::new(
                 code::INVALID_DATETIME_FORMAT,

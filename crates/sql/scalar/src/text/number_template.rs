@@ -64,6 +64,9 @@ impl Template {
                 this.names.push(name);
             }
         }
+        if this.has(&["RN"]) && this.has(&["9", "0", ".", "D"]) {
+            return Err(Error::unsupported("\"RN\" together with digits"));
+        }
         Ok(this)
     }
 

@@ -10,13 +10,16 @@ use regex_automata::util::captures::Captures;
 use regex_automata::{Anchored, Input, MatchKind, meta};
 
 use super::regex_syntax::{Translation, invalid};
-use crate::Result;
+use crate::{Error, Result, code};
 
 const PATTERN_BYTES_MAX: usize = 32 << 10;
-const COMPILED_BYTES_MAX: usize = 4 << 20;
+const COMPILED_BYTES_MAX: usize = 16 << 20;
 /// A search keeps the groups for each state of the automaton.
 const SLOTS_MAX: usize = 1 << 20;
 const CACHED_MAX: usize = 32;
+const CACHED_BYTES_MAX: usize = 2 * COMPILED_BYTES_MAX;
+/// A search cannot be cancelled, and at worst reads the rest of the text for every match.
+const SEARCHED_BYTES_MAX: u64 = 1 << 32;
 
 /// The last compiled expressions, since most queries use the same few for every row.
 static CACHE: Mutex<VecDeque<Arc<Regex>>> = Mutex::new(VecDeque::new());
@@ -42,6 +45,11 @@ impl Regex {
         let mut cache = CACHE.lock();
         cache.push_front(regex.clone());
         cache.truncate(CACHED_MAX);
+        while cache.iter().map(|regex| regex.leftmost.memory_usage()).sum::<usize>()
+            > CACHED_BYTES_MAX
+        {
+            cache.pop_back();
+        }
         Ok(regex)
     }
 
@@ -83,10 +91,15 @@ impl Regex {
         self: Arc<Self>,
         text: &str,
         mut from: usize,
-    ) -> impl Iterator<Item = (Range<usize>, Captures)> {
-        let mut cache = None;
+    ) -> impl Iterator<Item = Result<(Range<usize>, Captures)>> {
+        let (mut cache, mut searched) = (None, 0);
         std::iter::from_fn(move || {
-            text.get(from..)?;
+            searched += text.get(from..)?.len() as u64;
+            if searched > SEARCHED_BYTES_MAX {
+                from = usize::MAX;
+                let message = "regular expression has too many matches for a text of this length";
+                return Some(Err(Error::new(code::PROGRAM_LIMIT_EXCEEDED, message)));
+            }
             let start = self.leftmost.find(Input::new(text).range(from..))?.start();
             let input =
                 Input::new(text).range(start..).anchored(Anchored::Yes).earliest(!self.is_greedy);
@@ -101,7 +114,7 @@ impl Regex {
             if range.is_empty() {
                 from += text[from..].chars().next().map_or(1, char::len_utf8);
             }
-            Some((range, groups))
+            Some(Ok((range, groups)))
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use regex_automata::util::captures::Captures;
 
 use super::regex::Regex;
-use super::{append, collect, column, count, offset, string};
+use super::{append, column, count, offset, string};
 use crate::Body::{Set, Strict};
 use crate::{Builtin, Call, Datum, Error, Result, Rows, Value, check_size};
 
@@ -54,10 +54,14 @@ pub(super) const FUNCTIONS: &[Builtin] = &[
     (
         "regexp_count",
         &["(text, regex text, start int4?, flags text?) -> int4"],
-        "The number of matches.",
+        "The number of matches. In all functions, the matches times the text's bytes may reach 2^32.",
         Strict(|a, _| {
             let start = start(a)?;
-            count(single(a, 3)?.matches(a[0].text(), start).count())
+            count(
+                single(a, 3)?
+                    .matches(a[0].text(), start)
+                    .try_fold(0, |sum, found| found.map(|_| sum + 1))?,
+            )
         }),
     ),
     (
@@ -134,22 +138,22 @@ fn first_match(args: &[Value]) -> Result<Value> {
     single(args, 2)?
         .matches(text, 0)
         .next()
-        .map_or(Ok(Value::Null), |(_, groups)| group_array(text, &groups, &mut 0))
+        .map_or(Ok(Value::Null), |found| group_array(text, &found?.1, &mut 0))
 }
 
 fn all_matches(args: &[Value], _: &Call<'_>) -> Result<Rows> {
     let (text, (regex, limit), mut bytes) = (args[0].text(), compile(args, 2)?, 0);
-    let arrays = regex
-        .matches(text, 0)
-        .take(limit)
-        .map(|(_, groups)| group_array(text, &groups, &mut bytes));
+    let arrays =
+        regex.matches(text, 0).take(limit).map(|found| group_array(text, &found?.1, &mut bytes));
     arrays.collect::<Result<_>>().map(column)
 }
 
 fn nth_match(args: &[Value], _: &Call<'_>) -> Result<Value> {
     let (text, start, skipped, index) =
         (args[0].text(), start(args)?, above(args, 3, "n", 1)?, above(args, 5, "subexpr", 0)?);
-    let Some((_, groups)) = single(args, 4)?.matches(text, start).nth(skipped) else {
+    let mut matches = single(args, 4)?.matches(text, start);
+    matches.by_ref().take(skipped).try_for_each(|found| found.map(drop))?;
+    let Some((_, groups)) = matches.next().transpose()? else {
         return Ok(Value::Null);
     };
     let index = if index == 1 && groups.group_len() == 1 { 0 } else { index };
@@ -159,7 +163,8 @@ fn nth_match(args: &[Value], _: &Call<'_>) -> Result<Value> {
 fn replace(args: &[Value], _: &Call<'_>) -> Result<Value> {
     let (text, (regex, limit)) = (args[0].text(), compile(args, 3)?);
     let (mut out, mut copied) = (String::new(), 0);
-    for (range, groups) in regex.matches(text, 0).take(limit) {
+    for found in regex.matches(text, 0).take(limit) {
+        let (range, groups) = found?;
         out += &text[copied..range.start];
         copied = range.end;
         let mut rest = args[2].text();
@@ -181,10 +186,14 @@ fn replace(args: &[Value], _: &Call<'_>) -> Result<Value> {
 /// An empty match at either end, or directly after another match, does not split.
 fn split(args: &[Value]) -> Result<Vec<Value>> {
     let (text, mut from) = (args[0].text(), 0);
-    let mut parts = collect(single(args, 2)?.matches(text, 0).filter_map(|(range, _)| {
-        let splits = range.start < text.len() && range.end > from;
-        splits.then(|| Value::string(&text[std::mem::replace(&mut from, range.end)..range.start]))
-    }))?;
+    let mut parts = Vec::new();
+    for found in single(args, 2)?.matches(text, 0) {
+        let (range, _) = found?;
+        if range.start < text.len() && range.end > from {
+            parts.push(Value::string(&text[from..range.start]));
+            from = range.end;
+        }
+    }
     parts.push(Value::string(&text[from..]));
     Ok(parts)
 }

@@ -218,7 +218,9 @@ impl<'a> Translation<'a> {
                     && !items.ends_with('-')
                     && !self.rest.starts_with(']') =>
                 {
-                    if items.ends_with(']') {
+                    let follows_range =
+                        items.rsplit_once('\\').is_some_and(|(before, _)| before.ends_with('-'));
+                    if items.ends_with(']') || follows_range {
                         return Err(invalid("invalid character range"));
                     }
                     "-".to_owned()
