@@ -50,7 +50,7 @@ pub struct Column {
     pub default: Option<String>,
 }
 
-/// A function of `CREATE FUNCTION`.
+/// A user-defined function.
 #[derive(Clone, Debug)]
 pub struct Routine {
     pub name: String,

@@ -4,6 +4,7 @@ mod from;
 mod grouping;
 mod joins;
 mod ordering;
+mod recursive;
 mod relations;
 mod select;
 mod sets;
@@ -24,6 +25,26 @@ use crate::syntax::syntax_error;
 
 pub(crate) fn unordered(rel: Rel, names: Vec<String>) -> Query {
     Query { rel, names, order: vec![], offset: 0, limit: None }
+}
+
+/// The body of a query that has no further clauses.
+pub(crate) fn plain_body(query: &ast::Query) -> Option<&SetExpr> {
+    let ast::Query {
+        with: None,
+        body,
+        order_by: None,
+        limit_clause: None,
+        fetch: None,
+        locks,
+        for_clause: None,
+        settings: None,
+        format_clause: None,
+        pipe_operators,
+    } = query
+    else {
+        return None;
+    };
+    (locks.is_empty() && pipe_operators.is_empty()).then_some(body)
 }
 
 /// The rows within `OFFSET` and `LIMIT`, still with the columns that only the order reads.

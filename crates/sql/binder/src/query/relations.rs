@@ -14,10 +14,10 @@ use crate::{Name, Source, Table};
 
 /// Each use gets a copy of the plan.
 pub(crate) struct Cte {
-    name: String,
+    pub(super) name: String,
     /// `None` until a query of `WITH RECURSIVE` is bound.
-    query: Option<Query>,
-    is_used: bool,
+    pub(super) query: Option<Query>,
+    pub(super) is_used: bool,
 }
 
 fn path_start(path: &[Ident]) -> usize {
@@ -50,7 +50,11 @@ impl Binder<'_> {
             else {
                 return Err(unsupported(0, "FROM after a CTE"));
             };
-            let mut query = self.query(query)?;
+            let unrolled = if *recursive { self.catalog_recursion(cte)? } else { None };
+            let mut query = match unrolled {
+                Some(query) => query,
+                None => self.query(query)?,
+            };
             self.rename(query.names.iter_mut().collect(), alias, "WITH query")?;
             self.ctes.push(Cte { name, query: Some(query), is_used: false });
         }

@@ -11,19 +11,22 @@ mod functions;
 mod materialized;
 mod query;
 mod resolver;
+mod routines;
 
 use std::sync::Arc;
 
-use sql_binder::{Parameters, Parsed, Statement};
+use sql_binder::{Dialect, Parameters, Parsed, Statement};
 use sql_dataflow::Mode;
 use sql_scalar::{Env, Type, code};
 use sql_system::System;
 
 pub use self::describe::Described;
+pub(crate) use self::fallback::lacks;
 pub use self::fallback::{Fallback, falls_back};
 pub(crate) use self::materialized::Maintenance;
 pub use self::query::{QueryInput, QueryPlan, Scope};
 use self::resolver::Resolver;
+pub use self::routines::routines;
 use crate::catalog::Kind;
 use crate::command::{STANDARD_VERSION, Syntax};
 use crate::error::{Result, fail};
@@ -127,6 +130,11 @@ fn bind(context: &Context<'_>, request: &Request<'_>) -> Result<Bound> {
         for source in context.catalog.writers(&name).flat_map(|query| &query.sources) {
             own.add(source);
         }
+    }
+    if let (Statement::Query(query) | Statement::Subscribe(query), Dialect::Ksql) =
+        (&mut bound.statement, parsed.dialect())
+    {
+        fallback::name_columns(&mut query.names);
     }
     let scope = Scope::new(context, parsed.dialect(), own.take(), &bound.relations);
     Ok(Bound { statement: bound.statement, parameters: bound.parameters, scope })
