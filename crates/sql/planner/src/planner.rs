@@ -13,7 +13,7 @@ use crate::command::{Effect, StoredChange, Syntax, VERSION};
 use crate::error::{Error, Result, reject};
 use crate::facts::FactReader;
 use crate::run::Clock;
-use crate::settings::{COLLECT_LIST_LIMIT, COLLECT_SET_LIMIT, PULL_QUERIES};
+use crate::settings::{COLLECT_LIST_LIMIT, COLLECT_SET_LIMIT, PULL_QUERIES, TABLE_SCAN};
 use crate::state::StateLayout;
 use crate::statement::Outcome;
 use crate::{
@@ -140,7 +140,7 @@ impl Planner<'_> {
             }
             _ => {}
         }
-        let unresolved = self.catalog.replaced_by(statement).filter(|old| old.columns.is_empty());
+        let unresolved = self.catalog.replaced_by(statement).filter(|old| old.is_unresolved());
         let rest = unresolved.map(|_| self.catalog.without_target(statement));
         context.catalog = rest.as_ref().map_or(self.catalog, |(rest, _)| rest);
         let outcome = statement::plan(&context, statement, text)?;
@@ -278,10 +278,20 @@ fn select(context: &Context<'_>, query: &Query) -> Result<Plan> {
     }
     let projection = Analyzer::new(context, mode).query(query)?;
     projection.check_names()?;
-    if mode == Mode::Pull && projection.relation.kind == SourceKind::Table {
+    if mode == Mode::Pull
+        && projection.relation.kind == SourceKind::Table
+        && !scans_topic(context, query)
+    {
         return PullPlan::new(context, query, projection).map(Plan::Pull);
     }
     LocalPlan::new(context, query, projection).map(Plan::Local)
+}
+
+/// A table without a store is left to standard SQL, unless that lacks what the query needs.
+fn scans_topic(context: &Context<'_>, query: &Query) -> bool {
+    let Some(source) = context.catalog.source(first_source(query)) else { return false };
+    let has_store = context.catalog.creator(source).is_some() && source.shape.is_none();
+    !has_store && context.settings.is_on(&TABLE_SCAN) && crate::standard::lacks(source, query)
 }
 
 fn first_source(query: &Query) -> &str {

@@ -120,6 +120,11 @@ impl Source {
         self.timestamp.as_ref().map(|column| column.name.as_str())
     }
 
+    /// Returns whether this server could not plan its statement.
+    pub(crate) fn is_unresolved(&self) -> bool {
+        self.columns.is_empty() && self.shape.is_none()
+    }
+
     pub fn is_materialized_view(&self) -> bool {
         self.shape.is_some() && self.query_id.is_some()
     }

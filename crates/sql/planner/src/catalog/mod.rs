@@ -194,7 +194,7 @@ impl Catalog {
     }
 
     pub(crate) fn check_columns(&self, name: &str) -> Result<()> {
-        if self.source(name).is_some_and(|source| source.columns.is_empty()) {
+        if self.source(name).is_some_and(|source| source.is_unresolved()) {
             reject!(
                 "The columns of {name} are unknown, because this server cannot plan its statement. SHOW \
                  QUERIES or the server's log has the reason."

@@ -3,13 +3,16 @@
 //! A continuous query falls back only for a construct that ksqlDB lacks. A mistake, such as a join
 //! of streams without WITHIN, must not start a query of another kind.
 
+use std::collections::BTreeSet;
+
 use sql_syntax::{
     Emit, Expr, ExprKind, Query, Relation, SelectItem, SourceKind, Statement, Token, TokenKind,
     tokenize,
 };
+use sql_types::SqlType;
 
-use crate::Catalog;
 use crate::names::read_names;
+use crate::{Catalog, Source};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fallback {
@@ -33,7 +36,8 @@ pub fn falls_back(text: &str, statement: Option<&Statement>, catalog: &Catalog) 
             return Fallback::Always;
         }
         let has_self_join = reads.iter().enumerate().any(|(at, name)| reads[..at].contains(name));
-        quietly_if(has_self_join || needs_standard(query, catalog))
+        let is_persistent = matches!(statement, Statement::CreateAs(_));
+        quietly_if(has_self_join || needs_standard(query, is_persistent, catalog))
     };
     match statement {
         Statement::ExplainStatement(inner) => falls_back(text, Some(inner), catalog),
@@ -87,34 +91,23 @@ fn unparsed(tokens: &[Token<'_>], catalog: &Catalog) -> Fallback {
 }
 
 /// Returns whether a continuous query has a construct that ksqlDB parses but does not run.
-fn needs_standard(query: &Query, catalog: &Catalog) -> bool {
+fn needs_standard(query: &Query, is_persistent: bool, catalog: &Catalog) -> bool {
     if query.window.is_some() || query.emit == Some(Emit::Final) {
         return false;
     }
     let calls = |names: &[&str]| {
-        let selected = query.select.iter().filter_map(|item| match item {
-            SelectItem::Single { expression, .. } => Some(expression),
-            _ => None,
-        });
-        let mut is_found = false;
-        for expr in selected.chain(&query.having) {
-            expr.walk(&mut |expr: &Expr| {
-                is_found |=
-                    matches!(&expr.kind, ExprKind::Call { name, .. } if names.contains(&&**name));
-            });
-        }
-        is_found
+        has(query, &|it| matches!(it, ExprKind::Call { name, .. } if names.contains(&&**name)))
     };
     let mut from = [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.source));
     let is_on_table = matches!(&query.from.relation, Relation::Named { name, .. }
         if catalog.source(name).is_some_and(|source| source.kind == SourceKind::Table));
     let totals = ["COUNT", sql_syntax::COUNT_DISTINCT_EXACT, "SUM", "AVG", "MIN", "MAX"];
-    (query.group_by.is_empty() && calls(&totals))
+    (is_persistent && query.group_by.is_empty() && calls(&totals))
         || (is_on_table && calls(&["MIN", "MAX"]))
         || (!query.order_by.is_empty() && query.limit.is_some() && query.emit.is_none())
         || query.joins.iter().any(|join| matches!(join.on.kind, ExprKind::Logical { .. }))
         || from
-            .any(|it| matches!(&it.relation, Relation::Subquery(it) if needs_standard(it, catalog)))
+            .any(|it| matches!(&it.relation, Relation::Subquery(it) if needs_standard(it, is_persistent, catalog)))
 }
 
 /// Returns what a materialized view is called in ksqlDB's CREATE STREAM AS or CREATE TABLE AS.
@@ -123,4 +116,46 @@ pub(super) fn created_kind(text: &str) -> Option<SourceKind> {
     [SourceKind::Stream, SourceKind::Table]
         .into_iter()
         .find(|it| token.is(crate::source::noun(*it)))
+}
+
+/// Returns whether standard SQL lacks something of a table, or of a query of ksqlDB's on it.
+pub(crate) fn lacks(table: &Source, query: &Query) -> bool {
+    let is_map = |ty: &SqlType| matches!(ty, SqlType::Map(..));
+    table.ttl_ms.is_some()
+        || table.columns.iter().any(|column| column.sql_type.contains(&is_map))
+        || query.select.iter().any(|item| matches!(item, SelectItem::StructAll(_)))
+        || has(query, &|it| {
+            matches!(
+                it,
+                ExprKind::Lambda { .. }
+                    | ExprKind::Unit(_)
+                    | ExprKind::Map(_)
+                    | ExprKind::Struct(_)
+            )
+        })
+}
+
+fn has(query: &Query, test: &dyn Fn(&ExprKind) -> bool) -> bool {
+    let selected = query.select.iter().filter_map(|item| match item {
+        SelectItem::Single { expression, .. } => Some(expression),
+        _ => None,
+    });
+    let mut is_found = false;
+    for expr in selected.chain(&query.filter).chain(&query.having) {
+        expr.walk(&mut |expr: &Expr| is_found |= test(&expr.kind));
+    }
+    is_found
+}
+
+/// ksqlDB's clients find columns by name, so a result needs distinct ones.
+pub(super) fn name_columns(names: &mut [String]) {
+    let (mut taken, mut unnamed) = (BTreeSet::new(), 0);
+    for (index, name) in names.iter_mut().enumerate() {
+        if name.eq_ignore_ascii_case("?column?") {
+            (*name, unnamed) = (format!("KSQL_COL_{unnamed}"), unnamed + 1);
+        }
+        while !taken.insert(name.clone()) {
+            *name = format!("{name}_{index}");
+        }
+    }
 }

@@ -85,7 +85,13 @@ impl<'a> Resolver<'a> {
         for topic in [names::from_dialect(&local, dialect), local, name.to_string()] {
             if let Some(source) = table::topic(self.context, &topic)? {
                 self.resolved.borrow_mut().undeclared.insert(topic.clone());
-                let table = self.table(&Arc::new(source), topic, dialect);
+                let mut table = self.table(&Arc::new(source), topic, dialect);
+                // ksqlDB's dialect has all inferred names in upper case.
+                let names = &mut table.relation.column_names;
+                let upper: Vec<_> = names.iter().map(|name| name.to_uppercase()).collect();
+                if dialect == Dialect::Ksql && BTreeSet::from_iter(&upper).len() == names.len() {
+                    *names = upper;
+                }
                 return Ok(Some(sql_binder::Source::Table(table)));
             }
         }
