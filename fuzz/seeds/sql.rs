@@ -1,5 +1,5 @@
-//! Writes a corpus for `sql_statement` from the statements of the language guide, and one for
-//! `sql_expression` from the examples of the functions' tests.
+//! Writes a corpus for `sql_statement` from the statements of the language guide, and ones for
+//! `sql_expression` and `sql_standard` from the examples of their tests.
 
 use std::fs;
 
@@ -12,11 +12,17 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
     for (index, block) in blocks.enumerate() {
         fs::write(directory.join(format!("seed-{index}")), block)?;
     }
-    let directory = root.join("corpus/sql_expression");
-    fs::create_dir_all(&directory)?;
-    let examples = fs::read_to_string(root.join("../crates/sql/expr/src/tests/functions.txt"))?;
-    for (index, (text, _)) in examples.lines().filter_map(|it| it.split_once(" ==> ")).enumerate() {
-        fs::write(directory.join(format!("seed-{index}")), text)?;
+    for (target, file) in [
+        ("sql_expression", "expr/src/tests/functions.txt"),
+        ("sql_standard", "binder/src/examples.txt"),
+    ] {
+        let directory = root.join("corpus").join(target);
+        fs::create_dir_all(&directory)?;
+        let examples = fs::read_to_string(root.join("../crates/sql").join(file))?;
+        let examples = examples.lines().filter_map(|it| it.split_once(" ==> "));
+        for (index, (text, _)) in examples.enumerate() {
+            fs::write(directory.join(format!("seed-{index}")), text)?;
+        }
     }
     Ok(())
 }

@@ -191,6 +191,13 @@ impl Budget {
         self.spend(size)
     }
 
+    /// Counts an expression that was bound since `before`, with the copies that `sql_scalar` made.
+    pub(crate) fn cover(&mut self, scalar: &Scalar, mut before: Self) -> Result<()> {
+        before.spend_on(scalar)?;
+        self.size = self.size.max(before.size);
+        if scalar.depth() > sql_scalar::DEPTH_MAX { Err(too_deep()) } else { Ok(()) }
+    }
+
     /// Copies are counted because nested ones grow exponentially.
     pub(crate) fn copy(&mut self, scalar: &Scalar) -> Result<Scalar> {
         self.spend_on(scalar).map(|()| scalar.clone())

@@ -9,8 +9,8 @@ pub(crate) const QUERIES_MAX: usize = 10_000;
 pub(crate) const CHAIN_MAX: usize = 4_000;
 /// Joins that wait for their `ON`. `sqlparser` does not count this recursion.
 pub(crate) const OPEN_JOINS_MAX: usize = 4;
-/// The parser's recursion, for a stack of 2 MiB. Unoptimized code has much larger frames.
-pub(crate) const SYNTAX_DEPTH_MAX: usize = if cfg!(debug_assertions) { 32 } else { 80 };
+/// The parser's recursion, which takes up to 25 KiB a level of a stack of 2 MiB.
+pub(crate) const SYNTAX_DEPTH_MAX: usize = 60;
 /// The binder's recursion, which continues into views. An expression counts as 1.
 pub(crate) const BIND_DEPTH_MAX: usize = 160;
 pub(crate) const QUERY_DEPTH: usize = 4;

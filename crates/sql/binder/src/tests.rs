@@ -1,7 +1,7 @@
 //! What needs no server. `interop/standard_sql/test_queries.py` compares results with PostgreSQL.
 
 use sql_algebra::Relation;
-use sql_scalar::{Env, Result, Type};
+use sql_scalar::{Env, Result, Scalar, Type};
 
 use crate::*;
 
@@ -9,6 +9,10 @@ use crate::*;
 struct Catalog;
 
 impl Resolver for Catalog {
+    fn function(&self, name: &str, _: &[Scalar], _: Dialect) -> Result<Option<Call>> {
+        Ok((name == "generate_series").then(|| Call::Scalar(Scalar::text("outside"))))
+    }
+
     fn relation(&self, name: &Name, dialect: Dialect) -> Result<Option<Source>> {
         if let Some(Ok(number)) = name.last().strip_prefix('v').map(str::parse::<u32>) {
             let below = number.checked_sub(1).map_or_else(|| "t".into(), |it| format!("v{it}"));
@@ -73,6 +77,8 @@ fn damaged_statements_do_not_panic() {
 fn ksql_folds_to_upper_case() {
     let text = "select r->zip, cast(id as string) `a b`, count(*) from t group by id emit changes";
     assert_eq!(describe(text, Dialect::Ksql), "ZIP:int8 a b:text COUNT:int8");
+    assert_eq!(describe("create table u (a int primary key check (a > 0))", Dialect::Ksql), "ok");
+    assert!(bound("create table u (a int check (`A` > 0))", Dialect::Ksql).is_err());
 }
 
 #[test]
@@ -123,6 +129,14 @@ fn long_lists_work() {
 }
 
 #[test]
+fn copies_made_by_operators_count_toward_the_size() {
+    let doubling = grown("|(|id > 0|, id) < (true, 1)", 10);
+    assert_eq!(describe(&format!("select {doubling} x from t"), Dialect::Postgres), "x:bool");
+    let text = format!("select {} from t", vec![doubling; 200].join(", "));
+    assert!(describe(&text, Dialect::Postgres).starts_with("54001"));
+}
+
+#[test]
 fn growing_statements_reach_a_limit_before_the_end_of_the_stack() {
     let shapes = [
         "select |(|1|)",
@@ -153,9 +167,9 @@ fn growing_statements_reach_a_limit_before_the_end_of_the_stack() {
     ];
     let check = move || {
         for shape in shapes {
-            for count in [2, 7, 10, 13, 15, 30, 150, 3_900, 20_000] {
+            for count in [2, 14, 19, 28, 57, 150, 3_900, 4_100] {
                 match bound(&grown(shape, count), Dialect::Postgres) {
-                    Ok(_) => assert!(count < 20_000, "{shape}"),
+                    Ok(_) => assert!(count < 4_100, "{shape}"),
                     Err(error) => assert!(count > 2 && error.code == "54001", "{shape}: {error}"),
                 }
             }

@@ -82,8 +82,7 @@ impl<'a> Invocation<'a> {
             name,
             uses_odbc_syntax: false,
             parameters: FunctionArguments::None,
-            args:
-                FunctionArguments::List(FunctionArgumentList { duplicate_treatment, args, clauses }),
+            args: FunctionArguments::List(list),
             within_group,
             filter,
             null_treatment: None,
@@ -92,6 +91,7 @@ impl<'a> Invocation<'a> {
         else {
             return Err(unsupported(0, "this form of a call"));
         };
+        let FunctionArgumentList { duplicate_treatment, args, clauses } = list;
         let call = Self::new(name, args)?;
         let is_distinct = matches!(duplicate_treatment, Some(DuplicateTreatment::Distinct));
         let order: &[_] = match &clauses[..] {

@@ -16,20 +16,17 @@ pub(crate) use self::calls::{Argument, Invocation, idents};
 pub(crate) use self::labels::{bare, first_column, prefixed, row_items, start};
 pub(crate) use self::windows::WindowDefinition;
 use crate::binder::{Binder, error, located, unsupported};
-use crate::limits::too_deep;
 use crate::plan::{Deferred, slots_of};
 use crate::scope::Clause;
 use crate::syntax::{among, position, types};
 
 impl Binder<'_> {
     pub(crate) fn expr(&mut self, expr: &Expr) -> Result<Scalar> {
+        let before = self.budget;
         self.budget.descend(1)?;
         let scalar = self.node(bare(expr)).map_err(|error| located(error, start(expr)));
         self.budget.ascend(1);
-        if scalar.as_ref().is_ok_and(|it| it.depth() > sql_scalar::DEPTH_MAX) {
-            return Err(too_deep());
-        }
-        scalar
+        scalar.and_then(|it| self.budget.cover(&it, before).map(|()| it))
     }
 
     pub(crate) fn exprs(&mut self, exprs: &[Expr]) -> Result<Vec<Scalar>> {

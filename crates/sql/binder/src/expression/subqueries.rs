@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use sql_algebra::{AggregateCall, ApplyKind, Query, Rel};
-use sql_scalar::{Result, Scalar, Type, code};
+use sql_scalar::{CastContext, Result, Scalar, Type, code};
 use sqlparser::ast::{self, Expr};
 
 use super::row_items;
@@ -65,12 +65,14 @@ impl Binder<'_> {
         let query = self.query(query)?;
         let element = only_type(&query, at)?;
         let (function, args) =
-            sql_scalar::aggregate("array_agg", vec![Scalar::column(0, element)])?;
+            sql_scalar::aggregate("array_agg", vec![Scalar::column(0, element.clone())])?;
         let (ty, order) = (function.ty().clone(), query.order.clone());
         let call = AggregateCall { function, args, distinct: false, filter: None, order };
         let empty = sql_scalar::array(vec![], ty.element())?;
         let rel = limited(query).aggregate(vec![], vec![call]);
-        sql_scalar::call("coalesce", vec![self.subquery(rel, ApplyKind::Scalar, ty, at)?, empty])
+        let items = self.subquery(rel, ApplyKind::Scalar, ty, at)?;
+        let array = sql_scalar::call("coalesce", vec![items, empty])?;
+        sql_scalar::cast(array, &Type::array(element), CastContext::Implicit)
     }
 
     /// `left symbol ANY (query)` or `ALL`, where `value` is `left` after binding.

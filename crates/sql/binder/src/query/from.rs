@@ -1,7 +1,7 @@
 //! The items of `FROM`, and their aliases.
 
 use sql_algebra::{JoinKind, Rel, SetCall};
-use sql_scalar::{Result, Scalar, Type, code};
+use sql_scalar::{FunctionKind, Result, Scalar, Type, code, function_kind};
 use sqlparser::ast::{
     self, Expr, Ident, TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs,
     TableVersion, TableWithJoins,
@@ -182,12 +182,15 @@ impl Binder<'_> {
             return Err(error(code::GROUPING_ERROR, call.at, message));
         }
         let (mut plan, name) = (Plan::unit(), self.dialect.fold(call.name));
-        let mut columns = if call.name == "unnest" && call.args.len() > 1 {
+        // This goes before the resolver, since ksqlDB's `GENERATE_SERIES` returns one array.
+        let is_set = matches!(function_kind(call.name), Some(FunctionKind::Set));
+        let mut columns = if is_set && call.args.iter().all(|it| it.name.is_none()) {
             call.check_plain()?;
-            let calls = self
-                .arguments(call)?
-                .into_iter()
-                .map(|it| sql_scalar::set_call("unnest", vec![it]));
+            let lists = match (call.name, self.arguments(call)?) {
+                ("unnest", args) if args.len() > 1 => args.into_iter().map(|it| vec![it]).collect(),
+                (_, args) => vec![args],
+            };
+            let calls = lists.into_iter().map(|it| sql_scalar::set_call(call.name, it));
             let calls = calls.collect::<Result<_>>().map_err(|it| located(it, call.at))?;
             self.flat_map(&mut plan, calls, ordinality)?
         } else {

@@ -4,14 +4,14 @@ use sql_scalar::{Error, Result, Scalar, Type, code};
 use sqlparser::ast::{Expr, Ident};
 
 use super::targets::assigned;
-use crate::binder::{Binder, error};
+use crate::binder::{Binder, error, without_position};
 use crate::expression::{comparable, start};
 use crate::limits::TABLE_COLUMNS_MAX;
 use crate::plan::{Plan, locate, slots_of};
 use crate::scope::{Clause, Item, Named};
 use crate::syntax::tree::{ColumnDefinition, Constraint, TableDefinition, ViewDefinition};
-use crate::syntax::{position, repeated, syntax_error, types};
-use crate::{Check, Column, CreateTable, CreateView, View};
+use crate::syntax::{parse_expression, position, repeated, syntax_error, types};
+use crate::{Check, Column, CreateTable, CreateView, Dialect, View, bind_default};
 
 pub(super) fn duplicate_column(name: &str, at: usize) -> Error {
     error(code::DUPLICATE_COLUMN, at, format!("column \"{name}\" specified more than once"))
@@ -74,6 +74,7 @@ impl Binder<'_> {
                 }
                 Constraint::Check { name, condition } => {
                     let test = self.check(&condition.expr, table.name.last(), &names, &types)?;
+                    self.stored_check(&condition.text, table.name.last(), &names, &types)?;
                     let name = check_name(&table, name.as_deref(), &test)?;
                     table.checks.push(Check { name, text: condition.text.clone() });
                 }
@@ -114,6 +115,8 @@ impl Binder<'_> {
         }
         if let Some(default) = default {
             self.default_value(&default.expr, &name, &ty)?;
+            // Writes read the text in PostgreSQL's dialect.
+            bind_default(&default.text, &ty, self.resolver, self.env)?;
         }
         Ok(Column {
             name,
@@ -135,8 +138,29 @@ impl Binder<'_> {
         assigned(value, column, ty, start(expr))
     }
 
+    /// A stored text is read in PostgreSQL's dialect, where upper-case names appear in lower case.
+    pub(super) fn stored_check(
+        &self,
+        text: &str,
+        table: &str,
+        names: &[String],
+        types: &[Type],
+    ) -> Result<Scalar> {
+        let refold = |name: &str| match self.dialect {
+            Dialect::Ksql if !name.contains(|it: char| it.is_ascii_lowercase()) => {
+                name.to_ascii_lowercase()
+            }
+            _ => name.to_owned(),
+        };
+        let names: Vec<_> = names.iter().map(|it| refold(it)).collect();
+        let mut binder = Binder::new(self.resolver, self.env, Dialect::Postgres);
+        let test =
+            parse_expression(text).and_then(|it| binder.check(&it, &refold(table), &names, types));
+        test.map_err(without_position)
+    }
+
     /// A check constraint as a condition on a row of the table.
-    pub(super) fn check(
+    fn check(
         &mut self,
         expr: &Expr,
         table: &str,

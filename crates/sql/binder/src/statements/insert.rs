@@ -8,7 +8,7 @@ use super::targets::{assigned, row_of};
 use crate::binder::{Binder, error};
 use crate::expression::start;
 use crate::plan::{Plan, locate};
-use crate::query::{convert, limited, rows_of, unordered, untyped};
+use crate::query::{convert, limited, plain_body, rows_of, unordered, untyped};
 use crate::scope::Clause;
 use crate::syntax::position;
 use crate::syntax::tree::Conflict;
@@ -26,27 +26,6 @@ fn check_count(values: usize, targets: usize, named: &[Ident], row: &[Expr]) -> 
     Err(error(code::SYNTAX_ERROR, at, message))
 }
 
-/// A `VALUES` list without further clauses, where each value takes its column's type.
-fn plain_values(query: &ast::Query) -> Option<&ast::Values> {
-    let ast::Query {
-        with: None,
-        body,
-        order_by: None,
-        limit_clause: None,
-        fetch: None,
-        locks,
-        for_clause: None,
-        settings: None,
-        format_clause: None,
-        pipe_operators,
-    } = query
-    else {
-        return None;
-    };
-    let SetExpr::Values(values) = &**body else { return None };
-    (locks.is_empty() && pipe_operators.is_empty()).then_some(values)
-}
-
 impl Binder<'_> {
     pub(super) fn inserted(
         &mut self,
@@ -56,14 +35,15 @@ impl Binder<'_> {
     ) -> Result<Query> {
         let (targets, mut row) = (self.target_columns(table, named)?, self.defaults(table)?);
         let (names, types) = (&table.relation.column_names, &table.relation.types);
-        let source = match (source, source.and_then(plain_values)) {
+        let source = match (source, source.and_then(plain_body)) {
             (None, _) => unordered(Rel::unit(), vec![]),
-            (_, Some(values)) => {
+            // Here each value takes its column's type, not one common to the rows.
+            (_, Some(SetExpr::Values(values))) => {
                 let rows = rows_of(values)?;
                 check_count(rows[0].len(), targets.len(), named, rows[0])?;
                 self.inserted_values(table, &targets[..rows[0].len()], &rows, &row)?
             }
-            (Some(query), None) => {
+            (Some(query), _) => {
                 let mut query = self.untyped_query(query)?;
                 check_count(query.names.len(), targets.len(), named, &[])?;
                 untyped(&mut query.rel)

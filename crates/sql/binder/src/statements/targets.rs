@@ -5,14 +5,14 @@ use sql_scalar::{CastContext, Result, Scalar, Type, code};
 use sqlparser::ast::{Expr, Ident, TableWithJoins};
 
 use super::definitions::duplicate_column;
-use crate::binder::{Binder, error, located, unsupported, without_position};
+use crate::binder::{Binder, error, located, unsupported};
 use crate::expression::{prefixed, start};
 use crate::plan::{Plan, locate, slots_of};
 use crate::query::{convert, unordered};
 use crate::scope::Clause;
 use crate::syntax::tree::{Action, Change, Write};
-use crate::syntax::{parse_expression, position, repeated, syntax_error};
-use crate::{Dialect, Insert, Modify, Statement, Table, Target, bind_default};
+use crate::syntax::{position, repeated, syntax_error};
+use crate::{Insert, Modify, Statement, Table, Target, bind_default};
 
 /// Converts a value to the type of the column that stores it.
 pub(super) fn assigned(mut value: Scalar, column: &str, ty: &Type, at: usize) -> Result<Scalar> {
@@ -79,12 +79,10 @@ impl Binder<'_> {
     pub(super) fn target(&mut self, path: &[Ident]) -> Result<Target> {
         let table = self.stored_table(path)?;
         let (relation, mut checks) = (&table.relation, Vec::new());
-        let mut binder = Binder::new(self.resolver, self.env, Dialect::Postgres);
         for check in &table.checks {
-            let test = parse_expression(&check.text).and_then(|it| {
-                binder.check(&it, &relation.name, &relation.column_names, &relation.types)
-            });
-            checks.push((check.name.clone(), test.map_err(without_position)?));
+            let (names, types) = (&relation.column_names, &relation.types);
+            let test = self.stored_check(&check.text, &relation.name, names, types)?;
+            checks.push((check.name.clone(), test));
         }
         // PostgreSQL tests them in this order.
         checks.sort_by(|a, b| a.0.cmp(&b.0));

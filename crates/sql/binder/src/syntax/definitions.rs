@@ -29,13 +29,16 @@ impl Reader<'_> {
 
     pub(super) fn create(&mut self) -> Parse<Tree> {
         let or_replace = self.parser.eat("or replace");
+        let is_table = self.parser.word() == "table";
         let kind = self.relation_kind("CREATE ")?;
         let if_not_exists = self.parser.eat("if not exists");
         let name = self.relation_name()?;
         if or_replace && if_not_exists {
             return Err(syntax_error("OR REPLACE cannot be combined with IF NOT EXISTS").into());
         }
-        if kind == RelationKind::Table && self.dialect == Dialect::Postgres {
+        // ksqlDB's `CREATE TABLE ... AS` is a materialized view.
+        let has_columns = matches!(self.parser.ahead(0), Token::LParen);
+        if is_table && (has_columns || self.dialect == Dialect::Postgres) {
             if or_replace {
                 return Err(Error::unsupported("CREATE OR REPLACE TABLE").into());
             }

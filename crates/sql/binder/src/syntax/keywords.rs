@@ -27,7 +27,8 @@ const UNRESERVED: &str = "at between by current escape filter first following gr
 const OURS: Keyword = Keyword::EACH;
 
 pub(super) fn is_reserved(token: &Token) -> bool {
-    matches!(token, Token::Word(it) if it.keyword != Keyword::NoKeyword && !among(&it.value, UNRESERVED))
+    let Token::Word(word) = token else { return false };
+    word.keyword != Keyword::NoKeyword && !among(&word.value, UNRESERVED)
 }
 
 pub(super) fn classify(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
