@@ -35,7 +35,8 @@ METHOD = (
     "fault-tolerant state on disk, until its output equals the result of a plain in-memory computation. Kafka Streams "
     "4.3.1 runs the same topologies as Ottla Streams, with Jackson, RocksDB and a commit every second. Flink 2.2.1 "
     "runs SQL in one JVM, with RocksDB, mini-batches, object reuse and a checkpoint every 10 s. The queries are in "
-    "`bench/nexmark` and `crates/streams/streams/examples/nexmark`; ksqlDB's language cannot express q5 and q7.\n\n"
+    "`bench/nexmark` and `crates/streams/streams/examples/nexmark`; ksqlDB's language cannot express q5 and q7. "
+    "Standard SQL runs materialized views, which always use transactions and keep the state of all windows.\n\n"
     "The rate is all events divided by the user and system time of the engine's process, from its first fetch to the "
     "complete result. It leaves out the broker, and the start of process and job. Each JVM (512 MB heap, serial "
     "collector) runs all queries in turn, and each first on {warm_up:,} other events, so its code is mostly compiled "
@@ -56,6 +57,8 @@ class Engine:
 
     name: str
     queries = QUERIES
+    #: Whether a job creates its output topic. Otherwise the checker does.
+    creates_topic = False
 
     def __init__(self, broker: nodes.Node, example: str) -> None:
         self.bootstrap, self.example = broker.bootstrap, example
@@ -154,16 +157,19 @@ class OttlaSql(Engine):
     name = "Ottla SQL"
     queries = [query for query in QUERIES if query in paragraphs("ottla.sql")]
 
-    def start(self, query: str, source: str, job: str) -> None:
+    def serve(self, more_settings: dict[str, object]) -> None:
         if self.process is None:
             self.url = f"http://127.0.0.1:{nodes.free_port()}"
             settings = {"bootstrap.servers": self.bootstrap, "listeners": self.url,
                         "ksql.streams.state.dir": self.folder / "state", "ksql.streams.auto.offset.reset": "earliest",
                         "ksql.streams.num.stream.threads": 1, "ksql.streams.commit.interval.ms": 1000,
-                        "ksql.streams.producer.batch.size": 131072}
+                        "ksql.streams.producer.batch.size": 131072, **more_settings}
             file = self.folder / "server.properties"
             file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
             self.launch([nodes.Ottla.binary(), "ksql-server-start", str(file)])
+
+    def start(self, query: str, source: str, job: str) -> None:
+        self.serve({})
         sql = paragraphs("ottla.sql")
         self.execute((sql["sources"] + sql[query]).format(input=source, job=job))
 
@@ -185,7 +191,37 @@ class OttlaSql(Engine):
         self.execute("TERMINATE ALL;")
 
 
-ENGINES = {"ottla": OttlaStreams, "kafka": KafkaStreams, "sql": OttlaSql, "flink": Flink}
+class OttlaViews(OttlaSql):
+    """Materialized views in standard SQL, created with psql."""
+
+    name = "Ottla standard SQL"
+    queries = QUERIES
+    creates_topic = True
+
+    def __init__(self, broker: nodes.Node, example: str) -> None:
+        super().__init__(broker, example)
+        self.port = nodes.free_port()
+        self.declared: set[str] = set()
+
+    def start(self, query: str, source: str, job: str) -> None:
+        self.serve({"ksql.service.id": "views_", "sql.postgres.listener": f"127.0.0.1:{self.port}"})
+        sql = paragraphs("standard.sql")
+        if source not in self.declared:
+            # This waits until the server is ready.
+            self.execute("SHOW QUERIES;")
+            self.psql(sql["sources"].format(input=source))
+            self.declared.add(source)
+        self.psql(f"CREATE MATERIALIZED VIEW {job} WITH (partitions = 4) AS {sql[query].format(input=source)}")
+
+    def psql(self, statements: str) -> None:
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-p", str(self.port)],
+                       input=statements.encode(), check=True)
+
+    def stop(self, job: str) -> None:
+        self.psql(f"DROP MATERIALIZED VIEW {job};")
+
+
+ENGINES = {"ottla": OttlaStreams, "kafka": KafkaStreams, "sql": OttlaSql, "standard": OttlaViews, "flink": Flink}
 
 
 def read_line(process: subprocess.Popen[bytes], seconds: float) -> str | None:
@@ -226,13 +262,17 @@ class Benchmark:
         job = f"{type(engine).__name__}_{source}_{query.replace('-', '_')}".lower()
         like = query if query in QUERIES else "q2"
         command = [self.example, "check", self.broker.bootstrap, like, job, self.results[source][like]]
+        before, began = self.fetched_bytes(source), time.monotonic()
+        cpu = nodes.cpu_seconds_of(engine.process.pid) if engine.process else 0.0
+        if engine.creates_topic:
+            engine.start(query, source, job)
         with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0) as check, contextlib.ExitStack() as stack:
             stack.callback(check.kill)
             if read_line(check, 60) != "ready":
                 raise RuntimeError("the checker does not start")
-            before, began = self.fetched_bytes(source), time.monotonic()
-            cpu = nodes.cpu_seconds_of(engine.process.pid) if engine.process else 0.0
-            engine.start(query, source, job)
+            if not engine.creates_topic:
+                began = time.monotonic()
+                engine.start(query, source, job)
             has_fetched = False
             while (line := read_line(check, 0.2 if has_fetched else 0.02)) != "equal":
                 so_far = nodes.cpu_seconds_of(engine.running().pid)
@@ -249,7 +289,7 @@ class Benchmark:
         print(f"{engine.name} {query} {source}: {cpu:.2f} CPU s, peak {peak:.0f} MiB", file=sys.stderr)
         engine.stop(job)
         subprocess.run([nodes.Ottla.binary(), "kafka-topics", "--bootstrap-server", self.broker.bootstrap, "--delete",
-                        "--topic", job], check=True)
+                        "--if-exists", "--topic", job], check=True)
 
     def measure(self, kind: type[Engine], queries: list[str]) -> Figures:
         engine, figures = kind(self.broker, self.example), Figures()

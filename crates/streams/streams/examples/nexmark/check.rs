@@ -68,7 +68,12 @@ pub(crate) async fn check(
     let (names, is_table) = columns(query)?;
     let names: Vec<_> = names.split(' ').map(|name| (name, name.to_uppercase())).collect();
     let config = Config::new(bootstrap);
-    Admin::new(&config)?.create_topic(NewTopic::new(output).partitions(PARTITIONS)).await?;
+    let created =
+        Admin::new(&config)?.create_topic(NewTopic::new(output).partitions(PARTITIONS)).await;
+    // A materialized view creates its topic itself.
+    if let Some(error) = created.err().filter(|it| it.code() != Some("TOPIC_ALREADY_EXISTS")) {
+        return Err(error.into());
+    }
     let mut consumer = Consumer::new(&config.set("auto.offset.reset", "earliest"))?;
     consumer.assign(&Vec::from_iter((0..PARTITIONS).map(|at| TopicPartition::new(output, at))));
     println!("ready");
