@@ -80,10 +80,12 @@ impl Resolver for WithCatalogs<'_> {
             }
             _ => None,
         };
-        match catalog {
-            Some(catalog) => catalog.read(&self.system).map(Some),
-            None => self.inner.relation(name, dialect),
+        let Some(catalog) = catalog else { return self.inner.relation(name, dialect) };
+        let mut source = catalog.read(&self.system)?;
+        if let (Source::Rows { columns, .. }, Dialect::Ksql) = (&mut source, dialect) {
+            columns.iter_mut().for_each(|(name, _)| name.make_ascii_uppercase());
         }
+        Ok(Some(source))
     }
 
     fn function(&self, name: &str, args: &[Scalar], dialect: Dialect) -> Result<Option<Call>> {

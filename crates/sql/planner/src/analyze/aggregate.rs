@@ -31,13 +31,7 @@ impl Analyzer<'_> {
         let calls =
             self.calls(selected.chain(&clauses.having).chain(&clauses.order_by), Kind::Aggregate)?;
         let aggregates = self.aggregates(&calls, &input, bindings)?;
-        // Each row would copy the state of its group. Standard SQL takes the query instead.
-        if self.mode == Mode::AdHoc
-            && query.window.is_none()
-            && let Some(call) = calls.iter().find(|call| call_name(call) == COUNT_DISTINCT_EXACT)
-        {
-            reject!(at call.position, "A pull query with COUNT(DISTINCT) must be valid standard SQL.");
-        }
+        self.check_distinct(query, &calls)?;
         let windows =
             query.window.map(|window| window::plan(query, window, self.mode)).transpose()?;
         if windows.is_some() && input.kind == SourceKind::Table {
@@ -89,6 +83,17 @@ impl Analyzer<'_> {
         let (kind, key_origin) = (SourceKind::Table, KeyOrigin::GroupBy);
         let window = windows.map(|(_, info)| info);
         Ok((Relation { node, kind, key, key_origin, window, placement }, results))
+    }
+
+    fn check_distinct(&self, query: &Query, calls: &[&Expr]) -> Result<()> {
+        // Each row would copy the state of its group. Standard SQL takes the query instead.
+        if self.mode == Mode::AdHoc
+            && query.window.is_none()
+            && let Some(call) = calls.iter().find(|call| call_name(call) == COUNT_DISTINCT_EXACT)
+        {
+            reject!(at call.position, "A pull query with COUNT(DISTINCT) must be valid standard SQL.");
+        }
+        Ok(())
     }
 
     fn aggregates(
