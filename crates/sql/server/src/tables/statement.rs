@@ -24,9 +24,10 @@ use crate::statements::register;
 
 /// How long a statement starts over while other servers write to its table.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The first and the largest bound of the random pause before that.
-const BACKOFF_MIN_MS: u64 = 20;
-const BACKOFF_MAX_MS: u64 = 500;
+/// The random pause before that is up to this many times the failed attempt, so that the other
+/// server can commit several statements.
+const BACKOFF_FACTOR: u64 = 8;
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 pub(super) enum Action {
     Insert(Insert),
@@ -143,9 +144,10 @@ impl Write {
     async fn transact(&self, mut decided: Option<Effect>) -> Result<Effect> {
         let env = self.lookup.log.cluster.env();
         let mut writer = Writer::lock(&self.session.server, &self.lookup.log, &self.source).await;
-        let (deadline, mut backoff_ms) = (env.now() + RETRY_TIMEOUT, BACKOFF_MIN_MS);
+        let (deadline, mut is_first) = (env.now() + RETRY_TIMEOUT, true);
         loop {
             writer.acquire().await?;
+            let began = env.now();
             let mut effect = match decided.take() {
                 Some(effect) => effect,
                 None => self.decide().await?,
@@ -156,17 +158,16 @@ impl Write {
             writer = match writer.commit(std::mem::take(&mut effect.records)).await? {
                 Outcome::Committed => return Ok(effect),
                 // The first attempt may only have found that the ID was taken long ago.
-                Outcome::Fenced(writer) if backoff_ms == BACKOFF_MIN_MS || env.now() < deadline => {
-                    writer
-                }
+                Outcome::Fenced(writer) if is_first || env.now() < deadline => writer,
                 Outcome::Fenced(_) => {
                     let message =
                         "could not serialize access due to concurrent writes on other servers";
                     return Err(Error::new(code::SERIALIZATION_FAILURE, message).into());
                 }
             };
-            env.sleep(Duration::from_millis(env.random().u64() % backoff_ms)).await;
-            backoff_ms = (backoff_ms * 2).min(BACKOFF_MAX_MS);
+            let factor = (1 + env.random().u64() % BACKOFF_FACTOR) as u32;
+            env.sleep((env.now().saturating_duration_since(began) * factor).min(BACKOFF_MAX)).await;
+            is_first = false;
         }
     }
 

@@ -20,7 +20,9 @@ use crate::user::insert_config;
 const PRODUCERS_MAX: usize = 256;
 /// How long another server's open transaction may go on before it is aborted.
 const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
-const TAKEOVER_POLL: Duration = Duration::from_millis(2);
+/// How long a server that has just taken the ID may read before it writes.
+const FIRST_WRITE_WAIT: Duration = Duration::from_millis(500);
+const TAKEOVER_POLL_MAX_MS: u64 = 20;
 const BATCH_BYTES: usize = 128 << 10;
 
 /// A producer that has taken the ID and has seen all earlier transactions end, and its table.
@@ -70,14 +72,8 @@ impl Writer {
             return Ok(());
         }
         *self.ready = None;
-        let (admin, env) = (Admin::new(&self.log.cluster), self.log.cluster.env());
-        let ((_, partitions), deadline) = (self.log.describe().await?, env.now() + TAKEOVER_WAIT);
-        while env.now() < deadline
-            && let Ok((_, described)) = admin.describe_transaction(&self.id).await
-            && matches!(&*described.transaction_state, "Ongoing" | "PrepareCommit")
-        {
-            env.sleep(TAKEOVER_POLL).await;
-        }
+        let (_, partitions) = self.log.describe().await?;
+        self.await_turn().await;
         let config = ProducerConfig {
             transactional_id: Some(self.id.clone()),
             batch_size: BATCH_BYTES,
@@ -90,6 +86,28 @@ impl Writer {
         self.log.await_stable(ends).await?;
         *self.ready = Some((producer, Arc::clone(&self.source)));
         Ok(())
+    }
+
+    /// Lets another server finish its statement. Otherwise servers could fence each other forever.
+    async fn await_turn(&self) {
+        let (admin, env) = (Admin::new(&self.log.cluster), self.log.cluster.env());
+        let began = env.now();
+        let (mut epoch, mut changed) = (None, began);
+        while env.now() < began + TAKEOVER_WAIT
+            && let Ok((_, described)) = admin.describe_transaction(&self.id).await
+        {
+            if epoch.replace(described.producer_epoch) != Some(described.producer_epoch) {
+                changed = env.now();
+            }
+            match &*described.transaction_state {
+                "CompleteCommit" => break,
+                "Empty" | "CompleteAbort" if env.now() > changed + FIRST_WRITE_WAIT => break,
+                _ => {
+                    env.sleep(Duration::from_millis(1 + env.random().u64() % TAKEOVER_POLL_MAX_MS))
+                        .await
+                }
+            }
+        }
     }
 
     /// Writes all records or none. The transaction is ended even if this is dropped, since an open
