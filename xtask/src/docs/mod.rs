@@ -40,6 +40,8 @@ fn documents(with_binary: bool) -> Result<Documents, Box<dyn Error>> {
     if with_binary {
         documents.push(("docs/reference/connectors.md", tools::reference("--connectors")?));
         documents.push(("docs/reference/sql-functions.md", tools::reference("--sql-functions")?));
+        let standard_sql = tools::reference("--standard-sql")?;
+        documents.push(("docs/reference/standard-sql-functions.md", standard_sql));
         documents.push(("docs/reference/tools.md", tools::reference("--markdown")?));
     }
     Ok(documents)

@@ -22,7 +22,10 @@ use crate::services::connect_worker::catalogue;
 #[derive(Debug, Args)]
 pub struct ManualArguments {
     /// The directory for the man pages. It is created if missing.
-    #[arg(value_name = "DIR", required_unless_present_any = ["markdown", "connectors", "sql_functions"])]
+    #[arg(
+        value_name = "DIR",
+        required_unless_present_any = ["markdown", "connectors", "sql_functions", "standard_sql"]
+    )]
     pub folder: Option<PathBuf>,
     /// Prints a single Markdown page instead.
     #[arg(long, conflicts_with = "folder")]
@@ -33,6 +36,9 @@ pub struct ManualArguments {
     /// Prints the reference of the SQL functions.
     #[arg(long, conflicts_with_all = ["folder", "markdown", "connectors"], hide = true)]
     pub sql_functions: bool,
+    /// Prints the reference of standard SQL's functions.
+    #[arg(long, exclusive = true, hide = true)]
+    pub standard_sql: bool,
 }
 
 /// Writes them; `ottla` is the command itself.
@@ -41,8 +47,8 @@ pub struct ManualArguments {
 /// The folder cannot be written to.
 pub fn run(arguments: &ManualArguments, ottla: Command) -> io::Result<()> {
     let ottla = ottla.disable_help_subcommand(true);
-    for (feature, is_needed) in [(CONNECTORS, arguments.connectors), (SQL, arguments.sql_functions)]
-    {
+    let needs_sql = arguments.sql_functions || arguments.standard_sql;
+    for (feature, is_needed) in [(CONNECTORS, arguments.connectors), (SQL, needs_sql)] {
         if is_needed {
             feature
                 .require("this reference")
@@ -58,6 +64,8 @@ pub fn run(arguments: &ManualArguments, ottla: Command) -> io::Result<()> {
     #[cfg(feature = "sql")]
     if arguments.sql_functions {
         return write!(io::stdout(), "{SQL_FUNCTIONS}{}", sql_expr::Functions::reference());
+    } else if arguments.standard_sql {
+        return io::stdout().write_all(sql_scalar::reference().as_bytes());
     }
     match &arguments.folder {
         Some(folder) => {

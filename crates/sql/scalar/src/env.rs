@@ -17,7 +17,8 @@ pub trait Catalog: Send + Sync {
 /// The environment of a statement. Clones share one sequence of random numbers.
 #[derive(Clone)]
 pub struct Env {
-    /// The time of the statement, in microseconds since the Unix epoch.
+    /// The time of the statement, in microseconds since the Unix epoch. 0 stands for no clock, as in
+    /// a materialized view: reading `now` or `today` from text then fails.
     pub now: i64,
     pub zone: TimeZone,
     pub catalog: Option<Arc<dyn Catalog>>,

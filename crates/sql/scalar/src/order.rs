@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use crate::datum::interval_parts;
-use crate::{Datum, Type, Value, json, numeric};
+use crate::{Datum, Type, Value, json, numeric, wire};
 
 /// Compares two values of one type. NULL equals NULL and is greater than everything else.
 pub fn compare(a: &Value, b: &Value, ty: &Type) -> Ordering {
@@ -15,7 +15,7 @@ pub fn compare(a: &Value, b: &Value, ty: &Type) -> Ordering {
         (V::Double(a), V::Double(b)) => float_key(*a).cmp(&float_key(*b)),
         (V::Decimal(a), V::Decimal(b)) => numeric::compare(a, b),
         (V::Bytes(a), V::Bytes(b)) => a.cmp(b),
-        (V::String(a), V::String(b)) if !matches!(ty, Type::Jsonb) => {
+        (V::String(a), V::String(b)) if !matches!(ty, Type::Jsonb | Type::Char) => {
             significant(a, ty).cmp(significant(b, ty))
         }
         (V::Null, _) | (_, V::Null) => a.is_null().cmp(&b.is_null()),
@@ -54,6 +54,7 @@ fn write_key(value: &Value, ty: &Type, out: &mut Vec<u8>) {
         (Value::Double(number), _) => out.extend_from_slice(&float_key(*number).to_be_bytes()),
         (Value::Decimal(number), _) => numeric::sort_key(number, out),
         (Value::String(text), Type::Jsonb) => json::sort_key(text, out),
+        (Value::String(text), Type::Char) => out.push(wire::char_byte(text)),
         (Value::String(text), _) => bytes_key(significant(text, ty).as_bytes(), out),
         (Value::Bytes(bytes), _) => bytes_key(bytes, out),
         (Value::Struct(_), Type::Interval) => {

@@ -51,6 +51,7 @@ fn calls_have_postgresqls_types_scales_and_errors() {
         ("+ 32767::int2 1::int2", "22003"),
         ("/ -9223372036854775808 -1", "22003"),
         ("% 1 0", "22012"),
+        ("extract timezone infinity::date", "0A000"),
         ("/ 1.0 3", "0.33333333333333333333::numeric"),
         ("/ 10.0 3", "3.3333333333333333::numeric"),
         ("sqrt 2.0", "1.414213562373095::numeric"),
@@ -151,6 +152,15 @@ fn retracted_rows_leave_no_trace_in_any_order() {
             assert_eq!(it.finish(&with(state, kept, -2)), Ok(it.empty()));
         }
     }
+}
+
+#[test]
+fn a_constant_percentile_is_checked_before_any_row() {
+    let args = vec![Scalar::column(0, Type::Float8), Scalar::int4(95)];
+    assert_eq!(
+        aggregate("percentile_cont", args).unwrap_err().code,
+        code::NUMERIC_VALUE_OUT_OF_RANGE
+    );
 }
 
 #[test]

@@ -95,6 +95,7 @@ impl Group<'_> {
     }
 
     pub(super) fn percentiles(&self, is_continuous: bool) -> Result<Value> {
+        check_fractions(&self.rows[0].0[1])?;
         let (mut count, mut ends) = (0.0, Vec::new());
         for (_, weight) in &self.rows {
             count += *weight as f64;
@@ -103,10 +104,6 @@ impl Group<'_> {
         ends.pop();
         let at = |position: f64| &self.rows[ends.partition_point(|end| *end <= position)].0[0];
         let percentile = |fraction: &Value| match *fraction {
-            Value::Double(fraction) if !(0.0..=1.0).contains(&fraction) => {
-                let message = format!("percentile value {fraction} is not between 0 and 1");
-                Err(Error::new(code::NUMERIC_VALUE_OUT_OF_RANGE, message))
-            }
             Value::Double(fraction) if is_continuous => {
                 let position = fraction * (count - 1.0);
                 interpolate(at(position.floor()), at(position.ceil()), position.fract())
@@ -121,6 +118,14 @@ impl Group<'_> {
             fraction => percentile(fraction),
         }
     }
+}
+
+pub(super) fn check_fractions(fractions: &Value) -> Result<()> {
+    if !(0.0..=1.0).contains(&fractions.float()) {
+        let message = format!("percentile value {} is not between 0 and 1", fractions.float());
+        return Err(Error::new(code::NUMERIC_VALUE_OUT_OF_RANGE, message));
+    }
+    fractions.items().iter().try_for_each(check_fractions)
 }
 
 fn interpolate(low: &Value, high: &Value, share: f64) -> Result<Value> {

@@ -60,7 +60,11 @@ pub fn aggregate(name: &str, args: Vec<Scalar>) -> Result<(Aggregate, Vec<Scalar
                 format!("could not identify an ordering operator for type {}", args[0].ty);
             Err(Error::new(code::UNDEFINED_FUNCTION, message))
         }
-        Body::Aggregate(_) => {
+        Body::Aggregate(method) => {
+            // A view would otherwise be created, and then fail for every group.
+            if let (Method::OrderedSet(_), [_, fractions]) = (method, args.as_slice()) {
+                fractions.as_constant().map_or(Ok(()), holistic::check_fractions)?;
+            }
             let inputs = args.iter().map(|arg| arg.ty.clone()).collect();
             Ok((
                 Aggregate { function: choice.function, inputs, ty: choice.results.remove(0).ty },

@@ -30,7 +30,7 @@ pub(super) fn extract(args: &[Value], call: &Call<'_>) -> Result<Value> {
         (Type::Interval, ..) => of_interval(Interval::of(value), unit),
         (Type::Time(_), Micros(size), _) => Some(of_clock(value.int().into(), size)),
         (Type::Time(_), ..) => (unit == Unit::Epoch).then(|| (value.int().into(), SECOND)),
-        (Type::Date, Micros(_), _) if !is_float => None,
+        (Type::Date, ..) if !is_float && (matches!(unit, Micros(_)) || unit.is_of_zone()) => None,
         (_, Months(12..) | Unit::Epoch | Unit::IsoYear | Unit::Julian, Some(sign)) => {
             let infinite = is_float.then(|| Value::Double(f64::from(sign) * f64::INFINITY));
             return infinite.ok_or_else(|| Error::unsupported("an infinite numeric"));

@@ -62,7 +62,8 @@ fn typed_literal(value: Scalar, ty: &Type) -> Result<Scalar> {
         Kind::Constant(Value::String(text)) if is_unknown => {
             let reads_clock = wire::reads_clock(text, ty);
             if wire::volatility(ty) < Volatility::Stable {
-                let read = from_text(text, ty, &Env::default())?;
+                // Any time but 0 serves to validate a literal that reads the clock.
+                let read = from_text(text, ty, &Env::new(1, 0))?;
                 if !reads_clock && wire::volatility(ty) == Volatility::Immutable {
                     return Ok(Scalar::constant(read, ty.clone()));
                 }

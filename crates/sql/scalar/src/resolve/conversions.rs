@@ -29,11 +29,12 @@ pub(super) fn find(from: &Type, to: &Type) -> Option<(CastContext, Conversion)> 
         (T::Int2, T::Int4)
         | (T::Float4, T::Float8)
         | (T::Text | T::Varchar(_), T::Text | T::Varchar(_) | T::Bpchar(_))
-        | (T::Name | T::Char, T::Text) => Some((Implicit, Conversion::Relabel)),
+        | (T::Name, T::Text) => Some((Implicit, Conversion::Relabel)),
         (T::Oid, other) | (other, T::Oid) if other.is_oid() => {
             Some((Implicit, Conversion::Relabel))
         }
         (T::Unknown, _)
+        | (T::Char, T::Text)
         | (T::Bpchar(_), T::Text | T::Varchar(_) | T::Name)
         | (T::Text | T::Varchar(_), T::Name | T::Regclass) => by_text(Implicit),
         (T::Json, T::Jsonb)

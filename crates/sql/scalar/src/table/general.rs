@@ -6,7 +6,7 @@ use crate::resolve::operators::equality_operands;
 use crate::table::syntax;
 use crate::{
     Body, Builtin, CastContext, Comparison, Datum, Error, Kind, Result, Scalar, Type, Value, cast,
-    code, compare,
+    code, compare, wire,
 };
 
 /// Most pairs of different types are resolved by implicit casts. Those listed here would
@@ -45,6 +45,9 @@ pub(super) const TABLE: &[Builtin] = &[
         Special(|args| Ok(Scalar::constant(Value::Bigint(args[0].ty.oid().into()), Type::Regtype)))),
     ("::", &["(int4) -> bool total"], "", Strict(|a, _| Ok(Value::Boolean(a[0].int() != 0)))),
     ("::", &["(bool) -> int4 total"], "", Strict(|a, _| Ok(Value::Integer(a[0].bool().into())))),
+    ("::", &["(char) -> int4 total"], "", Strict(|a, _| Ok(Value::Integer((wire::char_byte(a[0].text()) as i8).into())))),
+    ("::", &["(int4) -> char"], "",
+        Strict(|a, c| Ok(wire::byte_char(i8::try_from(a[0].int()).map_err(|_| Error::out_of_range(c.ty))? as u8)))),
 ];
 
 fn present(args: &[Value]) -> impl Iterator<Item = Value> {

@@ -8,7 +8,8 @@ use crate::{
     Env, Error, Result, Type, Value, arrays, code, datetime, datum, json, numbers, numeric,
 };
 
-const NAME_BYTES_MAX: usize = 63;
+/// PostgreSQL truncates at 63 bytes, but the name of a topic can have 249.
+const NAME_BYTES_MAX: usize = 255;
 
 /// Reads a value, and applies the type's modifier as an assignment does.
 pub fn from_text(text: &str, ty: &Type, env: &Env) -> Result<Value> {

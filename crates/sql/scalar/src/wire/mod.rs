@@ -48,7 +48,7 @@ pub(crate) fn uuid(bytes: [u8; 16]) -> Value {
 }
 
 /// Makes a value of type `"char"`.
-fn byte_char(byte: u8) -> Value {
+pub(crate) fn byte_char(byte: u8) -> Value {
     match byte {
         0 => Value::string(""),
         1..0x80 => Value::string(char::from(byte).to_string()),
@@ -57,7 +57,7 @@ fn byte_char(byte: u8) -> Value {
 }
 
 /// Reads the text of a `"char"`.
-fn char_byte(text: &str) -> u8 {
+pub(crate) fn char_byte(text: &str) -> u8 {
     octal_escape(text.as_bytes()).or_else(|| text.bytes().next()).unwrap_or(0)
 }
 
