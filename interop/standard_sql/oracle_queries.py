@@ -28,6 +28,8 @@ def for_postgres(sql: str) -> str:
 class Relation:
     name: str
     kinds: Sequence[str]
+    #: How many scans a reference to it expands to.
+    scans: int = 1
 
 
 class Queries:
@@ -36,6 +38,7 @@ class Queries:
     def __init__(self, random: Expressions, relations: Sequence[Relation], versioned: Relation) -> None:
         self.random, self.relations, self.versioned = random, list(relations), versioned
         self.aliases = (f"r{number}" for number in itertools.count())
+        self.scans = 0
 
     def kinds(self) -> list[str]:
         return ["int", *self.random.choices(KINDS, k=self.random.randint(1, 3))]
@@ -46,8 +49,9 @@ class Queries:
             operator = random.choice(("UNION ALL",) * 5 + ("UNION", "EXCEPT", "INTERSECT", "EXCEPT ALL"))
             return f" {operator} ".join(f"({self.query(kinds, depth - 1, outer)})" for _ in range(2))
         if depth > 0 and random.chance(0.1):
-            cte = Relation(next(self.aliases), self.kinds())
+            cte, scans = Relation(next(self.aliases), self.kinds()), self.scans
             definition, before = self.query(cte.kinds, depth - 1, outer), self.relations
+            cte.scans, self.scans = self.scans - scans, scans
             self.relations = before + [cte] * 2 * len(before)
             body = self.select(kinds, depth - 1, outer)
             self.relations = before
@@ -125,6 +129,7 @@ class Queries:
         if depth > 0 and self.random.chance(0.3):
             return self.over(depth - 1, outer)
         relation = self.random.choice(self.relations)
+        self.scans += relation.scans
         if "timestamp" in relation.kinds and self.random.chance(0.2):
             return self.time_window(relation)
         return self.aliased(relation.name, relation.kinds)

@@ -1,14 +1,14 @@
 """A node with the listener for PostgreSQL's dialect, and connections to it and to PostgreSQL."""
 
 import pathlib
-from typing import Any
+from typing import Any, TypeAlias
 
 import psycopg
 
 from harness import nodes
 from harness.waiting import Failure, succeed
 
-Connection = psycopg.Connection[Any]
+Connection: TypeAlias = psycopg.Connection[Any]
 
 
 def connect(port: int, **options: Any) -> Connection:

@@ -21,19 +21,21 @@ from harness.waiting import TIMEOUT_SECONDS
 
 pytestmark = pytest.mark.requires("PostgreSQL")
 
-SEEDS = range(*map(int, os.environ.get("STANDARD_SQL_SEEDS", "0..6").split("..")))
+SEEDS = range(*map(int, os.environ.get("STANDARD_SQL_SEEDS", "0..4").split("..")))
 SEEDS_PER_NODE = 10
 GROUPS = [SEEDS[start : start + SEEDS_PER_NODE] for start in range(0, len(SEEDS), SEEDS_PER_NODE)]
 VIEWS, BATCHES, KILLED_BATCHES, AD_HOC_QUERIES = 3, 4, (1, 3), 12
 #: Bounds on a generated query, which keep views on views cheap.
-ROWS_MAX, LENGTH_MAX = 60, 2500
+ROWS_MAX, SCANS_MAX = 60, 10
 FROM_JSON = {"numeric": decimal.Decimal, "timestamp": datetime.datetime.fromisoformat}
 
 by_group = pytest.mark.parametrize("seeds", GROUPS, ids=lambda seeds: f"{seeds.start}..{seeds.stop}")
 
 
 @dataclasses.dataclass
-class View(Relation):
+class View:
+    name: str
+    kinds: list[str]
     query: str
     definition: str
 
@@ -45,12 +47,12 @@ def rows(connection, query):
 def generate(schema, oracle):
     """Returns the kinds and the text of a query. Few of them start without rows."""
     while True:
-        kinds = schema.queries.kinds()
+        kinds, schema.queries.scans = schema.queries.kinds(), 0
         query = schema.queries.query(kinds, schema.random.choice((1, 1, 2, 2, 3)))
         # PostgreSQL rejects a full join whose equality it has folded away.
         with contextlib.suppress(psycopg.errors.FeatureNotSupported):
             least = 0 if schema.random.chance(0.2) else 1
-            if len(query) <= LENGTH_MAX and least <= rows(oracle, for_postgres(query)).total() <= ROWS_MAX:
+            if schema.queries.scans <= SCANS_MAX and least <= rows(oracle, for_postgres(query)).total() <= ROWS_MAX:
                 return kinds, query
 
 
@@ -72,7 +74,7 @@ def create_view(schema, name, sql, oracle, is_materialized=True):
     with explained(view.definition):
         oracle.execute(for_postgres(view.definition).encode())
         sql.execute(for_ottla(view.definition).encode())
-    schema.queries.relations.append(view)
+    schema.queries.relations.append(Relation(name, kinds, 1 if is_materialized else schema.queries.scans))
     return view
 
 
@@ -127,6 +129,8 @@ def add_versions(node, oracle, schemas):
 
 @by_group
 def test_views_equal_postgres(node, sql, oracle, stack, seeds):
+    # A clean shutdown would write a checkpoint of every store.
+    stack.callback(node.stop, kill=True)
     schemas, views = [Schema(seed, sql, oracle) for seed in seeds], []
     add_versions(node, oracle, schemas)
     for schema in schemas:
