@@ -123,7 +123,7 @@ def with_psql(port: int) -> None:
         "",
     )
     assert done.stdout.startswith('-1234.050|t|\\x00ff|2024-02-29 23:59:58.12\n["a",null]\nID|INTEGER|KEY\n'), done
-    assert "use SHOW TABLES" in psql("\\dt").stderr
+    assert "public|items|" in psql("\\dt").stdout
 
 
 def with_jdbc(port: int) -> None:

@@ -230,8 +230,7 @@ pub(crate) fn serve_with<Clients: Future<Output = StartError>>(
     let cluster_id = joined_id.or(cluster_id);
     let config = ServerConfig::new(settings)?;
     config.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
-    refusals::check(&config)?;
-    crate::services::check_sql_listener(&config)?;
+    refusals::check(&config).and_then(|()| crate::services::check_sql_listener(&config))?;
     backups::open_store(&env, &config)?;
     let data_threads = std::thread::available_parallelism().map_or(1, usize::from);
     let systemd = Systemd::from_environment();

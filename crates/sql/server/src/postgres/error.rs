@@ -91,12 +91,6 @@ impl From<ApiError> for PgError {
     }
 }
 
-impl From<sql_expr::Error> for PgError {
-    fn from(error: sql_expr::Error) -> Self {
-        Self::new(INVALID_STATEMENT, error)
-    }
-}
-
 impl From<std::io::Error> for PgError {
     fn from(error: std::io::Error) -> Self {
         Self::new(CONNECTION_FAILURE, error)

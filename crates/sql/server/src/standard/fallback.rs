@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use sql::Facts;
 use sql::standard::{Fallback, falls_back, is_command};
 use sql_binder::{Dialect, SessionCommand, Statement as S};
-use sql_scalar::{Datum as _, Error};
+use sql_scalar::{Datum as _, Error, code};
 use sql_syntax::{Statement, StatementText};
 
 use super::{Call, DATABASE, Planned, SERVER_VERSION, columns, is_change, is_listing, tag};
@@ -37,6 +37,17 @@ fn check_available(statement: &S) -> Result<(), Error> {
     };
     Err(Error::unsupported(format_args!("on this port, {what}"))
         .with_hint("Connect to sql.postgres.listener."))
+}
+
+/// Adds the error of standard SQL to ksqlDB's, unless it tells nothing new.
+fn with_second_opinion(mut rejection: ApiError, was_parsed: bool, standard: &ApiError) -> ApiError {
+    match standard.sql.as_ref().map(|error| error.code) {
+        None | Some(code::SYNTAX_ERROR) => {}
+        Some(code::UNDEFINED_COLUMN | code::UNDEFINED_TABLE | code::UNDEFINED_FUNCTION)
+            if was_parsed => {}
+        _ => rejection.message = format!("{rejection}\nAs standard SQL: {standard}"),
+    }
+    rejection
 }
 
 impl Session {
@@ -96,7 +107,12 @@ impl Session {
             }
             self.plan_text(snapshot, &text, facts).await.map_err(|error| {
                 let is_quiet = fallback == Fallback::Quietly && error.code == Code::BadStatement;
-                if is_quiet { rejection } else { error }.in_statement(&text)
+                if is_quiet {
+                    with_second_opinion(rejection, statement.is_some(), &error)
+                } else {
+                    error
+                }
+                .in_statement(&text)
             })
         })
     }

@@ -98,19 +98,7 @@ pub(super) fn table(session: &Session, text: &str) -> Result<Option<Table>> {
             }))
         }
         [first, ..] if first.is("SELECT") => {
-            let mut has_source = false;
-            for token in tokenize(text) {
-                if token.is("pg_catalog") || token.is("information_schema") {
-                    let message = format!(
-                        "there is no {}: use SHOW TABLES, SHOW STREAMS and DESCRIBE, or connect to \
-                         sql.postgres.listener",
-                        token.text
-                    );
-                    return Err(PgError::new(NOT_SUPPORTED, message));
-                }
-                has_source |= token.is("FROM");
-            }
-            if has_source {
+            if tokenize(text).any(|token| token.is("FROM")) {
                 return Ok(None);
             }
             let end =
@@ -122,14 +110,16 @@ pub(super) fn table(session: &Session, text: &str) -> Result<Option<Table>> {
             );
             let Ok(Statement::Query(query)) = query else { return Ok(None) };
             let columns = query.select.iter().map(|item| constant(session, item));
-            let (columns, row) = columns.collect::<Result<_>>()?;
-            Ok(single(columns, row))
+            Ok(columns
+                .collect::<Result<Option<_>>>()?
+                .and_then(|(columns, row)| single(columns, row)))
         }
         _ => Ok(None),
     }
 }
 
-fn constant(session: &Session, item: &SelectItem) -> Result<(Field, Value)> {
+/// Returns `None` for what only standard SQL may know.
+fn constant(session: &Session, item: &SelectItem) -> Result<Option<(Field, Value)>> {
     let SelectItem::Single { expression, alias } = item else {
         return Err(PgError::new(NOT_SUPPORTED, "* needs a FROM clause"));
     };
@@ -138,18 +128,20 @@ fn constant(session: &Session, item: &SelectItem) -> Result<(Field, Value)> {
     {
         let version =
             format!("PostgreSQL {} (Ottla {})", PARAMETERS[0].1, env!("CARGO_PKG_VERSION"));
-        return Ok((Field::new(name, SqlType::String), Value::string(version)));
+        return Ok(Some((Field::new(name, SqlType::String), Value::string(version))));
     }
     let host = &session.server.host;
     let compiler = Compiler::new(host.functions.clone(), host.context.clone(), Options::default());
     let compiled =
-        compiler.compile(expression, &|_: &Expr| Ok::<Option<Slot>, sql_expr::Error>(None))?;
+        compiler.compile(expression, &|_: &Expr| Ok::<Option<Slot>, sql_expr::Error>(None));
+    let Ok(compiled) = compiled else { return Ok(None) };
     let mut errors = Vec::new();
     let value = compiled.eval(&[], &mut errors);
     match errors.pop() {
         Some(error) => Err(PgError::new(INVALID_VALUE, error)),
-        None => {
-            Ok((Field::new(name, compiled.sql_type().cloned().unwrap_or(SqlType::String)), value))
-        }
+        None => Ok(Some((
+            Field::new(name, compiled.sql_type().cloned().unwrap_or(SqlType::String)),
+            value,
+        ))),
     }
 }
