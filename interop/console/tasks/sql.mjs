@@ -134,6 +134,17 @@ export const tasks = ({ look, isOttla }) => isOttla && {
       }
     }
   },
+  "create a materialized view, and subscribe to it": async (page, hand) => {
+    await page.goto("/sql");
+    await type(page, "CREATE MATERIALIZED VIEW total AS SELECT sum(amount) * 1111 AS cents FROM `fees`;");
+    await hand.click("button", "Run");
+    await seen(sourcesOf(page), "Materialized views");
+    await hand.click("button", "TOTAL");
+    await seen(sourcesOf(page), "sum(amount)");
+    await hand.click("button", "Query TOTAL");
+    await seen(page.getByRole("table", { name: "Result" }), "3333");
+    await look(page, "sql-view");
+  },
   "find a query in the topology, and pause it": async (page, hand) => {
     await page.goto("/flow?q=per_item");
     await page.getByRole("button", { name: /CTAS_PER_ITEM/ }).first().click();

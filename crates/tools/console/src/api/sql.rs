@@ -185,6 +185,10 @@ fn add_view(sources: &mut Vec<Value>, view: &Value) {
     for member in ["type", "definition"] {
         sources[index][member] = view[member].clone();
     }
+    // The key of its topic may be no column of the view.
+    if let Some(columns) = sources[index]["columns"].as_array_mut() {
+        columns.retain(|column| items(&view["columns"]).any(|it| it["name"] == column["name"]));
+    }
 }
 
 #[derive(Deserialize)]
