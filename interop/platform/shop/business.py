@@ -14,7 +14,7 @@ from shop.access import Access, Tenant, TenantRegistry
 from shop.clicks import Copier, RestProxy, S3Sink, Streams
 from shop.ledger import WrongOutput
 from shop.messages import Amqp, AmqpThroughTopic, PushQueue
-from shop.orders import Cdc, JdbcSink, SqlJoin, SqlWindow
+from shop.orders import Cdc, JdbcSink, SqlJoin, SqlView, SqlWindow
 from shop.product import Product
 from shop.site import Site
 from shop.stored import Encrypted, Offsets, Registry, Replicas, Tiered
@@ -24,7 +24,7 @@ P = TypeVar("P", bound=Product)
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
     *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, AmqpThroughTopic, Streams, Copier, S3Sink),
-    *(Cdc, JdbcSink, SqlJoin, SqlWindow, Tenant, TenantRegistry, Access, Replicas),
+    *(Cdc, JdbcSink, SqlJoin, SqlWindow, SqlView, Tenant, TenantRegistry, Access, Replicas),
 ]
 #: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
 RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))

@@ -12,7 +12,7 @@ from harness.hosts import RUNNER
 from harness.waiting import expect, succeed, until
 from shop.product import Product
 from shop.relay import Relay
-from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
+from shop.site import CONNECT, PARTITIONS, REGISTRY, SQL, VALUE, Site
 
 ORDERS, CUSTOMERS = "shop.public.orders", "shop.public.customers"
 NAMES = {f"c{number}": f"Customer {number} from Köln" for number in range(7)}
@@ -168,3 +168,26 @@ class SqlWindow(Product):
         latest = dict(self.site.kafka().read("baskets"))
         orders = [order for basket in latest.values() for order in VALUE.findall(basket.decode())]
         self.site.ledger.check("orders", orders, once=True)
+
+
+class SqlView(Product):
+    """A materialized view in standard SQL over the two topics, which are not declared for it."""
+
+    name = "Materialized view"
+    is_in_previous_release = False
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        site.sql(
+            "CREATE MATERIALIZED VIEW buyers WITH (topic = 'buyers', format = 'json') AS "
+            f"SELECT o.id, max(c.name) AS name FROM `{ORDERS}` o JOIN `{CUSTOMERS}` c ON o.customer = c.id "
+            "GROUP BY o.id;"
+        )
+
+    def check(self) -> None:
+        header, *rest = self.site.http(SQL, "POST", "/query", {"ksql": "SELECT id, name FROM buyers;"})
+        expect("warnings" not in header["header"] and "finalMessage" in rest[-1], f"{header} {rest[-1]}")
+        rows = [element["row"]["columns"] for element in rest[:-1]]
+        self.site.ledger.check("orders", [order for order, _ in rows], once=True)
+        expect(all(name == NAMES[customer_of(order)] for order, name in rows), "an order has another customer")
+        self.site.ledger.check("orders", VALUE.findall(" ".join(self.site.kafka().values("buyers"))))
