@@ -63,7 +63,7 @@ def test_change_events_are_the_databases_rows(node, sql, directory, stack, conve
         CREATE TABLE keyless (a bigint); ALTER TABLE keyless REPLICA IDENTITY FULL;
         INSERT INTO keyless VALUES (1), (1)""")
     config = {"topic.creation.default.partitions": "3", "topic.creation.default.replication.factor": "1",
-              "interval.handling.mode": "string", "lsn.flush.delay.ms": "0"}
+              "interval.handling.mode": "string"}
     run_connector(node, server.connector("shop", node.bootstrap) | config, converter)
 
     def follows(rest, prefix="shop.public."):

@@ -123,6 +123,7 @@ pub(crate) const FLUSH_DELAY: Setting = Setting::int(
     "How long the replication slot stays behind the stored offset, so that a standby cluster with \
      this much lag can resume. Defaults to status.update.interval.ms.",
 )
+.or_nothing()
 .between(0, 86_400_000)
 .importance(Importance::Low)
 .group("Replication");
