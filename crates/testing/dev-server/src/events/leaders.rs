@@ -73,5 +73,21 @@ pub(super) async fn move_coordinator(
         _ => return Err(Error::Invalid("give either group or transactional_id".to_owned())),
     };
     let count = i32::try_from(cluster.topic(topic)?.partition_count()).unwrap_or(i32::MAX);
-    move_leader(cluster, topic, coordination::partition_for(&key, count), node).await
+    let target =
+        move_leader(cluster, topic, coordination::partition_for(&key, count), node).await?;
+    // These requests are retried until the new coordinator has loaded its state.
+    let key = Str::copy_from(&key);
+    let described = if topic == system_topics::CONSUMER_OFFSETS {
+        admin.describe_classic_group(&key).await.map(drop)
+    } else {
+        admin.describe_transaction(&key).await.map(drop)
+    };
+    match described {
+        Ok(())
+        | Err(client_core::Error::Refused {
+            code: ErrorCode::GroupIdNotFound | ErrorCode::TransactionalIdNotFound,
+            ..
+        }) => Ok(target),
+        Err(error) => Err(error.into()),
+    }
 }
