@@ -89,7 +89,9 @@ pub trait Processor<K, V>: Send + 'static {
     }
 
     /// Called before each commit. A processor that gathers records into batches must forward or
-    /// store them here, because the commit covers their offsets.
+    /// store them here, because the commit covers their offsets. An error fails the task.
+    ///
+    /// One commit may call it several times, so it must forward nothing for an empty batch.
     fn flush(&mut self, _cx: &mut ProcessorContext<'_, Self::Key, Self::Value>) -> Outcome {
         Ok(())
     }

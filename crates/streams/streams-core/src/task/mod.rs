@@ -315,7 +315,11 @@ impl Task {
         let mut cx = self.enter(now, out)?;
         cx.flush_caches()?;
         for node in batching {
-            cx.run(node, |operator, cx| operator.flush(cx))?;
+            // No handler may skip this failure: the commit would cover the whole batch.
+            cx.run(node, |operator, cx| {
+                let result = catch_panic(ErrorKind::Processing, || operator.flush(cx));
+                result.or_else(|error| cx.fail(cx.locate(error)))
+            })?;
             cx.flush_caches()?;
         }
         cx.finish()?;
