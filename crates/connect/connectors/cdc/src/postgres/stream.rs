@@ -192,7 +192,7 @@ impl Stream<'_> {
                     _ => {
                         // A server that shuts down asks until everything is confirmed.
                         self.next_checkpoint = self.env.now();
-                        self.confirmed.release(self.env.now() + self.config.flush_delay);
+                        self.confirmed.status_requested(self.env.now());
                         self.status(false).await
                     }
                 }
