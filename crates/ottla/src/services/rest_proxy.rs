@@ -51,7 +51,7 @@ pub struct RestArguments {
 /// `confluent-local` also has a node's variables, and gets a node with its built-in proxy.
 pub fn is_asked_for() -> bool {
     std::env::var_os("KAFKA_REST_BOOTSTRAP_SERVERS").is_some()
-        && std::env::var_os("KAFKA_PROCESS_ROLES").is_none()
+        && std::env::var_os("KAFKA_PROCESS_ROLES").is_none_or(|roles| roles.is_empty())
 }
 
 /// Runs the proxy of a container. There a port is nobody's until it is published.
