@@ -354,7 +354,7 @@ impl Config {
                     Ok(()) => settings.push((name, value)),
                     Err(reason) => return Err(StartError::Setting { name, value, reason }),
                 }
-            } else if name.starts_with("ksql.") || name.starts_with("sql.") {
+            } else if name.starts_with("ksql.") {
                 let nearest = sql_syntax::nearest(name, defined_names());
                 let hint = nearest.map(|it| format!("; did you mean {it}?")).unwrap_or_default();
                 return Err(StartError::Invalid(format!(
@@ -507,12 +507,12 @@ mod tests {
             "ksql.streams.production.exception.handler",
             "ksql.streams.topology.update.enable",
             "producer.interceptor.classes",
-            "sql.postgres.listeners",
             "ssl.client.auth",
         ] {
             let error = Config::new([(name, "secret")]).unwrap_err().to_string();
             assert!(error.starts_with(name) && !error.contains("secret"), "{error}");
         }
+        assert_eq!(Config::new([("sql.no.such", "a")]).unwrap().1, ["sql.no.such"]);
         let error = Config::new([("ksql.readonly.topic", "a")]).unwrap_err().to_string();
         assert!(error.ends_with("did you mean ksql.readonly.topics?"), "{error}");
     }

@@ -62,7 +62,9 @@ impl Sessions {
 impl Operator for Sessions {
     fn push(&mut self, _: usize, mut row: Row, _: i64, cx: &mut Context<'_>) -> Result<()> {
         let time = self.first(&row);
-        time.checked_add(self.gap).and(time.checked_sub(self.gap)).ok_or_else(time_out_of_range)?;
+        time.checked_add(self.gap)
+            .and_then(|_| time.checked_sub(self.gap))
+            .ok_or_else(time_out_of_range)?;
         keys::group(&self.partition, &row, cx.env, &mut self.key)?;
         // The number of rows is not needed.
         row.pop();

@@ -98,7 +98,9 @@ impl Operator for Window {
             let Value::Bigint(time) = self.over.order[0].value.eval(&row, cx.env)? else {
                 return Ok(());
             };
-            time.checked_add(gap).and(time.checked_sub(gap)).ok_or_else(time_out_of_range)?;
+            time.checked_add(gap)
+                .and_then(|_| time.checked_sub(gap))
+                .ok_or_else(time_out_of_range)?;
             row.push(Value::Bigint(time));
         }
         let (changes, bytes) = self.pending.entry(&self.key);

@@ -81,7 +81,7 @@ pub(super) fn plan(
             .map(|it| it.brief())
             .collect(),
     };
-    let sources = plan.inputs().iter().map(|input| scope.source(input.scan.relation.id));
+    let sources = plan.inputs().iter().map(|it| scope.input(it.scan.relation.id, it.has_versions));
     let dataflow = Dataflow {
         sources: sources.collect::<Result<_>>()?,
         plan: Arc::new(plan),

@@ -79,6 +79,19 @@ impl Scope {
         }
     }
 
+    /// Returns a source to read. The versions in its history have the times of their records.
+    pub(super) fn input(&self, id: u64, needs_history: bool) -> Result<Arc<Source>> {
+        let source = self.source(id)?;
+        if needs_history && source.timestamp.is_some() {
+            fail!(
+                code::FEATURE_NOT_SUPPORTED,
+                "FOR SYSTEM_TIME is not supported on {}, which has the property TIMESTAMP",
+                self.catalog.label(&source.name)
+            );
+        }
+        Ok(source)
+    }
+
     pub(super) fn require(&self, switch: &Setting) -> Result<()> {
         if !self.settings.is_on(switch) {
             fail!(
@@ -169,7 +182,7 @@ impl Scope {
             let needs_history = scans.iter().any(|scan| scan.versions);
             Ok(QueryInput {
                 id,
-                source: self.source(id)?,
+                source: self.input(id, needs_history)?,
                 keys: keys(&scans),
                 needs_history,
                 pull: None,

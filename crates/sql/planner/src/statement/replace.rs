@@ -32,6 +32,10 @@ pub(super) fn check_exists(
         if let Some(other) = other {
             reject!(at target.position, "Cannot add {what} '{name}': A {} with the same name already exists", other.kind);
         }
+        let upper = to_ksql(name);
+        if let Some(view) = catalog.views().find(|view| view.uses.contains(&upper)) {
+            reject!(at target.position, "Cannot add {what} '{name}': It would hide {upper} from view {}", view.name);
+        }
         if let Some(view) = catalog.view_of_topic(name) {
             reject!(at target.position, "Cannot add {what} '{name}': View {} reads a topic of that name", view.name);
         }

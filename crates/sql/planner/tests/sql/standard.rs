@@ -37,9 +37,13 @@ fn defined() -> World {
     let mut world = World::new();
     let value = Some(r#"{"id": 1, "page": "home"}"#.into());
     world.append("clicks", RawRecord { value, ..RawRecord::default() });
+    define(world, STATEMENTS)
+}
+
+fn define(mut world: World, statements: &[&str]) -> World {
     let zone = "Asia/Tokyo";
     let env = &Env::default().with_zone(zone).expect("a zone");
-    for text in STATEMENTS {
+    for text in statements {
         let parsed = &sql_binder::parse(text, Dialect::Postgres).expect(text).expect(text);
         let request = Request { parsed, parameters: Parameters::None, env, zone, system: None };
         let plan = world.with_facts(|planner| planner.plan_command(&request)).expect(text);
@@ -77,6 +81,17 @@ fn a_view_whose_state_would_change_fails_alone() {
         matches!(&failed[..], [only] if only.to_string().contains("another layout")),
         "{failed:?}"
     );
+}
+
+#[test]
+fn a_new_stream_cannot_hide_the_one_that_a_view_reads() {
+    let create = |name: &str| {
+        format!("CREATE STREAM {name} (x INT) WITH (KAFKA_TOPIC='x', FORMAT='JSON', PARTITIONS=1);")
+    };
+    let mut world = World::new();
+    world.execute(&create("s")).expect("a stream");
+    let mut world = define(world, &["CREATE VIEW v AS SELECT x FROM s"]);
+    assert!(world.execute(&create("`s`")).is_err_and(|error| error.contains("would hide S")));
 }
 
 fn forget_new_fields(json: &mut Json) {

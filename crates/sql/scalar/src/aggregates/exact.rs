@@ -20,7 +20,7 @@ impl Radix {
         }
         let (coarse, fine) = if a.scale() < b.scale() { (a, b) } else { (b, a) };
         let sum = (coarse.unscaled() << (fine.scale() - coarse.scale())) + fine.unscaled();
-        let zeros = sum.trailing_zeros().map_or(fine.scale(), |zeros| zeros as i32).max(0);
+        let zeros = sum.trailing_zeros().map_or_else(|| fine.scale(), |zeros| zeros as i32).max(0);
         Decimal::new(sum >> zeros, fine.scale() - zeros)
     }
 }

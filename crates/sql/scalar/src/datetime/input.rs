@@ -163,7 +163,9 @@ impl Fields {
         match word {
             "am" | "pm" => set(&mut self.is_pm, word == "pm"),
             "ad" | "bc" => set(&mut self.is_bc, word == "bc"),
-            "allballs" => set(&mut self.clock, (0, 0, 0)).and(set(&mut self.zone, TimeZone::UTC)),
+            "allballs" => {
+                set(&mut self.clock, (0, 0, 0)).and_then(|()| set(&mut self.zone, TimeZone::UTC))
+            }
             "at" | "on" | "tues" | "weds" | "thur" | "thurs" => Ok(()),
             _ if position(&WEEKDAYS, word).is_some() => Ok(()),
             _ => set(&mut self.zone, zones::find(word).map_err(|_| Invalid::Syntax)?),

@@ -50,7 +50,7 @@ fn verbose(text: &str, mut unit: Unit, starts_at_minutes: bool) -> Result<Interv
             )
         } else if let Some((years, months)) = digits.split_once('-') {
             unit = Months(1);
-            if tokens::integer(years).and(tokens::integer(months))? > 11 {
+            if tokens::integer(years).and_then(|_| tokens::integer(months))? > 11 {
                 return Err(Invalid::Field);
             }
             quantity(years, Months(12))?.plus(quantity(months, unit)?)
