@@ -156,7 +156,7 @@ impl GlobalThread {
     async fn apply(&mut self, fetched: Vec<PartitionRecords>) -> Result<(), Fault> {
         let instance = Arc::clone(&self.session.instance);
         let (now, now_ms) = (instance.env().now(), instance.env().clock().wall_ms());
-        for PartitionRecords { partition: at, records, next_offset, leader_epoch } in fetched {
+        for PartitionRecords { partition: at, records, next_offset, leader_epoch, .. } in fetched {
             let found = self.tasks.iter_mut().find(|global| global.partitions.contains(&at));
             let Some(GlobalTask { task, stores, .. }) = found else { continue };
             for record in records {

@@ -31,6 +31,8 @@ pub(super) struct Fetched {
     is_first: bool,
     /// The next offset after the records that are ready.
     next_offset: i64,
+    /// Whether compaction has removed records before or in a batch that was read.
+    pub(super) has_holes: bool,
 }
 
 impl Fetched {
@@ -50,6 +52,7 @@ impl Fetched {
             leader_epoch: records::NO_PARTITION_LEADER_EPOCH,
             is_first: true,
             next_offset: position,
+            has_holes: false,
         }
     }
 
@@ -136,6 +139,10 @@ impl Fetched {
         self.is_first = false;
         self.timestamp_type = (batch.magic() > 0).then(|| batch.timestamp_type());
         self.leader_epoch = batch.partition_leader_epoch();
+        if let Some(count) = batch.record_count() {
+            let first = offset.min(batch.base_offset());
+            self.has_holes |= first.saturating_add(count.into()) < batch.next_offset();
+        }
         self.bytes = bytes.slice(batch.size()..);
         self.next_offset = self.next_offset.max(batch.next_offset());
         Ok(())

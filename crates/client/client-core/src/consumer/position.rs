@@ -76,12 +76,14 @@ impl Consumer {
                 }
             };
             let leader_epoch = fetched.leader_epoch();
+            let has_holes = std::mem::take(&mut fetched.has_holes);
             state.advance(next_offset);
             taken.push(PartitionRecords {
                 partition: at.clone(),
                 records,
                 next_offset,
                 leader_epoch,
+                has_holes,
             });
         }
         Ok(taken)

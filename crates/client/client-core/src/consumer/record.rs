@@ -17,6 +17,8 @@ pub struct PartitionRecords {
     pub next_offset: i64,
     /// The leader epoch of the last batch, -1 if unknown.
     pub leader_epoch: i32,
+    /// Whether compaction has removed records among or directly before these.
+    pub has_holes: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
