@@ -7,6 +7,7 @@ mod encryption;
 pub mod endpoint;
 pub mod environment;
 mod error;
+pub mod iceberg;
 mod log_config;
 mod names;
 pub mod properties;
@@ -31,6 +32,7 @@ pub use describe::{
 pub use encryption::{ENCRYPTION_KEY, EncryptionConfig, check_key_name};
 pub use environment::{Mapping, data_dir};
 pub use error::Error;
+pub use iceberg::IcebergConfig;
 pub use log_config::{
     CleanupPolicy, CompressionType, LogConfig, ThrottledReplicas, TimestampType, TopicDefaults,
 };

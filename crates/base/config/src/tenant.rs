@@ -1,5 +1,6 @@
 //! The names of tenants and of their settings, and which other settings their users may access.
 
+use crate::iceberg;
 use crate::setting::Setting;
 use crate::table::{self, Area};
 
@@ -23,7 +24,7 @@ const NAMING_TOPICS: [&str; 3] =
 
 /// The beginnings of the unlisted topic and group settings that tenants may change. All others are
 /// closed to them, since a setting can make the node act with its own permissions.
-const OWN_AND_OPEN: [&str; 2] = ["queue.", "streams."];
+const OWN_AND_OPEN: [&str; 3] = [iceberg::PREFIX, "queue.", "streams."];
 
 /// The broker settings that tenants see, besides the defaults of topic and group settings.
 const SHOWN: [&str; 9] = [
@@ -82,6 +83,7 @@ pub fn names_topics(name: &str) -> bool {
 /// Whether only the cluster's operator may change a topic or group setting.
 pub fn is_closed(areas: &'static [Area], name: &str) -> bool {
     name.ends_with(".throttled.replicas")
+        || name == iceberg::PLAINTEXT_ALLOW
         || table::find(areas, name).is_some_and(|row| {
             !row.is_listed() && !OWN_AND_OPEN.iter().any(|it| name.starts_with(it))
         })

@@ -2,6 +2,7 @@
 
 use crate::endpoint;
 use crate::error::Error;
+use crate::iceberg;
 use crate::push;
 use crate::value::Value;
 
@@ -44,6 +45,10 @@ pub enum Valid {
     PushSecrets,
     /// A URL, and the `Authorization` header for it.
     PushAuthorization,
+    /// `NAMESPACE.TABLE`, `TABLE`, or nothing.
+    IcebergTable,
+    /// Columns and their transforms, `auto` or `none`.
+    IcebergPartitioning,
     /// `earliest`, `latest` or `by_duration:{ISO 8601 duration}`.
     OffsetReset,
 }
@@ -138,6 +143,8 @@ impl Valid {
             Valid::PushAllowedUrls => push::check_allowed(name, value),
             Valid::PushAuthorization => push::check_authorization(name, value),
             Valid::PushSecrets => push::check_secrets(name, value),
+            Valid::IcebergTable => iceberg::check_table(name, value),
+            Valid::IcebergPartitioning => iceberg::check_partitioning(name, value),
             Valid::OffsetReset => check_offset_reset(name, value),
         }
     }
@@ -168,6 +175,8 @@ impl std::fmt::Display for Valid {
             Valid::PushAllowedUrls => f.write_str("http or https URLs"),
             Valid::PushAuthorization => f.write_str("URL VALUE"),
             Valid::PushSecrets => f.write_str("whsec_..."),
+            Valid::IcebergTable => f.write_str("NAMESPACE.TABLE"),
+            Valid::IcebergPartitioning => f.write_str("auto, none, or TRANSFORM(COLUMN),..."),
             Valid::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
         }
     }

@@ -6,6 +6,9 @@ pub const BALANCER_JOURNAL: &str = "balancer.journal";
 pub const MIRROR_LINK: &str = "mirror.link";
 /// A restore sets this topic setting to 0 until the topic is complete.
 pub const RESTORE_MARK: &str = "max.message.bytes";
+/// The owner of a topic's Iceberg table: its principal, host and identity.
+pub const TABLE_OWNER: [&str; 3] =
+    ["iceberg.principal", "iceberg.principal.host", "iceberg.principal.id"];
 
 #[derive(PartialEq, Eq)]
 enum Scope {
@@ -15,7 +18,7 @@ enum Scope {
     Copied,
 }
 
-const OWNED: [(&str, Scope); 7] = [
+const OWNED: [(&str, Scope); 10] = [
     (LEADER_THROTTLED_REPLICAS, Scope::Local),
     (FOLLOWER_THROTTLED_REPLICAS, Scope::Local),
     ("leader.replication.throttled.rate", Scope::Local),
@@ -24,6 +27,9 @@ const OWNED: [(&str, Scope); 7] = [
     (MIRROR_LINK, Scope::Local),
     // The controller sets it from the default key or the tenant's.
     ("encryption.key", Scope::Copied),
+    (TABLE_OWNER[0], Scope::Copied),
+    (TABLE_OWNER[1], Scope::Copied),
+    (TABLE_OWNER[2], Scope::Copied),
 ];
 
 /// Whether the cluster may have set this itself. A tool that enforces declared settings keeps it.

@@ -4,8 +4,21 @@
 use crate::{Backup, CutOrder, Declaration, Mirror, SystemTopic, Tenants};
 
 pub const DECLARATIONS: &[&Declaration] = &[
-    &BROKER, &REGISTRY, &REST, &CONSOLE, &CONNECT, &SQL, &AMQP, &PUSH, &METRICS, &MIRROR, &BACKUP,
-    &EVICTION, &BALANCER,
+    &BROKER,
+    &REGISTRY,
+    &REST,
+    &CONSOLE,
+    &CONNECT,
+    &SQL,
+    &AMQP,
+    &PUSH,
+    &METRICS,
+    &MIRROR,
+    &BACKUP,
+    &EVICTION,
+    &BALANCER,
+    &ICEBERG,
+    &ICEBERG_WRITER,
 ];
 
 /// The start of the names of the topics that only Ottla has.
@@ -180,6 +193,29 @@ pub const PUSH: Declaration = Declaration {
     group_settings: &["push.*"],
     effects: Some("Sends records to URLs"),
     ..Declaration::stateless("push", "Push subscriptions")
+};
+
+pub const ICEBERG_CATALOG: &str = "_ottla_iceberg";
+/// The start of the groups that show the lag of tables. The topic's name follows.
+pub const ICEBERG_GROUP_PREFIX: &str = "_ottla_iceberg.";
+
+pub const ICEBERG: Declaration = Declaration {
+    tenants: Tenants::Shared,
+    ..Declaration::stateless("iceberg", "Iceberg catalog")
+};
+
+pub const ICEBERG_WRITER: Declaration = Declaration {
+    topics: &[SystemTopic {
+        // No table is written while this topic is held.
+        defines_jobs: true,
+        cut_order: CutOrder::BeforeRecords,
+        mirror: Mirror::WithService,
+        loss: Some("the Iceberg catalog loses its tables"),
+        ..SystemTopic::new(ICEBERG_CATALOG, "The entries of the Iceberg catalog")
+    }],
+    effects: Some("Writes and deletes the files of tables, and commits to their catalog"),
+    tenants: Tenants::Shared,
+    ..Declaration::stateless("tables", "Iceberg tables")
 };
 
 pub const MIRROR_LINKS: &str = "_ottla_mirrors";

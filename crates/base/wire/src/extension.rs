@@ -110,6 +110,9 @@ pub mod tag {
     pub const ACT_AS: u32 = 10_148;
     /// DescribeCluster: the sender's permissions on the resources of services.
     pub const PERMISSIONS: u32 = 10_149;
+    /// DescribeCluster: a command about Iceberg tables, and its result. Both are JSON, which the
+    /// crate `table-admin` defines.
+    pub const TABLES: u32 = 10_150;
 }
 
 /// Reserved config keys. DescribeConfigs for one of them alone returns a report instead of settings.

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
-use broker::{Broker, Entries, StatusProvider};
+use broker::{Broker, CommandHandler, Entries, StatusProvider};
 use config::ServerConfig;
 use metadata::Image;
 use security::{JobDenial, Operation, Owner, Resource};
@@ -73,6 +73,13 @@ impl BrokerView {
         entries: impl Fn(&str) -> Entries + Send + Sync + 'static,
     ) {
         self.add(StatusProvider::Report(key, Box::new(entries)));
+    }
+
+    /// Serves the DescribeCluster requests with a tag of `wire::extension::tag` from now on.
+    pub fn add_command(&self, tag: u32, handler: CommandHandler) {
+        if let Some(broker) = self.broker.upgrade() {
+            broker.services.add_command(tag, handler);
+        }
     }
 
     fn add(&self, provider: StatusProvider) {

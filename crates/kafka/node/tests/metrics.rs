@@ -116,10 +116,11 @@ fn what_goes_through_a_topic_is_told() {
 }
 
 /// A node reports these only while it uses the feature, whose own tests check them.
-const OF_OPTIONAL_FEATURES: [&str; 8] = [
+const OF_OPTIONAL_FEATURES: [&str; 9] = [
     "ottla_amqp_",
     "ottla_audit_",
     "ottla_encryption_",
+    "ottla_iceberg_",
     "ottla_jwks_",
     "ottla_ldap_",
     "ottla_push_",

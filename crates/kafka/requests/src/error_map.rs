@@ -7,6 +7,7 @@ pub fn code(reason: Reason) -> ErrorCode {
     match reason {
         Reason::BrokerIdNotRegistered => ErrorCode::BrokerIdNotRegistered,
         Reason::ClusterAuthorizationFailed => ErrorCode::ClusterAuthorizationFailed,
+        Reason::GroupAuthorizationFailed => ErrorCode::GroupAuthorizationFailed,
         Reason::ControllerIdNotRegistered => ErrorCode::ControllerIdNotRegistered,
         Reason::DelegationTokenExpired => ErrorCode::DelegationTokenExpired,
         Reason::DelegationTokenNotFound => ErrorCode::DelegationTokenNotFound,

@@ -23,6 +23,7 @@ pub use listeners::{ListenerLimits, Listeners};
 
 use crate::encryption::EncryptionConfig;
 use crate::error::Error;
+use crate::iceberg::IcebergConfig;
 use crate::log_config::TopicDefaults;
 use crate::names;
 use crate::setting::DefaultValue;
@@ -58,6 +59,8 @@ pub struct ServerConfig {
     /// Replicas and leadership.
     pub replication: ReplicationConfig,
     pub encryption: EncryptionConfig,
+    /// The catalog and the warehouse of Iceberg tables.
+    pub iceberg: IcebergConfig,
     /// Tiered storage.
     pub remote_log: RemoteLogConfig,
     /// Limits for the bandwidth of replication.
@@ -132,6 +135,7 @@ impl ServerConfig {
             topic_defaults: TopicDefaults::of_broker(&values),
             replication: ReplicationConfig::read(&values)?,
             encryption: EncryptionConfig::read(&values)?,
+            iceberg: IcebergConfig::read(&values)?,
             remote_log: RemoteLogConfig::read(&values)?,
             throttle: ThrottleConfig::read(&values)?,
             quota: QuotaConfig::read(&values)?,

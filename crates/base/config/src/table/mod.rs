@@ -10,6 +10,7 @@ pub(crate) mod encryption;
 mod group;
 mod group_dynamic;
 mod http;
+mod iceberg;
 mod identity;
 mod log;
 mod metrics;
@@ -60,6 +61,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "Tiered storage", rows: remote::ROWS },
     Area { title: "Metrics and health", rows: metrics::ROWS },
     Area { title: "Schema Registry, REST Proxy, Kafka Connect and console", rows: products::ROWS },
+    Area { title: "Iceberg catalog and warehouse", rows: iceberg::BROKER_ROWS },
 ];
 
 /// Broker settings that only exist as dynamic ones.
@@ -67,7 +69,10 @@ pub const BROKER_DYNAMIC_ONLY: &[Area] =
     &[Area { title: "Replication throttles (dynamic only)", rows: throttle::ROWS }];
 
 /// The settings of a topic.
-pub const TOPIC: &[Area] = &[Area { title: "Topics", rows: topic::ROWS }];
+pub const TOPIC: &[Area] = &[
+    Area { title: "Topics", rows: topic::ROWS },
+    Area { title: "Iceberg tables", rows: iceberg::TOPIC_ROWS },
+];
 
 /// The settings of a group.
 pub const GROUP: &[Area] = &[

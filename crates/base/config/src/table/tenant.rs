@@ -35,6 +35,10 @@ pub(super) const ROWS: &[Setting] = &[
     limit("max.retention.ms", 0).doc("Upper bound for the `retention.ms` of a topic."),
     limit("max.storage.bytes", 0)
         .doc("Size of the tenant's replicas on a broker at which it rejects produce requests."),
+    limit("max.tables", 0).doc(
+        "Maximum number of topics with `iceberg.enable`. Tables do not count towards \
+         `max.storage.bytes`, so with that limit the default is 0.",
+    ),
     limit("max.topics", 0).doc("Maximum number of topics."),
     limit("max.users", 0).doc("Maximum number of SCRAM users."),
     limit("producer_byte_rate", 1).doc("Produce quota of the tenant, in bytes/s per broker."),

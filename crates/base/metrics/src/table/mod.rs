@@ -11,6 +11,7 @@ pub mod connect;
 pub mod console;
 pub mod encryption;
 pub mod groups;
+pub mod iceberg;
 pub mod identity;
 pub mod logs;
 pub mod mirror;
@@ -44,6 +45,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Queues", rows: queues::ROWS },
     Area { title: "AMQP", rows: amqp::ROWS },
     Area { title: "Push subscriptions", rows: push::ROWS },
+    Area { title: "Iceberg tables", rows: iceberg::ROWS },
     Area { title: "Requests", rows: requests::ROWS },
     Area { title: "Quotas", rows: quotas::ROWS },
     Area { title: "LDAP and audit log", rows: identity::ROWS },

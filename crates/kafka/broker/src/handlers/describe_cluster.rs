@@ -73,6 +73,11 @@ pub(crate) async fn handle(
         response.error_message = Some(Str::from(reason));
     }
     add_permissions(&request, &message, &mut response);
+    let command = request.broker.services.command(&request, &message.unknown_tagged_fields);
+    if let Some((tag, result)) = command {
+        let bytes = result.await;
+        response.unknown_tagged_fields.push(tag, bytes.into());
+    }
     response
 }
 

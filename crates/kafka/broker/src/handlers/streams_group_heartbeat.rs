@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use ::metadata::ResourceType;
-use ::metadata::controller::Error;
+use ::metadata::controller::{Error, Reason};
 use group::{
     Client, CopartitionGroup, Endpoint, EndpointPartitions, StreamsBeat, StreamsHeartbeat,
     StreamsStatus, Subtopology, Tasks, Topology, TopologyTopic,
@@ -80,7 +80,13 @@ fn check_settings(request: &Request, topology: &ask::Topology) -> Result<(), Err
         .iter()
         .flat_map(|part| part.repartition_source_topics.iter().chain(&part.state_changelog_topics));
     let mut configs = topics.flat_map(|topic| &topic.topic_configs);
-    configs.try_for_each(|config| check_setting(request, ResourceType::Topic, &config.key))
+    configs.try_for_each(|setting| {
+        if config::iceberg::is_table_setting(&setting.key) {
+            let text = format!("A topology cannot set {}; set it on the topic.", setting.key);
+            return Err(Error::new(Reason::PolicyViolation, text));
+        }
+        check_setting(request, ResourceType::Topic, &setting.key)
+    })
 }
 
 /// The error for invalid topic names in a topology (kafka-semantics 172).

@@ -11,7 +11,7 @@ use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use wire::{ErrorCode, Str};
 
 use super::incremental_alter_configs::{Refused, Resources};
-use super::push_owner;
+use super::job_owner;
 use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
@@ -40,12 +40,9 @@ impl Handle {
             }
         }
         resources.accepted.retain_mut(|(resource, configs)| {
-            let stamped = push_owner::stamp((context, &self.metadata().image()), resource, configs)
-                .map(|owner| {
-                    configs.retain(|(name, _)| owner.iter().all(|(replaced, _)| replaced != name));
-                    configs.extend(owner.into_iter().filter(|(_, value)| value.is_some()));
-                });
-            stamped.map_err(|refusal| resources.refused.push(refusal)).is_ok()
+            let stamped =
+                job_owner::stamp_all((context, &self.metadata().image()), resource, configs);
+            stamped.map_err(|error| resources.refused.push(Refused::of(resource, &error))).is_ok()
         });
         let wanted = LegacyAlterConfigs {
             resources: resources.accepted,

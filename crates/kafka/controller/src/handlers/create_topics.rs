@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use metadata::ResourceType;
 use metadata::controller::{
     CreateTopics, CreatedTopic, Error, NewTopic, Reason, ReplicaAssignment, TopicDescription,
 };
+use metadata::{ConfigResource, ResourceType};
 use requests::Operation::{Create, DescribeConfigs};
 use requests::{RequestContext, Resource, check_setting, error_map};
 use wire::messages::create_topics_request::CreatableTopic;
@@ -13,6 +13,7 @@ use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTop
 use wire::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use wire::{ErrorCode, Str};
 
+use super::job_owner;
 use crate::handle::Handle;
 
 /// The first version that supports THROTTLING_QUOTA_EXCEEDED (kafka-apis 29).
@@ -26,11 +27,21 @@ impl Handle {
         mut request: CreateTopicsRequest,
     ) -> CreateTopicsResponse {
         let mut denied = take_denied(context, &mut request.topics);
+        let mut topics = Vec::new();
         request.topics.retain(|topic| {
-            let checked = check_for_tenant(context, topic);
+            let checked = check_for_tenant(context, topic).and_then(|()| {
+                let mut new = new_topic(context, topic);
+                let resource = ConfigResource::topic(new.name.clone());
+                job_owner::stamp_all(
+                    (context, &self.metadata().image()),
+                    &resource,
+                    &mut new.configs,
+                )?;
+                topics.push(new);
+                Ok(())
+            });
             checked.map_err(|error| denied.push(to_wire(topic.name.clone(), Err(error)))).is_ok()
         });
-        let topics = request.topics.iter().map(|topic| new_topic(context, topic)).collect();
         let wanted = CreateTopics {
             topics,
             validate_only: request.validate_only,

@@ -11,7 +11,7 @@ use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResp
 use wire::{ErrorCode, Str};
 
 use super::audit_topic;
-use super::push_owner;
+use super::job_owner;
 use super::queue_rights::take_denied;
 use crate::handle::Handle;
 
@@ -31,9 +31,9 @@ impl Handle {
         let mut accepted = Vec::new();
         for (resource, ops) in resources.accepted {
             let ops = ops.ok_or_else(|| Refused::unknown_operation(&resource));
-            match ops.and_then(|ops| {
-                with_push_owner((context, &self.metadata().image()), &resource, ops)
-            }) {
+            match ops
+                .and_then(|ops| with_job_owner((context, &self.metadata().image()), &resource, ops))
+            {
                 Ok(ops) => accepted.push((resource, ops)),
                 Err(refusal) => refused.push(refusal),
             }
@@ -87,14 +87,15 @@ fn ops(resource: &AlterConfigsResource) -> Option<Vec<ConfigOp>> {
     Some(ops)
 }
 
-fn with_push_owner(
+fn with_job_owner(
     context: (&RequestContext, &metadata::Image),
     resource: &ConfigResource,
     mut ops: Vec<ConfigOp>,
 ) -> Result<Vec<ConfigOp>, Refused> {
     let sets = ops.iter().filter(|op| !matches!(op.kind, OpKind::Delete));
     let sets: Vec<_> = sets.map(|op| (op.name.clone(), op.value.clone())).collect();
-    for (name, value) in push_owner::stamp(context, resource, &sets)? {
+    let owner = job_owner::stamp(context, resource, &sets);
+    for (name, value) in owner.map_err(|error| Refused::of(resource, &error))? {
         ops.retain(|op| op.name != name);
         let kind = if value.is_some() { OpKind::Set } else { OpKind::Delete };
         ops.push(ConfigOp { name, kind, value });
@@ -117,6 +118,15 @@ pub(super) struct Refused {
 }
 
 impl Refused {
+    pub(super) fn of(resource: &ConfigResource, error: &Error) -> Self {
+        Self {
+            resource_type: resource.resource_type.code(),
+            resource_name: resource.name.clone(),
+            error: error_map::code(error.reason),
+            message: error_map::to_wire(error).1.unwrap_or_default(),
+        }
+    }
+
     fn unknown_operation(resource: &ConfigResource) -> Self {
         Self {
             resource_type: resource.resource_type.code(),
@@ -130,15 +140,10 @@ impl Refused {
 impl<T> Resources<T> {
     /// Rejects the resources for which `names` returns a config that the client may not alter.
     pub(super) fn check_settings(&mut self, context: &RequestContext, names: fn(&T) -> Vec<&Str>) {
-        self.accepted.retain(|(ConfigResource { resource_type, name }, what)| {
-            let check = |setting: &Str| check_setting(context, *resource_type, setting);
+        self.accepted.retain(|(resource, what)| {
+            let check = |setting: &Str| check_setting(context, resource.resource_type, setting);
             let Err(error) = names(what).into_iter().try_for_each(check) else { return true };
-            self.refused.push(Refused {
-                resource_type: resource_type.code(),
-                resource_name: name.clone(),
-                error: error_map::code(error.reason),
-                message: error_map::to_wire(&error).1.unwrap_or_default(),
-            });
+            self.refused.push(Refused::of(resource, &error));
             false
         });
     }

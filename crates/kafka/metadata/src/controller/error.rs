@@ -30,6 +30,7 @@ pub enum Message {
 pub enum Reason {
     BrokerIdNotRegistered,
     ClusterAuthorizationFailed,
+    GroupAuthorizationFailed,
     ControllerIdNotRegistered,
     DelegationTokenExpired,
     DelegationTokenNotFound,

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use config::Value;
 use config::tenant::{STATE, setting_name};
+use system_topics::settings::TABLE_OWNER;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
@@ -14,8 +15,9 @@ use super::error::{Error, Reason, Result};
 use super::{Controller, RECORDS_PER_REQUEST_MAX, Random, delegation_tokens, scram};
 use crate::image::{ResourceType, ScramImage, Tenant};
 
-/// A push subscription does not run without it.
-const PUSH_PRINCIPAL: &str = "push.principal";
+/// The settings without which a push subscription or an Iceberg table does not run.
+const JOB_OWNERS: [(ResourceType, &str); 2] =
+    [(ResourceType::Group, "push.principal"), (ResourceType::Topic, TABLE_OWNER[0])];
 
 /// Whether a user, given by its stored name, is among some.
 type Selected<'a> = &'a dyn Fn(&str) -> bool;
@@ -97,7 +99,7 @@ impl Controller {
     }
 
     /// Removes the IDs of users, their entries in `super.users` of tenants, and their ownership of
-    /// push subscriptions.
+    /// push subscriptions and Iceberg tables.
     fn end_users(&self, users: Selected<'_>) -> Vec<MetadataRecord> {
         let ids = self.image.scram.ids.keys().filter(|user| users(user));
         let mut records: Vec<_> = ids.map(|user| id_record(user, None)).collect();
@@ -111,9 +113,11 @@ impl Controller {
                 records.push(setting(ResourceType::Broker, "", &name, value));
             }
         }
-        for (group, settings) in self.image.configs.of_type(ResourceType::Group) {
-            if settings.get(PUSH_PRINCIPAL).is_some_and(|owner| names(owner, users)) {
-                records.push(setting(ResourceType::Group, group, PUSH_PRINCIPAL, None));
+        for (kind, principal) in JOB_OWNERS {
+            for (resource, settings) in self.image.configs.of_type(kind) {
+                if settings.get(principal).is_some_and(|owner| names(owner, users)) {
+                    records.push(setting(kind, resource, principal, None));
+                }
             }
         }
         records

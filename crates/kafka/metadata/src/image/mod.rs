@@ -10,6 +10,7 @@ mod partition;
 mod records;
 mod replay;
 mod security;
+mod tables;
 mod tenant_entries;
 mod tenants;
 mod topic;
@@ -28,6 +29,7 @@ pub(crate) use replay::{Election, Replayed};
 pub use security::{
     Acl, AclsImage, DelegationToken, DelegationTokensImage, ScramCredential, ScramImage,
 };
+pub use tables::TopicTable;
 pub use tenants::{Tenant, TenantLimits, TenantState, TenantsImage};
 pub use topic::Topic;
 pub use topics::TopicsImage;

@@ -242,6 +242,7 @@ impl Controller {
         validate(&self.settings, target.resource, &all, (!target.is_new).then_some(existing))?;
         let changed: Vec<&ConfigRecord> = altered.iter().chain(deleted).collect();
         self.check_tenant_configs(target.resource, &changed, &all)?;
+        self.check_table(target.resource, &changed, &all)?;
         if target.is_new { Ok(()) } else { self.check_existence(target.resource) }
     }
 

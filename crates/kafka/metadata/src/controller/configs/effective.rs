@@ -54,10 +54,12 @@ impl Controller {
         &self,
         of_topic: &BTreeMap<Str, Str>,
     ) -> Vec<EffectiveConfig> {
-        table::rows(TOPIC)
+        let mut all: Vec<_> = table::rows(TOPIC)
             .filter(|row| row.is_listed() || of_topic.contains_key(row.name))
             .map(|row| self.effective_topic_config(row, Some(of_topic)))
-            .collect()
+            .collect();
+        all.sort_by_key(|it| it.name);
+        all
     }
 
     fn effective_topic_config(

@@ -6,6 +6,7 @@ mod encryption;
 mod min_isr;
 mod remote_metadata;
 mod remote_storage;
+mod tables;
 mod validate;
 
 pub use alter::{

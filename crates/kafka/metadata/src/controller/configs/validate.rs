@@ -80,7 +80,9 @@ fn validate_topic(
 ) -> Result<()> {
     for name in configs.keys() {
         if table::find(table::TOPIC, name).is_none() {
-            return Err(invalid_config(format!("Unknown topic config name: {name}")));
+            let hint = config::iceberg::replacement(name).map(|own| format!(". Use {own}."));
+            let hint = hint.unwrap_or_default();
+            return Err(invalid_config(format!("Unknown topic config name: {name}{hint}")));
         }
     }
     let overrides = configs.iter().map(|(name, value)| (name.as_str(), value.as_str()));

@@ -1,0 +1,22 @@
+//! Iceberg tables, on the broker that writes them.
+
+use crate::metric::metrics;
+
+metrics! {
+    /// Records that were committed to the topic's table.
+    RECORDS: Counter "ottla_iceberg_records_total" in "records" ["topic"];
+    /// Records that were written to the errors table instead.
+    BAD_RECORDS: Counter "ottla_iceberg_bad_records_total" in "records" ["topic"];
+    /// Commits to the table.
+    COMMITS: Counter "ottla_iceberg_commits_total" in "commits" ["topic"];
+    /// Offsets of the topic that the table does not have yet.
+    LAG: Gauge "ottla_iceberg_lag" in "records" ["topic"];
+    /// The time of the last commit, since the Unix epoch.
+    LAST_COMMIT: Gauge "ottla_iceberg_last_commit_timestamp_seconds" in "seconds" ["topic"];
+    /// Data files and delete files of the current snapshot.
+    FILES: Gauge "ottla_iceberg_files" in "files" ["topic"];
+    /// The size of those files.
+    SIZE: Gauge "ottla_iceberg_size_bytes" in "bytes" ["topic"];
+    /// 1 if the table is stopped, blocked, or retrying after an error.
+    FAILING: Gauge "ottla_iceberg_failing" in "tables" ["topic"];
+}

@@ -1,0 +1,133 @@
+//! Records the owner of a job that settings define. The job reads with that principal's permissions.
+
+mod push;
+mod table;
+
+use metadata::controller::{Error, Reason};
+use metadata::{ConfigResource, Image, ResourceType};
+use requests::{Operation, RequestContext, Resource};
+use security::{Asked, Owner, Source};
+use wire::Str;
+
+/// A setting, and its new value unless it is deleted.
+pub(super) type Change = (Str, Option<Str>);
+
+/// Returns the changes that replace those of the same names in `changes`.
+pub(super) fn stamp(
+    (context, image): (&RequestContext, &Image),
+    resource: &ConfigResource,
+    changes: &[Change],
+) -> Result<Vec<Change>, Error> {
+    let claim = |job| Claim { job, context, image, changes };
+    match resource.resource_type {
+        ResourceType::Group => push::stamp(&claim("push subscription"), &resource.name),
+        ResourceType::Topic => table::stamp(&claim("table"), &resource.name),
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Adds the owner to the complete settings of a resource.
+pub(super) fn stamp_all(
+    context: (&RequestContext, &Image),
+    resource: &ConfigResource,
+    configs: &mut Vec<Change>,
+) -> Result<(), Error> {
+    let owner = stamp(context, resource, configs)?;
+    configs.retain(|(name, _)| owner.iter().all(|(replaced, _)| replaced != name));
+    configs.extend(owner.into_iter().filter(|(_, value)| value.is_some()));
+    Ok(())
+}
+
+/// A request that may change the owner of a job.
+struct Claim<'a> {
+    job: &'static str,
+    context: &'a RequestContext,
+    image: &'a Image,
+    changes: &'a [Change],
+}
+
+impl Claim<'_> {
+    /// CreateTopics may repeat a setting, and the last one counts.
+    fn value(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.changes.iter().rfind(|(changed, _)| *changed == *name)?;
+        value.as_deref().map(str::trim).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the values of `settings`, which hold the principal, its host and its
+    /// [`Owner::identity`]. A local user needs no identity, since its deletion removes the principal.
+    fn owner(
+        &self,
+        settings: [&'static str; 3],
+        reads: &[Resource<'_>],
+    ) -> Result<Vec<Change>, Error> {
+        let Claim { job, context, image, .. } = *self;
+        let [principal, host, identity] = settings.map(|name| self.value(name));
+        let account = self.value(Owner::SETTING).filter(|_| principal.is_none());
+        let (own, own_host) = match account {
+            Some(name) => (format!("User:{name}"), Asked::NO_HOST.to_string()),
+            None => (context.principal.to_string(), context.client_address.ip().to_string()),
+        };
+        let (principal, host) = (principal.unwrap_or(&own), host.unwrap_or(&own_host));
+        if principal.ends_with(|last: char| last.is_whitespace() || last.is_control()) {
+            // Settings are trimmed when they are read, which would name another principal.
+            let text = format!("A principal whose name ends in white space cannot own a {job}.");
+            return Err(Error::new(Reason::InvalidConfig, text));
+        }
+        let is_own = principal == own && host == own_host;
+        match account {
+            _ if !is_own => self.require_choice_of_owner(settings)?,
+            Some(name) if context.may_use_account(name) => {}
+            Some(name) => self.require_alter(&format!(
+                "the role ServiceAccountUser on {name}, or Alter on the cluster"
+            ))?,
+            None => reads.iter().try_for_each(|it| self.require_read(*it))?,
+        }
+        if let Some(name) = account.filter(|it| image.scram.user_id(&Str::copy_from(it)).is_none())
+        {
+            return Err(Error::new(
+                Reason::InvalidConfig,
+                format!("There is no service account {name}."),
+            ));
+        }
+        let identity =
+            if is_own { self.identity().filter(|_| account.is_none()) } else { identity };
+        let account =
+            self.value(Owner::SETTING).filter(|it| principal.strip_prefix("User:") == Some(it));
+        let names = settings.into_iter().chain([Owner::SETTING]).map(Str::from_static);
+        let values = [Some(principal), Some(host), identity, account];
+        Ok(names.zip(values.map(|value| value.map(Str::copy_from))).collect())
+    }
+
+    fn identity(&self) -> Option<&'static str> {
+        let RequestContext { source, principal, .. } = self.context;
+        let is_external = matches!(source, Source::Token | Source::Directory | Source::Kerberos);
+        (is_external && self.image.scram.user_id(&principal.name).is_none()).then(|| source.name())
+    }
+
+    fn require_choice_of_owner(&self, [principal, host, _]: [&str; 3]) -> Result<(), Error> {
+        self.require_alter(&format!("Alter on the cluster if it sets {principal} or {host}"))
+    }
+
+    /// A user who may alter the cluster's ACLs can get any principal's permissions anyway.
+    fn require_alter(&self, what: &str) -> Result<(), Error> {
+        if self.context.may(Operation::Alter, Resource::Cluster) {
+            return Ok(());
+        }
+        Err(self.denied(Reason::ClusterAuthorizationFailed, what))
+    }
+
+    fn require_read(&self, resource: Resource<'_>) -> Result<(), Error> {
+        match resource {
+            _ if self.context.may(Operation::Read, resource) => Ok(()),
+            Resource::Topic(topic) => {
+                Err(self
+                    .denied(Reason::TopicAuthorizationFailed, &format!("Read on topic {topic}")))
+            }
+            _ => Err(self.denied(Reason::GroupAuthorizationFailed, "Read on its group")),
+        }
+    }
+
+    fn denied(&self, reason: Reason, what: &str) -> Error {
+        Error::new(reason, format!("A {} requires {what}.", self.job))
+    }
+}

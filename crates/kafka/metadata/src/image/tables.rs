@@ -1,0 +1,106 @@
+//! The Iceberg tables that topic settings ask for.
+
+use config::ENCRYPTION_KEY;
+use config::iceberg::{
+    DEFAULT_NAMESPACE, ENABLE, ERRORS_SUFFIX, NAME_LEN_MAX, PLAINTEXT_ALLOW, TABLE,
+};
+use wire::Str;
+
+use super::{ConfigMap, Image, ResourceType, Tenant};
+
+/// A topic with `iceberg.enable=true`.
+#[derive(Clone, Debug)]
+pub struct TopicTable<'a> {
+    /// The stored name.
+    pub topic: &'a Str,
+    pub settings: &'a ConfigMap,
+    pub tenant: Option<&'a Tenant>,
+    pub namespace: String,
+    pub name: String,
+}
+
+impl<'a> TopicTable<'a> {
+    /// Returns the tables of all topics, in the order of the topics' names.
+    pub fn all(image: &'a Image) -> Vec<Self> {
+        let topics = image.configs.of_type(ResourceType::Topic).into_iter();
+        let mut all: Vec<_> =
+            topics.filter_map(|(topic, settings)| Self::of(image, topic, settings)).collect();
+        all.sort_by(|a, b| a.topic.cmp(b.topic));
+        all
+    }
+
+    /// Returns the table of a topic with these settings, if it has one.
+    pub fn of(image: &'a Image, topic: &'a Str, settings: &'a ConfigMap) -> Option<Self> {
+        if !is_on(settings, ENABLE) {
+            return None;
+        }
+        let tenant = image.tenants.owner(topic).map(|tenant| &**tenant);
+        let chosen = text(settings, TABLE);
+        let default = tenant.map_or(DEFAULT_NAMESPACE, |tenant| tenant.name.as_str());
+        let (namespace, name) = chosen.split_once('.').unwrap_or((default, chosen));
+        let name = if name.is_empty() { image.tenants.local_name(topic) } else { name };
+        let (namespace, name) = (namespace.to_owned(), name.replace(['.', '-'], "_"));
+        Some(Self { topic, settings, tenant, namespace, name })
+    }
+
+    /// The names of the table and its errors table, in lowercase because query engines ignore case.
+    pub fn names(&self) -> [String; 2] {
+        ["", ERRORS_SUFFIX]
+            .map(|suffix| format!("{}.{}{suffix}", self.namespace, self.name).to_ascii_lowercase())
+    }
+
+    /// # Errors
+    /// Why this topic cannot have this table.
+    pub fn check(&self) -> Result<(), String> {
+        let is_internal = system_topics::is_of_coordinator(self.topic)
+            || system_topics::find(self.topic).is_some_and(|row| row.defines_jobs);
+        if is_internal {
+            return Err(format!("The system topic {} cannot be a table.", self.topic));
+        }
+        if !text(self.settings, ENCRYPTION_KEY).is_empty() && !is_on(self.settings, PLAINTEXT_ALLOW)
+        {
+            return Err(format!(
+                "The topic is encrypted, and its table would not be. To accept that, set \
+                 {PLAINTEXT_ALLOW}=true."
+            ));
+        }
+        if self.name.len() > NAME_LEN_MAX {
+            return Err(format!(
+                "A table name has at most {NAME_LEN_MAX} characters; set {TABLE}."
+            ));
+        }
+        match self.tenant.map(|tenant| tenant.name.as_str()) {
+            Some(DEFAULT_NAMESPACE) => {
+                Err("A tenant with the name of the default namespace cannot have tables."
+                    .to_owned())
+            }
+            Some(tenant) if tenant != self.namespace => {
+                Err(format!("The tables of this tenant must be in the namespace '{tenant}'."))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// # Errors
+    /// The tenant cannot have this table beside so many others.
+    pub fn check_count(&self, others: usize) -> Result<(), String> {
+        // A table would be a way around the tenant's limit on storage.
+        let max =
+            self.tenant.and_then(|it| it.limits.tables.or(it.limits.storage_bytes.and(Some(0))));
+        match max {
+            Some(max) if others as u64 >= max => {
+                Err(format!("The tenant has reached its max.tables ({max})."))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Trims as the validation of a setting does.
+fn text<'a>(settings: &'a ConfigMap, name: &str) -> &'a str {
+    settings.get(name).map_or("", |value| value.trim_matches(|c| c <= ' '))
+}
+
+fn is_on(settings: &ConfigMap, name: &str) -> bool {
+    text(settings, name).eq_ignore_ascii_case("true")
+}
