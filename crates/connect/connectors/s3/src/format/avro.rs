@@ -1,10 +1,10 @@
 //! Avro's object container files.
 
-use std::io::Write as _;
-
 use aws_lc_rs::digest;
 use connector::{Data, Refused, SinkRecord};
 use convert::{Converter, Error, SchemaRequest, SchemaResponse, SchemaType};
+pub(crate) use file_formats::avro::Codec;
+use file_formats::avro::{self, put_long};
 
 use super::compress::{Compression, Compressor};
 use super::{Writer, converter};
@@ -18,51 +18,6 @@ pub(crate) struct Options {
     pub(crate) compression: Compression,
 }
 
-/// Compression within blocks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Codec {
-    Null,
-    Deflate,
-    Snappy,
-    Zstandard,
-}
-
-impl Codec {
-    fn name(self) -> &'static str {
-        match self {
-            Codec::Null => "null",
-            Codec::Deflate => "deflate",
-            Codec::Snappy => "snappy",
-            Codec::Zstandard => "zstandard",
-        }
-    }
-
-    fn compress(self, block: Vec<u8>) -> std::io::Result<Vec<u8>> {
-        match self {
-            Codec::Null => Ok(block),
-            Codec::Deflate => {
-                let level = flate2::Compression::default();
-                let mut encoder = flate2::write::DeflateEncoder::new(Vec::new(), level);
-                encoder.write_all(&block)?;
-                encoder.finish()
-            }
-            Codec::Snappy => {
-                let mut checksum = flate2::Crc::new();
-                checksum.update(&block);
-                let mut compressed = snap::raw::Encoder::new()
-                    .compress_vec(&block)
-                    .map_err(|error| std::io::Error::other(error.to_string()))?;
-                compressed.extend_from_slice(&checksum.sum().to_be_bytes());
-                Ok(compressed)
-            }
-            Codec::Zstandard => zstd::encode_all(block.as_slice(), 3),
-        }
-    }
-}
-
-/// The usual size of a block before compression.
-const BLOCK_BYTES: usize = 64 << 10;
-
 /// The bytes before a record that name its schema for a registry.
 const PREFIX: usize = 5;
 
@@ -70,13 +25,9 @@ const PREFIX: usize = 5;
 pub(super) struct File {
     converter: Box<dyn Converter>,
     codec: Codec,
-    /// Stands between blocks. It follows from the schema, so that the same records always make the
-    /// same file.
-    marker: [u8; 16],
-    has_header: bool,
     schema: String,
-    block: Vec<u8>,
-    records: i64,
+    /// Begins with the first record, which gives the schema.
+    container: Option<avro::Writer>,
     staged: Vec<u8>,
     output: Compressor,
 }
@@ -92,11 +43,8 @@ impl File {
         Ok(File {
             converter: converter("io.confluent.connect.avro.AvroConverter", &settings)?,
             codec: options.codec,
-            marker: [0; 16],
-            has_header: false,
             schema: String::new(),
-            block: Vec::new(),
-            records: 0,
+            container: None,
             staged: Vec::new(),
             output: Compressor::new(options.compression).map_err(|error| error.to_string())?,
         })
@@ -115,7 +63,7 @@ impl File {
                     // The converter writes no length if the whole value is bytes; a file needs it.
                     let schema = data.schema.as_deref();
                     if schema.is_some_and(|it| it.kind == connector::Kind::Bytes && !it.optional) {
-                        number(&mut datum, payload.len() as i64);
+                        put_long(&mut datum, payload.len() as i64);
                     }
                     datum.extend_from_slice(payload);
                     return Ok(datum);
@@ -138,49 +86,32 @@ impl File {
         Err(Refused("the record value has no Avro schema".to_owned()))
     }
 
-    fn header(&mut self) -> std::io::Result<()> {
-        let mut output = Vec::new();
-        let hash = digest::digest(&digest::SHA256, self.schema.as_bytes());
-        self.marker.copy_from_slice(&hash.as_ref()[..16]);
-        output.extend_from_slice(b"Obj\x01");
-        number(&mut output, 2);
-        for (name, value) in
-            [("avro.schema", self.schema.as_str()), ("avro.codec", self.codec.name())]
-        {
-            for text in [name, value] {
-                number(&mut output, text.len() as i64);
-                output.extend_from_slice(text.as_bytes());
+    fn append_staged(&mut self) -> std::io::Result<()> {
+        let container = match &mut self.container {
+            Some(container) => container,
+            empty => {
+                // The marker follows from the schema, so the same records always make the same file.
+                let hash = digest::digest(&digest::SHA256, self.schema.as_bytes());
+                let marker = std::array::from_fn(|index| hash.as_ref()[index]);
+                let container =
+                    empty.insert(avro::Writer::new(&self.schema, self.codec, &[], marker));
+                drain(container, &mut self.output)?;
+                container
             }
-        }
-        number(&mut output, 0);
-        output.extend_from_slice(&self.marker);
-        self.has_header = true;
-        self.output.write(&output)
+        };
+        container.push(&std::mem::take(&mut self.staged))?;
+        drain(container, &mut self.output)
     }
 
     fn end_block(&mut self) -> std::io::Result<()> {
-        if self.records == 0 {
-            return Ok(());
-        }
-        let block = self.codec.compress(std::mem::take(&mut self.block))?;
-        let mut output = Vec::new();
-        number(&mut output, self.records);
-        number(&mut output, block.len() as i64);
-        output.extend_from_slice(&block);
-        output.extend_from_slice(&self.marker);
-        self.records = 0;
-        self.output.write(&output)
+        let Some(container) = &mut self.container else { return Ok(()) };
+        container.end_block()?;
+        drain(container, &mut self.output)
     }
 }
 
-/// Appends a number as Avro has it: zigzag, seven bits to a byte.
-fn number(output: &mut Vec<u8>, number: i64) {
-    let mut rest = ((number << 1) ^ (number >> 63)) as u64;
-    while rest >= 0x80 {
-        output.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    output.push(rest as u8);
+fn drain(container: &mut avro::Writer, output: &mut Compressor) -> std::io::Result<()> {
+    if container.ready() == 0 { Ok(()) } else { output.write(&container.take()) }
 }
 
 impl Writer for File {
@@ -190,15 +121,7 @@ impl Writer for File {
     }
 
     fn commit(&mut self) -> Result<(), String> {
-        if !self.has_header {
-            self.header().map_err(|error| error.to_string())?;
-        }
-        self.block.append(&mut self.staged);
-        self.records += 1;
-        if self.block.len() >= BLOCK_BYTES {
-            self.end_block().map_err(|error| error.to_string())?;
-        }
-        Ok(())
+        self.append_staged().map_err(|error| error.to_string())
     }
 
     fn ready(&mut self) -> usize {
