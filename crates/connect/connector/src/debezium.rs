@@ -3,6 +3,9 @@
 use crate::Data;
 pub use crate::adjustment::Adjustment;
 
+/// The default placeholder for a large (TOASTed) value that an update has not changed.
+pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
+
 /// The `op` field of a change event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {

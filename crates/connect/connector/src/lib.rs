@@ -12,6 +12,7 @@ mod contract;
 pub mod debezium;
 mod decimal;
 mod error;
+pub mod logical;
 mod progress;
 mod record;
 pub mod reporter;
@@ -32,7 +33,7 @@ pub use progress::Progress;
 pub use record::{
     Data, Header, JsonObject, Original, Record, SinkRecord, SourceRecord, TopicId, TopicPartition,
 };
-pub use schema::{Field, Kind, Schema, logical};
+pub use schema::{Field, Kind, Schema};
 pub use setting::{Allowed, Default, Importance, Setting, SettingType, Width};
 pub use settings::{SettingError, Settings};
 pub use value::Value;

@@ -12,7 +12,7 @@ pub struct Schema {
     pub kind: Kind,
     /// Whether the value may be null.
     pub optional: bool,
-    /// What the value means, such as [`logical::TIMESTAMP`], or the name of a struct.
+    /// What the value means, such as [`crate::logical::TIMESTAMP`], or the name of a struct.
     pub name: Option<Arc<str>>,
     pub version: Option<i32>,
     pub doc: Option<Arc<str>>,
@@ -45,19 +45,6 @@ pub enum Kind {
 pub struct Field {
     pub name: Arc<str>,
     pub schema: Arc<Schema>,
-}
-
-/// Names of schemas whose values mean more than their form says.
-pub mod logical {
-    /// Bytes: the unscaled number, big-endian in two's complement. The parameter `scale` has the
-    /// digits after the point.
-    pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
-    /// An `Int32`: days since 1970.
-    pub const DATE: &str = "org.apache.kafka.connect.data.Date";
-    /// An `Int32`: milliseconds since midnight.
-    pub const TIME: &str = "org.apache.kafka.connect.data.Time";
-    /// An `Int64`: milliseconds since 1970.
-    pub const TIMESTAMP: &str = "org.apache.kafka.connect.data.Timestamp";
 }
 
 impl Schema {
@@ -131,7 +118,7 @@ impl Schema {
         self.fields().iter().enumerate().find(|(_, field)| &*field.name == name)
     }
 
-    /// Returns whether this is the schema with that name, such as [`logical::DECIMAL`].
+    /// Returns whether this is the schema with that name, such as [`crate::logical::DECIMAL`].
     pub fn is(&self, name: &str) -> bool {
         self.name.as_deref() == Some(name)
     }

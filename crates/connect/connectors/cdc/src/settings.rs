@@ -97,7 +97,7 @@ pub(crate) const PLACEHOLDER: Setting = Setting::string(
     "Placeholder for an unchanged value that the log does not have, such as PostgreSQL's TOAST \
      values. With the prefix `hex:`, its bytes in hexadecimal.",
 )
-.default("__debezium_unavailable_value")
+.default(connector::debezium::UNAVAILABLE)
 .group("Records");
 
 pub(crate) const TOMBSTONES: Setting = Setting::boolean(

@@ -5,7 +5,6 @@ mod auth;
 mod endpoint;
 mod error;
 mod http;
-pub mod logical;
 mod proxy;
 mod retries;
 mod stream;
@@ -13,6 +12,7 @@ mod trust;
 mod url;
 
 pub use auth::{Auth, Authenticator, token_target};
+pub use connector::logical;
 pub use endpoint::Endpoint;
 pub use error::Error;
 pub use http::{Http, Request};

@@ -191,7 +191,7 @@ impl Task {
 
 /// Adds the remedy to the error for a row that has Debezium's placeholder for a TOAST value.
 fn explained(reason: String, row: &[Value]) -> Refused {
-    const PLACEHOLDER: &str = "__debezium_unavailable_value";
+    const PLACEHOLDER: &str = connector::debezium::UNAVAILABLE;
     let is_in_row = row.iter().filter_map(Value::as_text).any(|text| text.contains(PLACEHOLDER));
     if !is_in_row && !reason.contains(PLACEHOLDER) {
         return Refused(reason);

@@ -1,7 +1,7 @@
 //! Spatial values, as Debezium's `Point`, `Geometry` and `Geography` have them.
 
+use crate::{Schema, Value};
 use bytes::Bytes;
-use connector::{Schema, Value};
 
 use super::field;
 

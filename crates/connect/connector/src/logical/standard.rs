@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use connector::{Decimal, Field, Kind, Schema, Setting, Value, logical};
+use crate::{Decimal, Field, Kind, Schema, Setting, Value, logical};
 
 use super::Logical;
 use super::time::{self, MICROSECOND, MILLISECOND};
@@ -25,7 +25,8 @@ pub const DATE_TEXT: &str = "io.ottla.time.Text";
 /// The schema name of a decimal as text.
 pub const DECIMAL_TEXT: &str = "io.ottla.data.DecimalText";
 
-const PRECISION: &str = "connect.decimal.precision";
+/// The parameter with the number of digits of a decimal.
+pub const PRECISION: &str = "connect.decimal.precision";
 /// The most digits that Spark, Trino and DuckDB read as a decimal.
 const DIGITS_MAX: usize = 38;
 

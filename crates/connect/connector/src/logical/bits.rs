@@ -1,7 +1,7 @@
 //! Bit strings, as `io.debezium.data.Bits` has them.
 
+use crate::{Schema, Value};
 use bytes::Bytes;
-use connector::{Schema, Value};
 
 /// PostgreSQL's longest declared length. Debezium declares `i32::MAX` for a string without one.
 const LENGTH_MAX: usize = 83_886_080;

@@ -1,4 +1,5 @@
-//! Decodes the logical types of Kafka Connect and Debezium, for sinks that write typed columns.
+//! The logical types of Kafka Connect and Debezium: the names of their schemas, and what their
+//! values mean.
 
 mod bits;
 mod geometry;
@@ -9,11 +10,21 @@ pub mod time;
 
 use std::fmt;
 
-use connector::{Decimal, Schema, Value, logical};
+use crate::{Decimal, Schema, Value};
 
 pub use bits::Bits;
 pub use geometry::Geometry;
 use time::{DAY, MICROSECOND, MILLISECOND};
+
+/// Bytes: the unscaled number, big-endian in two's complement. The parameter `scale` has the
+/// digits after the point.
+pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
+/// An `Int32`: days since 1970.
+pub const DATE: &str = "org.apache.kafka.connect.data.Date";
+/// An `Int32`: milliseconds since midnight.
+pub const TIME: &str = "org.apache.kafka.connect.data.Time";
+/// An `Int64`: milliseconds since 1970.
+pub const TIMESTAMP: &str = "org.apache.kafka.connect.data.Timestamp";
 
 /// What Debezium and PostgreSQL's JDBC driver write for an infinite timestamp, in any unit.
 const TIMESTAMP_INFINITY: i64 = 9_223_372_036_825_200_000;
@@ -57,10 +68,10 @@ impl Logical {
         };
         let nanos = |unit: i128| value.as_integer().map(|number| i128::from(number) * unit);
         let decoded = match name {
-            logical::DECIMAL => fixed_decimal(value, schema),
-            logical::DATE | "io.debezium.time.Date" => value.as_integer().map(date),
-            logical::TIME | "io.debezium.time.Time" => nanos(MILLISECOND).map(Logical::Time),
-            logical::TIMESTAMP => timestamp(value, MILLISECOND, Logical::Instant),
+            DECIMAL => fixed_decimal(value, schema),
+            DATE | "io.debezium.time.Date" => value.as_integer().map(date),
+            TIME | "io.debezium.time.Time" => nanos(MILLISECOND).map(Logical::Time),
+            TIMESTAMP => timestamp(value, MILLISECOND, Logical::Instant),
             "io.debezium.time.MicroTime" => nanos(MICROSECOND).map(Logical::Time),
             "io.debezium.time.NanoTime" => nanos(1).map(Logical::Time),
             "io.debezium.time.Timestamp" => timestamp(value, MILLISECOND, Logical::LocalTimestamp),

@@ -1,6 +1,6 @@
 //! Values as the CDC sources write them.
 
-use connector::Kind;
+use crate::Kind;
 
 use super::*;
 
