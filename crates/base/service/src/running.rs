@@ -30,8 +30,12 @@ pub struct Running {
     acceptor: Option<Arc<tls::Acceptor>>,
     /// See [`Options::streaming`].
     pub streaming: bool,
+    /// See [`Options::thread`].
+    pub thread: Option<Arc<web::LazyThread>>,
     /// The service's HTTP API, for other services of the node to call without a listener.
     pub api: Option<Arc<dyn Handler>>,
+    /// Set by a start whose failure must stop the node, although the service is optional.
+    pub is_required: bool,
     audit: HttpAudit,
     key: Option<Arc<ProcessKey>>,
     tasks: Vec<Task<()>>,
@@ -71,12 +75,13 @@ impl Running {
         for listener in listeners {
             let (address, is_tls) = resolve_any(env, setting, listener).await?;
             let tls = if is_tls { Some(self.acceptor(env, setting)?) } else { None };
-            let streaming = self.streaming;
+            let (streaming, thread) = (self.streaming, self.thread.clone());
             let options = |address| Options {
                 limits: Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() },
                 guard: Some(Guard::new(address, hosts, origins)),
                 tls,
                 streaming,
+                thread,
             };
             let listening = self.listen(env, address, options, handler).await;
             listening.map_err(|error| StartError::Unsupported(format!("{setting}: {error}")))?;

@@ -22,6 +22,7 @@ mod request;
 mod response;
 mod server;
 mod socket;
+mod thread;
 mod tunnel;
 pub mod url;
 
@@ -35,3 +36,4 @@ pub use proxy::Proxy;
 pub use request::{BodyError, Request, RequestBody};
 pub use response::{Answering, Handler, Response, ready};
 pub use server::{Limits, Options, serve};
+pub use thread::LazyThread;

@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, Listener, Socket, panic_message};
+use env::{DetachedSocket, Env, Listener, Socket, panic_message};
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::server::conn::http1;
@@ -25,6 +25,7 @@ use crate::http2;
 use crate::request::{Request, RequestBody};
 use crate::response::{Handler, Response};
 use crate::socket::Connection;
+use crate::thread::LazyThread;
 use crate::tunnel::{Tunnel, Upgrade};
 
 /// The bounds of a server.
@@ -57,6 +58,8 @@ pub struct Options {
     /// ALPN, and a streamed response may stay silent for any time. If a handler answers a WebSocket
     /// upgrade with 101, the bodies of request and response are the bytes of the connection.
     pub streaming: bool,
+    /// Where connections are served, if not on the thread that accepts them.
+    pub thread: Option<Arc<LazyThread>>,
 }
 
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
@@ -89,7 +92,13 @@ pub async fn serve(env: Env, listener: Listener, options: Options, handler: Arc<
             tracing::debug!("too many connections: rejected {client}");
             continue;
         };
-        let connection = Arc::clone(&server).converse(socket, client);
+        let (env, connection): (_, Pin<Box<dyn Future<Output = ()> + Send>>) =
+            match &server.options.thread {
+                None => (&env, Box::pin(Arc::clone(&server).converse(socket, client))),
+                Some(thread) => {
+                    (thread.env(), Box::pin(Arc::clone(&server).adopt(socket.detach(), client)))
+                }
+            };
         drop(env.spawn("http connection", async move {
             connection.await;
             drop(permit);
@@ -128,6 +137,14 @@ impl Drop for InProgress {
 }
 
 impl Server {
+    /// Serves a connection that another thread has accepted.
+    async fn adopt(self: Arc<Self>, socket: std::io::Result<DetachedSocket>, client: SocketAddr) {
+        match socket.and_then(DetachedSocket::attach) {
+            Ok(socket) => self.converse(socket, client).await,
+            Err(error) => tracing::debug!("cannot move the connection of {client}: {error}"),
+        }
+    }
+
     async fn converse(self: Arc<Self>, mut socket: Socket, client: SocketAddr) {
         let Options { limits, tls, streaming, .. } = &self.options;
         // An idle stream would never notice that its client's host is gone.
