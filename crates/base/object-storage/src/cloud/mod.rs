@@ -11,6 +11,7 @@ mod endpoint;
 mod failure;
 mod key_file;
 mod location;
+mod service_signer;
 mod signer;
 mod transport;
 
@@ -21,3 +22,4 @@ pub use self::endpoint::{AzureConnection, amazon, endpoint};
 pub use self::failure::Failure;
 pub use self::key_file::KeyFile;
 pub use self::location::{AzureSecret, Encryption, GcsCredentials, Location, S3, Service};
+pub use self::service_signer::ServiceSigner;

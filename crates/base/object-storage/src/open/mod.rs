@@ -223,7 +223,7 @@ fn endpoint(url: &str, subdomain: Option<&str>) -> Result<String, Error> {
     cloud::endpoint(scheme, subdomain, &target.host, port, &target.path).map_err(|it| wrong(&it))
 }
 
-fn check_name(what: &str, name: &str) -> Result<(), Error> {
+pub(crate) fn check_name(what: &str, name: &str) -> Result<(), Error> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if name.bytes().all(is_allowed) && name.bytes().any(|byte| byte.is_ascii_alphanumeric()) {
         Ok(())
