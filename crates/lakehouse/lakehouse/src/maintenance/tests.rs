@@ -1,0 +1,254 @@
+//! Maintenance of real Parquet files, with a simulated clock, store and catalog.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Sim;
+use iceberg::{
+    Commit, DataFile, Field, FileChanges, FileKind, Manifest, Partition, PartitionBy, Schema, Type,
+    Value,
+};
+use iceberg_catalog::{Catalog, Fault, MemoryCatalog, NewTable, Source, TableName, Warehouse};
+use iceberg_files::Layout;
+use object_storage::SimStore;
+
+use super::Maintenance;
+use crate::error::Error;
+use crate::output::OpenFile;
+use crate::progress::OFFSETS;
+use crate::table::{Lake, Table};
+
+const DAY_MINUTES: i64 = 1440;
+
+struct World {
+    catalog: MemoryCatalog,
+    table: Table,
+    maintenance: Maintenance,
+    retention_ms: i64,
+}
+
+fn source() -> Source {
+    Source { topic: "t".to_owned(), topic_id: "1".to_owned() }
+}
+
+/// The table's only column is a minute, and it is partitioned by day.
+fn simulate(test: impl AsyncFnOnce(&mut World)) {
+    let sim = Sim::new(1);
+    let env = sim.node("node").start();
+    sim.block_on(async {
+        let warehouse = Warehouse::of_store(SimStore::new().store(&env));
+        let catalog = MemoryCatalog::new(&env, warehouse.clone());
+        let schema = Schema::new(vec![Field::optional(1, "minute", Type::Long)]);
+        let spec = "truncate(1440, minute)".parse::<PartitionBy>().unwrap().bind(&schema).unwrap();
+        let (name, new) = (
+            TableName::new("kafka", "t"),
+            NewTable { source: source(), schema, spec, properties: [].into() },
+        );
+        let created = catalog.create(&name, &new).await.unwrap();
+        let lake = Lake { env, catalog: Arc::new(catalog.clone()), warehouse: Arc::new(warehouse) };
+        let table = Table::open(&lake, name, created).await.unwrap();
+        test(&mut World { catalog, table, maintenance: Maintenance::default(), retention_ms: 0 })
+            .await;
+    });
+}
+
+impl World {
+    async fn sleep(&self, minutes: i64) {
+        self.table.lake.env.sleep(Duration::from_mins(minutes.unsigned_abs())).await;
+    }
+
+    async fn write(&self, minutes: Range<i64>) -> DataFile {
+        let day = Value::Int64(minutes.start / DAY_MINUTES * DAY_MINUTES);
+        let layout = Layout::new(self.table.metadata.schema()).unwrap();
+        let mut file = OpenFile::new(&self.table, &layout).unwrap();
+        for minute in minutes {
+            file.writer.push(&[Value::Int64(minute)]).unwrap();
+        }
+        file.finish(0, Partition(vec![day])).await.unwrap()
+    }
+
+    async fn add(&mut self, file: DataFile) {
+        let summary = [(OFFSETS.to_owned(), "offsets".to_owned())].into();
+        let mut changes = FileChanges { added: vec![file], summary, ..FileChanges::default() };
+        self.table.commit_files(Commit::new(&self.table.metadata), &mut changes).await.unwrap();
+    }
+
+    async fn append(&mut self, minutes: Range<i64>) -> DataFile {
+        let file = self.write(minutes).await;
+        self.add(file.clone()).await;
+        file
+    }
+
+    async fn delete(&mut self, data: &DataFile, positions: Range<u64>) {
+        let location = self.table.new_location(FileKind::Deletes);
+        let (bytes, file) =
+            iceberg_files::write_deletes(location, data, &positions.collect()).unwrap();
+        self.table.put(&file.path, bytes.into()).await.unwrap();
+        self.add(file).await;
+    }
+
+    /// Another writer's view of the table, which later commits make stale.
+    async fn view(&self) -> Table {
+        let loaded = self.catalog.load(&self.table.name).await.unwrap().unwrap();
+        Table::open(&self.table.lake, self.table.name.clone(), loaded).await.unwrap()
+    }
+
+    /// The budget is so small that only the smallest files are prefetched.
+    async fn maintain(&mut self) -> Result<(), Error> {
+        while self.maintenance.step(&mut self.table, self.retention_ms, 32 << 10).await? {}
+        Ok(())
+    }
+
+    async fn assert_rows(&self, expected: Range<i64>) {
+        let (table, mut rows) = (self.view().await, Vec::new());
+        let layout = Layout::new(table.metadata.schema()).unwrap();
+        for data in table.files.data_files() {
+            let deleted = table.deleted(&data.file, &table.files.deletes().of(data)).await.unwrap();
+            let mut scan = table.scan(&data.file, &layout, deleted).unwrap();
+            while let Some((_, row)) = scan.next().await.unwrap() {
+                rows.push(row[0].as_integer().unwrap());
+            }
+        }
+        rows.sort_unstable();
+        assert_eq!(rows, expected.collect::<Vec<_>>());
+        assert_eq!(table.metadata.current_snapshot().unwrap().summary[OFFSETS], "offsets");
+    }
+
+    /// Checks that every file of every snapshot exists, and counts the other files.
+    async fn orphans(&self) -> usize {
+        let table = self.view().await;
+        let mut named = BTreeSet::from([table.metadata_location.clone()]);
+        named.extend(table.metadata.metadata_log.iter().map(|it| it.metadata_file.clone()));
+        for snapshot in &table.metadata.snapshots {
+            named.insert(snapshot.manifest_list.clone());
+            let list = table.get(&snapshot.manifest_list).await.unwrap();
+            for file in iceberg::read_manifest_list(&list).unwrap() {
+                if named.insert(file.path.clone()) {
+                    let bytes = table.get(&file.path).await.unwrap();
+                    let entries = Manifest::read(file, &bytes).unwrap().entries;
+                    named.extend(entries.iter().map(|it| it.file.path.to_string()));
+                }
+            }
+        }
+        let stored = table.lake.warehouse.list(&table.metadata.location).await.unwrap();
+        let stored: BTreeSet<_> = stored.into_iter().map(|object| object.key).collect();
+        assert_eq!(named.difference(&stored).next(), None);
+        stored.len() - named.len()
+    }
+}
+
+/// In the first two days, the writer crashes before a commit every six hours.
+fn week(interval_minutes: i64) {
+    simulate(async |world| {
+        world.retention_ms = 15 * interval_minutes * 60_000;
+        for minute in (0..7 * DAY_MINUTES).step_by(interval_minutes as usize) {
+            if minute < 2 * DAY_MINUTES && minute % 360 == 0 {
+                world.write(minute..minute + 1).await;
+                world.maintenance = Maintenance::default();
+            }
+            world.append(minute..minute + interval_minutes).await;
+            world.maintain().await.unwrap();
+            assert!(world.table.files.entries().count() < 50);
+            assert!(world.table.metadata.snapshots.len() < 30);
+            if minute == 2 * DAY_MINUTES {
+                assert!(world.orphans().await >= 8);
+            }
+            world.sleep(interval_minutes).await;
+        }
+        world.assert_rows(0..7 * DAY_MINUTES).await;
+        assert_eq!(world.orphans().await, 0);
+    });
+}
+
+#[test]
+fn a_week_of_hourly_commits_leaves_few_files_and_no_orphan() {
+    week(60);
+}
+
+#[test]
+#[ignore = "takes minutes in a debug build"]
+fn a_week_of_one_commit_a_minute_leaves_few_files_and_no_orphan() {
+    week(1);
+}
+
+#[test]
+fn a_stale_rewrite_does_not_bring_deleted_rows_back() {
+    simulate(async |world| {
+        let file = world.append(0..10).await;
+        world.maintain().await.unwrap();
+        world.delete(&file, 0..3).await;
+        let stale = world.view().await;
+        world.delete(&file, 3..5).await;
+        world.table = stale;
+        assert!(matches!(world.maintain().await, Err(Error::Conflict(_))));
+        world.maintain().await.unwrap();
+        world.assert_rows(5..10).await;
+        let files: Vec<_> = world.table.files.entries().map(|it| it.file.clone()).collect();
+        assert_eq!((files.len(), files[0].record_count), (1, 5));
+        world.delete(&files[0], 0..5).await;
+        world.maintain().await.unwrap();
+        assert_eq!(world.table.files.entries().count(), 0);
+    });
+}
+
+#[test]
+fn no_fault_of_the_catalog_loses_a_row_or_a_file() {
+    for fault in
+        [Fault::LoseRequest, Fault::LoseResponse, Fault::Delay, Fault::Repeat, Fault::Reject]
+    {
+        simulate(async |world| {
+            for minute in 0..14 {
+                world.append(minute..minute + 1).await;
+            }
+            // Once for the rewrite, and once for the expiry.
+            (0..2).for_each(|_| world.catalog.fail_commit(fault));
+            for _ in 0..4 {
+                _ = world.maintain().await;
+                world.orphans().await;
+                world.sleep(10).await;
+            }
+            world.sleep(4 * DAY_MINUTES).await;
+            world.maintain().await.unwrap();
+            world.assert_rows(0..14).await;
+            let Table { files, metadata, .. } = &world.table;
+            let found = (files.entries().count(), metadata.snapshots.len(), world.orphans().await);
+            assert_eq!(found, (1, 10, 0), "{fault:?}");
+        });
+    }
+}
+
+#[test]
+fn a_damaged_file_is_named_and_does_not_hold_up_the_others() {
+    simulate(async |world| {
+        let damaged = DataFile { record_count: 2, ..world.write(0..1).await };
+        world.add(damaged.clone()).await;
+        for minute in 1..11 {
+            world.append(minute..minute + 1).await;
+        }
+        assert!(world.maintain().await.unwrap_err().to_string().contains(&*damaged.path));
+        world.sleep(6).await;
+        world.maintain().await.unwrap();
+        assert_eq!(world.table.files.entries().count(), 2);
+    });
+}
+
+#[test]
+fn a_stale_writer_keeps_the_files_of_its_successor() {
+    simulate(async |world| {
+        let stale = world.view().await;
+        world.append(0..1).await;
+        world.sleep(4 * DAY_MINUTES).await;
+        world.table = stale;
+        world.maintain().await.unwrap();
+        world.assert_rows(0..1).await;
+
+        world.write(1..2).await;
+        world.catalog.of_cluster("other").take_over(&world.table.name, &source()).await.unwrap();
+        world.sleep(4 * DAY_MINUTES).await;
+        assert!(matches!(world.maintain().await, Err(Error::Stop(_))));
+        world.catalog.take_over(&world.table.name, &source()).await.unwrap();
+        assert_eq!(world.orphans().await, 1);
+    });
+}
