@@ -1,0 +1,24 @@
+//! Writes topics to Iceberg tables and maintains them.
+//!
+//! The [`Scheduler`] of each broker [runs](run) one writer for each of its tables. The design is in
+//! `crates/lakehouse/README.md`.
+
+mod budget;
+mod error;
+mod log;
+mod maintenance;
+mod output;
+mod progress;
+mod scheduler;
+mod settings;
+mod shared;
+mod status;
+mod table;
+mod upsert;
+mod writer;
+
+pub use scheduler::{Host, Permit, Scheduler};
+pub use settings::{Request, TableSettings};
+pub use shared::{Registries, Shared};
+pub use status::{SharedStatus, State, Status};
+pub use writer::run;

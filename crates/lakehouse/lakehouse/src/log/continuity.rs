@@ -1,0 +1,94 @@
+//! Decides whether a log continues a table. Neither an offset nor the topic's ID proves it: a
+//! truncated log has other records at the same offsets, and a restored one another ID.
+
+use std::collections::BTreeMap;
+
+use wire::offset_spec::LATEST;
+
+use super::Log;
+use crate::error::Error;
+use crate::progress::{Fingerprint, Position, Progress};
+
+pub(crate) const SKIP_OR_REBUILD: &str = "`ottla table resume --skip` keeps the table's rows and goes on, \
+    and `ottla table rebuild` replaces them with the topic's records";
+
+/// What a partition has at a table's position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Finding {
+    /// The table's last record.
+    Confirmed,
+    /// That record was compacted or has expired, or there was none. Nothing after it is missing.
+    Plausible,
+    /// The log starts after the position.
+    Expired,
+    /// Another record, or the log ends before it.
+    Diverged,
+}
+
+pub(crate) struct Continuity {
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) starts: Vec<i64>,
+    pub(crate) ends: Vec<i64>,
+    /// Whether nothing shows that the topic is the table's, or a copy of it.
+    is_other_topic: bool,
+}
+
+impl Continuity {
+    /// `progress` has a position for each partition of the log.
+    pub(crate) async fn check(log: Log<'_>, progress: &Progress) -> Result<Self, Error> {
+        let (starts, ends) = (log.starts().await?, log.ends().await?);
+        let high_watermarks = log.offsets(LATEST, false).await?;
+        let (mut findings, mut ranges) = (Vec::new(), BTreeMap::new());
+        for (at, position) in progress.positions.iter().enumerate() {
+            findings.push(match position.next {
+                next if next < starts[at] => Finding::Expired,
+                next if next > high_watermarks[at] => Finding::Diverged,
+                _ => Finding::Plausible,
+            });
+            if let Some(last) = position.last
+                && (starts[at]..high_watermarks[at]).contains(&last.offset)
+            {
+                if last.offset >= ends[at] {
+                    return Err(Error::Retry(format!(
+                        "partition {at} has an open transaction before the table's offset"
+                    )));
+                }
+                ranges.insert(at as i32, last.offset..last.offset + 1);
+            }
+        }
+        log.read(ranges, &mut |fetched| {
+            let at = fetched.partition.1 as usize;
+            match fetched.records.first().map(Fingerprint::of) {
+                found if found == progress.positions[at].last => findings[at] = Finding::Confirmed,
+                None if fetched.has_holes => {}
+                _ => findings[at] = Finding::Diverged,
+            }
+        })
+        .await?;
+        let starts_at_positions = starts.iter().any(|start| *start > 0)
+            && progress.positions.iter().map(|it| &it.next).eq(&starts);
+        let is_copy = findings.contains(&Finding::Confirmed) || starts_at_positions;
+        let is_other_topic = !is_copy && progress.topic_id != log.settings.topic_id.to_string();
+        if is_other_topic {
+            findings.fill(Finding::Diverged);
+        }
+        Ok(Continuity { findings, starts, ends, is_other_topic })
+    }
+
+    /// Says why the table cannot go on by itself.
+    pub(crate) fn gap(&self, positions: &[Position]) -> Option<String> {
+        if self.is_other_topic {
+            return Some("the topic has another ID and lacks the table's last records: it was re-created, or restored to an earlier state".to_owned());
+        }
+        let mut gaps = self.findings.iter().zip(positions).enumerate().filter_map(|(at, (finding, Position { next, .. }))| match finding {
+            Finding::Confirmed | Finding::Plausible => None,
+            Finding::Expired => Some(format!("offsets {next} to {} of partition {at} were deleted, as by retention, before the table had them", self.starts[at] - 1)),
+            Finding::Diverged => Some(format!("partition {at} lacks the table's last record before offset {next}: its log was truncated, or restored to an earlier state")),
+        });
+        let first = gaps.next()?;
+        Some(match gaps.count() {
+            0 => first,
+            more => format!("{first} ({} partitions have gaps)", more + 1),
+        })
+    }
+}

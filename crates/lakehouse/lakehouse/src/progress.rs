@@ -1,0 +1,148 @@
+//! How much of its topic a table has: the snapshot property `ottla.offsets`.
+
+use std::collections::BTreeMap;
+
+use client_core::Record;
+use iceberg::{Snapshot, TAG, TableMetadata};
+use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
+
+use crate::error::Error;
+
+/// In the summary of each snapshot.
+pub(crate) const OFFSETS: &str = "ottla.offsets";
+/// The table property with the progress before the first snapshot.
+pub(crate) const START: &str = "ottla.start";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    pub(crate) topic_id: String,
+    /// By partition.
+    pub(crate) positions: Vec<Position>,
+    /// Every record that could be read at this time is before the positions.
+    pub(crate) complete_ms: i64,
+    /// For partitions that may still have records from before a TRUNCATE: its timestamp.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) truncated: BTreeMap<i32, i64>,
+}
+
+/// Stored as `[next, next - last.offset, last.hash]`, since every snapshot has all of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(i64, i64, u32)", into = "(i64, i64, u32)")]
+pub(crate) struct Position {
+    /// The offset to read next.
+    pub(crate) next: i64,
+    /// The last record before `next`. Only markers and aborted records are between them.
+    pub(crate) last: Option<Fingerprint>,
+}
+
+/// Recognizes a record in a log that was restored or mirrored, where IDs and epochs differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fingerprint {
+    pub(crate) offset: i64,
+    hash: u32,
+}
+
+impl Fingerprint {
+    pub(crate) fn of(record: &Record) -> Self {
+        let hash = [&record.key, &record.value]
+            .into_iter()
+            .fold(record.timestamp.cast_unsigned(), |seed, part| {
+                XxHash3_64::oneshot_with_seed(seed, part.as_deref().unwrap_or_default())
+            });
+        Fingerprint { offset: record.offset, hash: hash as u32 }
+    }
+}
+
+impl Position {
+    pub(crate) fn at(next: i64) -> Self {
+        Position { next, last: None }
+    }
+
+    pub(crate) fn after(last: Fingerprint) -> Self {
+        Position { next: last.offset + 1, last: Some(last) }
+    }
+}
+
+impl From<(i64, i64, u32)> for Position {
+    fn from((next, distance, hash): (i64, i64, u32)) -> Self {
+        Position {
+            next,
+            last: (distance > 0)
+                .then_some(Fingerprint { offset: next.saturating_sub(distance), hash }),
+        }
+    }
+}
+
+impl From<Position> for (i64, i64, u32) {
+    fn from(Position { next, last }: Position) -> Self {
+        last.map_or((next, 0, 0), |last| (next, next - last.offset, last.hash))
+    }
+}
+
+impl Progress {
+    pub(crate) fn of(metadata: &TableMetadata) -> Result<Self, Error> {
+        serde_json::from_str(stored(metadata)?.ok_or_else(lost)?)
+            .map_err(|error| Error::Stop(format!("the table's {OFFSETS} is invalid: {error}")))
+    }
+
+    pub(crate) fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("numbers and strings are valid JSON")
+    }
+
+    /// Fails unless the table is still at this progress.
+    pub(crate) fn check(&self, metadata: &TableMetadata) -> Result<(), Error> {
+        if Progress::of(metadata)? == *self {
+            return Ok(());
+        }
+        Err(Error::Conflict(
+            "another writer or a rollback has changed the table's offsets".to_owned(),
+        ))
+    }
+
+    /// The number of offsets before `ends` that are still to be read.
+    pub(crate) fn lag(&self, ends: &[i64]) -> i64 {
+        self.positions.iter().zip(ends).map(|(position, end)| (end - position.next).max(0)).sum()
+    }
+}
+
+/// Finds the progress of the current snapshot, which another program may have committed.
+pub(crate) fn stored(metadata: &TableMetadata) -> Result<Option<&str>, Error> {
+    fn offsets(snapshot: &Snapshot) -> Option<&str> {
+        snapshot.summary.get(OFFSETS).map(String::as_str)
+    }
+    let mut oldest = None;
+    for snapshot in metadata.ancestors(metadata.current_snapshot().map(|it| it.snapshot_id)) {
+        if let Some(found) = offsets(snapshot) {
+            return Ok(Some(found));
+        }
+        oldest = Some(snapshot);
+    }
+    let Some(oldest) = oldest.filter(|it| it.parent_snapshot_id.is_some()) else {
+        return Ok(metadata.properties.get(START).map(String::as_str));
+    };
+    // Expiry has cut the chain. A tag that is newer than the cut was rolled back.
+    let tagged = metadata.snapshot_of(TAG).filter(|it| it.sequence_number < oldest.sequence_number);
+    tagged.map(offsets).ok_or_else(lost)
+}
+
+fn lost() -> Error {
+    Error::Stop(format!(
+        "another program has removed the snapshots with {OFFSETS}, so it is not known which records \
+         the table has; run `ottla table rebuild`"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_is_stable() {
+        let json = r#"{"topic_id":"a","positions":[[7,2,99],[3,0,0]],"complete_ms":5,"truncated":{"1":4}}"#;
+        let progress: Progress = serde_json::from_str(json).unwrap();
+        let last = Some(Fingerprint { offset: 5, hash: 99 });
+        assert_eq!(progress.positions, [Position { next: 7, last }, Position::at(3)]);
+        assert_eq!(progress.to_json(), json);
+    }
+}

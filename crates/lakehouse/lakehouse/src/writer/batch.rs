@@ -1,0 +1,392 @@
+//! The records since the last commit.
+
+use client_core::{BoxFuture, PartitionRecords, Record};
+use env::Instant;
+use iceberg_rows::{Change, Evolution, Mapper, Unmapped};
+
+use super::errors_table::ErrorsTable;
+use super::target::Target;
+use super::{Job, Retained, registry};
+use crate::error::Error;
+use crate::log::{Group, SKIP_OR_REBUILD, size_of_record};
+use crate::progress::{Fingerprint, Position, Progress};
+use crate::status::State;
+use crate::upsert::{Changes, Origin, Truncate, unordered};
+
+/// The bytes of records that are mapped without yielding.
+const BYTES_PER_TURN: usize = 128 << 10;
+/// One record needs at most a few lookups and schema changes.
+const DETOURS_MAX: usize = 32;
+/// Older files are not committed, because orphan removal may soon delete them.
+const AGE_MAX_MS: i64 = 24 * 3_600_000;
+
+/// Why a record cannot be added without I/O.
+enum Detour {
+    Unmapped(Unmapped),
+    Truncate,
+    /// It has the timestamp of a TRUNCATE in another partition.
+    Unordered,
+}
+
+pub(super) struct Batch<'a> {
+    job: &'a Job,
+    pub(super) retained: &'a mut Retained,
+    mapper: Mapper,
+    /// `None` until a record has given the table its schema.
+    pub(super) target: Option<Target>,
+    pub(super) errors: Option<ErrorsTable>,
+    changes: Changes,
+    /// Before the batch's records.
+    pub(super) committed: Progress,
+    /// After them.
+    pub(super) progress: Progress,
+    records: u64,
+    /// When the first record was added, in monotonic and in wall time.
+    pub(super) began: Option<(Instant, i64)>,
+    pub(super) last_commit: Option<Instant>,
+}
+
+fn view(partition: i32, record: &Record) -> iceberg_rows::Record<'_> {
+    let Record { offset, timestamp, key, value, headers, .. } = record;
+    iceberg_rows::Record {
+        partition,
+        offset: *offset,
+        timestamp: *timestamp,
+        key: key.as_ref(),
+        value: value.as_ref(),
+        headers,
+    }
+}
+
+fn stopped_at(partition: i32, record: &Record, reason: &str) -> Error {
+    Error::Stop(format!(
+        "partition {partition}, offset {}: {reason} (`ottla table resume --skip` moves such records \
+         to the errors table)",
+        record.offset
+    ))
+}
+
+impl<'a> Batch<'a> {
+    pub(super) fn new(
+        job: &'a Job,
+        retained: &'a mut Retained,
+        mapper: Mapper,
+        target: Option<Target>,
+        errors: Option<ErrorsTable>,
+        progress: Progress,
+    ) -> Self {
+        let (changes, committed) = (Changes::new(&job.shared.changes), progress.clone());
+        Batch {
+            job,
+            retained,
+            mapper,
+            target,
+            errors,
+            changes,
+            committed,
+            progress,
+            records: 0,
+            began: None,
+            last_commit: None,
+        }
+    }
+
+    /// Adds the records that follow the partition's last one. This may commit.
+    pub(super) async fn add(&mut self, fetched: &PartitionRecords) -> Result<(), Error> {
+        let (partition, at) = (fetched.partition.1, fetched.partition.1 as usize);
+        let last = self.progress.positions[at].last.map_or(-1, |last| last.offset);
+        let mut records =
+            &fetched.records[fetched.records.partition_point(|it| it.offset <= last)..];
+        if fetched.has_holes
+            && self.progress.positions[at].next + (records.len() as i64) < fetched.next_offset
+        {
+            self.check_tombstones(partition)?;
+        }
+        let (lake, mut detours) = (self.job.shared.lake(), 0);
+        while !records.is_empty() {
+            let (count, detour) = self.add_some(partition, records)?;
+            self.advance(partition, &records[..count]);
+            records = &records[count..];
+            detours = if count > 0 { 0 } else { detours + 1 };
+            if detours > DETOURS_MAX {
+                return Err(Error::Stop(format!(
+                    "partition {partition}, offset {}: no schema of the table fits the record",
+                    records[0].offset
+                )));
+            }
+            if let Some(detour) = detour
+                && Box::pin(self.take_detour(partition, &records[0], detour)).await?
+            {
+                (records, detours) = (&records[1..], 0);
+            }
+            self.free_memory().await?;
+            lake.give_way().await;
+        }
+        // Markers count too, or their expiry would look like a gap.
+        if self.progress.positions[at].next < fetched.next_offset {
+            self.progress.positions[at].next = fetched.next_offset;
+            self.begin();
+        }
+        Ok(())
+    }
+
+    /// Compaction has removed records at the position. A tombstone stays for `delete.retention.ms`.
+    fn check_tombstones(&self, partition: i32) -> Result<(), Error> {
+        let (at, retention_ms) = (partition as usize, self.job.settings.delete_retention_ms);
+        let next = self.progress.positions[at].next;
+        let has_rows = self.mapper.is_upsert() && self.progress.positions[at].last.is_some();
+        if has_rows
+            && self.job.now_ms().saturating_sub(self.progress.complete_ms) > retention_ms
+            && !self.retained.skips(partition, next)
+        {
+            return Err(Error::Stop(format!(
+                "compaction has removed records of partition {partition} after offset {next}, and the \
+                 table is behind by more than delete.retention.ms ({retention_ms}), so it may have \
+                 missed tombstones; {SKIP_OR_REBUILD}"
+            )));
+        }
+        Ok(())
+    }
+
+    fn begin(&mut self) {
+        self.began.get_or_insert_with(|| (self.job.shared.env.now(), self.job.now_ms()));
+    }
+
+    fn advance(&mut self, partition: i32, records: &[Record]) {
+        if let Some(last) = records.last() {
+            self.progress.positions[partition as usize] = Position::after(Fingerprint::of(last));
+            self.records += records.len() as u64;
+            self.begin();
+        }
+    }
+
+    /// The hot path. Returns how many records it has added, and what the next one needs.
+    fn add_some(
+        &mut self,
+        partition: i32,
+        records: &[Record],
+    ) -> Result<(usize, Option<Detour>), Error> {
+        let mut bytes = 0;
+        for (count, record) in records.iter().enumerate() {
+            if let Some(detour) = self.add_one(partition, record)? {
+                return Ok((count, Some(detour)));
+            }
+            bytes += size_of_record(record);
+            if bytes >= BYTES_PER_TURN
+                || self.target.as_ref().is_some_and(|it| it.output.needs_upload())
+            {
+                return Ok((count + 1, None));
+            }
+        }
+        Ok((records.len(), None))
+    }
+
+    fn add_one(&mut self, partition: i32, record: &Record) -> Result<Option<Detour>, Error> {
+        let (change, target) = match (self.mapper.map(&view(partition, record)), &mut self.target) {
+            (Err(unmapped), _) => return Ok(Some(Detour::Unmapped(unmapped))),
+            (Ok(Change::Truncate), _) => return Ok(Some(Detour::Truncate)),
+            (Ok(change), Some(target)) => (change, target),
+            // The mapper makes no row before it has a table, so there is none to delete.
+            (Ok(_), None) => return Ok(None),
+        };
+        if let Change::Append(row) | Change::Upsert { row, .. } = &change
+            && let Err(error) = target.output.route(row)
+        {
+            return Ok(Some(Detour::Unmapped(Unmapped::Bad(error.to_string()))));
+        }
+        match change {
+            Change::Append(row) => _ = target.output.push(&target.table, &row)?,
+            Change::Upsert { key, row, unavailable } => {
+                if let Some(&truncated) = self.progress.truncated.get(&partition) {
+                    if record.timestamp < truncated {
+                        return Ok(None);
+                    } else if record.timestamp == truncated
+                        && !self.retained.skips(partition, record.offset)
+                    {
+                        return Ok(Some(Detour::Unordered));
+                    }
+                    self.progress.truncated.remove(&partition);
+                }
+                self.changes.push(partition, record, &key, Some(row), unavailable);
+            }
+            Change::Delete { key } => self.changes.push(partition, record, &key, None, Vec::new()),
+            Change::Truncate | Change::Skip => {}
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the record is dealt with; otherwise it is mapped again.
+    async fn take_detour(
+        &mut self,
+        partition: i32,
+        record: &Record,
+        detour: Detour,
+    ) -> Result<bool, Error> {
+        let origin = Origin { partition, timestamp: record.timestamp };
+        let is_bad = matches!(detour, Detour::Unmapped(Unmapped::Bad(_)));
+        let error = match detour {
+            Detour::Unmapped(Unmapped::NeedsSchema(request)) => {
+                match registry::look_up(self.job, &request).await {
+                    Ok(response) => {
+                        self.mapper.learn(*request, response);
+                        return Ok(false);
+                    }
+                    Err(error) => error,
+                }
+            }
+            Detour::Unmapped(Unmapped::Evolve(evolution)) => {
+                return self.evolve(*evolution).await.map(|()| false);
+            }
+            Detour::Unmapped(Unmapped::Bad(reason) | Unmapped::Stop(reason)) => {
+                if self.reject(partition, record, &reason, is_bad).await? {
+                    self.advance(partition, std::slice::from_ref(record));
+                    return Ok(true);
+                }
+                stopped_at(partition, record, &reason)
+            }
+            Detour::Truncate => return self.truncate(origin, record).await.map(|()| true),
+            Detour::Unordered => unordered(origin),
+        };
+        // The records before this one do not wait for it.
+        self.commit().await?;
+        Err(error)
+    }
+
+    /// Adds a record to the errors table, unless it has to stop the table.
+    async fn reject(
+        &mut self,
+        partition: i32,
+        record: &Record,
+        reason: &str,
+        is_bad: bool,
+    ) -> Result<bool, Error> {
+        let is_tolerated = is_bad && self.job.settings.config.errors != "stop";
+        if !is_tolerated && !self.retained.skips(partition, record.offset) {
+            return Ok(false);
+        }
+        let errors = match &mut self.errors {
+            Some(errors) => errors,
+            none => none.insert(Box::pin(ErrorsTable::create(self.job, &self.committed)).await?),
+        };
+        errors.push(&view(partition, record), reason).await.map(|()| true)
+    }
+
+    async fn evolve(&mut self, evolution: Evolution) -> Result<(), Error> {
+        match &mut self.target {
+            None => {
+                self.target = Some(
+                    Box::pin(Target::create(
+                        self.job,
+                        evolution,
+                        &self.committed,
+                        &mut self.mapper,
+                    ))
+                    .await?,
+                )
+            }
+            Some(target) if target.output.is_empty() && self.changes.is_empty() => {
+                target.evolve(self.job, evolution, &mut self.mapper)?
+            }
+            // A commit has rows of one schema. The record then asks again.
+            Some(_) => self.commit().await?,
+        }
+        Ok(())
+    }
+
+    async fn truncate(&mut self, origin: Origin, record: &Record) -> Result<(), Error> {
+        self.commit().await?;
+        self.advance(origin.partition, std::slice::from_ref(record));
+        for partition in (0..self.job.settings.partitions).filter(|it| *it != origin.partition) {
+            let timestamp = self.progress.truncated.entry(partition).or_insert(origin.timestamp);
+            *timestamp = origin.timestamp.max(*timestamp);
+        }
+        let Some(target) = &mut self.target else { return Ok(()) };
+        let truncate =
+            Truncate { origin, keeps_ties: self.retained.skips(origin.partition, record.offset) };
+        Box::pin(target.commit_truncate(&self.progress, &mut self.retained.index, truncate))
+            .await?;
+        self.end().await
+    }
+
+    /// Uploads, spills or commits, as far as the budget requires.
+    pub(super) async fn free_memory(&mut self) -> Result<(), Error> {
+        let mut is_full = self.changes.account.must_free();
+        for output in [
+            self.target.as_mut().map(|it| &mut it.output),
+            self.errors.as_mut().map(|it| &mut it.output),
+        ] {
+            let Some(output) = output else { continue };
+            output.upload().await?;
+            is_full |= output.is_full();
+        }
+        self.retained.index.free_memory().await?;
+        if is_full { self.commit().await } else { Ok(()) }
+    }
+
+    /// Commits the errors table, the table and the group's offsets, in this order.
+    pub(super) fn commit(&mut self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let Some((_, began_ms)) = self.began else { return Ok(()) };
+            let mut upserts = None;
+            if let Some(target) = &mut self.target
+                && !self.changes.is_empty()
+            {
+                let outcome = target.write(&mut self.changes, &mut self.retained.index).await?;
+                for (partition, record, reason) in outcome.incomplete {
+                    if !self.reject(partition, &record, &reason, true).await? {
+                        return Err(stopped_at(partition, &record, &reason));
+                    }
+                }
+                upserts = Some((outcome.written, outcome.deletes));
+            }
+            if self.job.now_ms() - began_ms > AGE_MAX_MS {
+                return Err(Error::Retry("the uncommitted files are older than a day".to_owned()));
+            }
+            if let Some(errors) = &mut self.errors {
+                let rows = errors.commit(&self.progress).await?;
+                self.job.status.lock().bad_records += rows;
+            }
+            match (&mut self.target, upserts) {
+                (Some(target), Some((written, deletes))) => {
+                    target
+                        .commit_upserts(&self.progress, &mut self.retained.index, written, deletes)
+                        .await?
+                }
+                (Some(target), None) => target.commit_appends(&self.progress).await?,
+                (None, _) => {}
+            }
+            self.end().await
+        })
+    }
+
+    /// Begins the next batch, after a commit.
+    async fn end(&mut self) -> Result<(), Error> {
+        self.changes.account.set(0);
+        self.committed.clone_from(&self.progress);
+        self.began = None;
+        self.last_commit = self.target.is_some().then(|| self.job.shared.env.now());
+        self.retained.backoff.reset();
+        {
+            let mut status = self.job.status.lock();
+            status.state = State::Running;
+            status.records += std::mem::take(&mut self.records);
+            status.commits += u64::from(self.target.is_some());
+        }
+        self.follow_table()?;
+        self.commit_group().await;
+        Ok(())
+    }
+
+    /// Adapts an empty batch to the table as it was last loaded.
+    pub(super) fn follow_table(&mut self) -> Result<(), Error> {
+        self.target.as_mut().map_or(Ok(()), |target| target.follow(self.job, &mut self.mapper))
+    }
+
+    pub(super) async fn commit_group(&mut self) {
+        if let Err(error) =
+            Group(self.job.log()).commit(&self.committed, self.target.is_some()).await
+        {
+            self.job.report(&error.to_string());
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The writer of one table. After any failure it drops what is not committed, and starts again from
+//! the table.
+
+mod batch;
+mod errors_table;
+mod registry;
+mod session;
+mod start;
+mod target;
+#[cfg(test)]
+mod tests;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client_core::BoxFuture;
+use env::Backoff;
+use iceberg_catalog::{Source, TableName};
+use tokio::sync::oneshot;
+
+use self::session::Session;
+use crate::error::Error;
+use crate::log::{Group, Log};
+use crate::settings::{Request, TableSettings};
+use crate::shared::Shared;
+use crate::status::{SharedStatus, State};
+use crate::upsert::Index;
+
+/// Between two measurements of the lag.
+const LAG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Carries out `request`, and writes the table until `stop` is sent or dropped. What is not
+/// committed by then is read again by the next writer.
+pub fn run(
+    shared: Arc<Shared>,
+    settings: TableSettings,
+    request: Request,
+    status: SharedStatus,
+    stop: oneshot::Receiver<()>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let name = TableName::new(&settings.namespace, &settings.name);
+        let job = Job { shared, settings, name, status };
+        tokio::select! {
+            biased;
+            _ = stop => {}
+            never = Box::pin(job.run(request)) => match never {},
+        }
+    })
+}
+
+/// What is fixed while a writer runs.
+struct Job {
+    shared: Arc<Shared>,
+    settings: TableSettings,
+    name: TableName,
+    status: SharedStatus,
+}
+
+/// What a writer keeps when it starts again.
+struct Retained {
+    /// The part of the user's request that is not carried out yet.
+    request: Request,
+    /// By partition: `resume --skip` applies to the records before this offset.
+    skip_before: Vec<i64>,
+    index: Index,
+    backoff: Backoff,
+}
+
+impl Retained {
+    fn skips(&self, partition: i32, offset: i64) -> bool {
+        self.skip_before.get(partition as usize).is_some_and(|end| offset < *end)
+    }
+}
+
+impl Job {
+    fn log(&self) -> Log<'_> {
+        Log::new(&self.shared, &self.settings)
+    }
+
+    fn source(&self) -> Source {
+        Source {
+            topic: self.settings.topic.to_string(),
+            topic_id: self.settings.topic_id.to_string(),
+        }
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.shared.env.clock().wall_ms()
+    }
+
+    /// Makes this the status's last error, and logs it unless it repeats.
+    fn report(&self, error: &str) {
+        let last = self.status.lock().last_error.replace((self.now_ms(), error.to_owned()));
+        if last.is_none_or(|(_, last)| last != error) {
+            tracing::warn!("table {}: {error}", self.name);
+        }
+    }
+
+    async fn run(&self, request: Request) -> Infallible {
+        let reason = self.write(request).await;
+        self.report(&reason);
+        self.status.lock().state = State::Stopped(reason);
+        loop {
+            self.measure_lag().await;
+            self.shared.env.sleep(LAG_INTERVAL).await;
+        }
+    }
+
+    /// Returns why the table has stopped.
+    async fn write(&self, request: Request) -> String {
+        let env = &self.shared.env;
+        let backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
+        let mut retained = Retained {
+            request,
+            skip_before: Vec::new(),
+            index: Index::new(&self.shared.keys),
+            backoff,
+        };
+        loop {
+            let Err(error) = Session::run(self, &mut retained).await;
+            match error {
+                Error::Stop(reason) => return reason,
+                Error::Retry(reason) | Error::Conflict(reason) => {
+                    self.report(&reason);
+                    self.status.lock().state = State::Retrying(reason);
+                }
+            }
+            let retry_at = env.now() + retained.backoff.next(env.random());
+            tokio::select! {
+                biased;
+                () = self.measure_lag() => env.sleep_until(retry_at).await,
+                () = env.sleep_until(retry_at) => {}
+            }
+        }
+    }
+
+    async fn measure_lag(&self) {
+        let lag = Group(self.log()).lag().await.ok();
+        self.status.lock().lag = lag;
+    }
+}

@@ -1,0 +1,225 @@
+//! The loop of a writer from its start to its next failure: when to read, commit and maintain.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use client_core::{BoxFuture, Consumer};
+use env::Instant;
+
+use super::batch::Batch;
+use super::{Job, LAG_INTERVAL, Retained, start};
+use crate::error::Error;
+use crate::log::{Continuity, Finding, STALL_TIMEOUT, stalled};
+use crate::maintenance::Maintenance;
+use crate::status::State;
+
+/// The longest wait for records. An idle table then looks whether it has to free memory.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the first record after a pause waits for others.
+const LINGER: Duration = Duration::from_secs(1);
+/// Well below the age at which files are no longer committed.
+const INTERVAL_MAX: Duration = Duration::from_secs(12 * 3600);
+/// How often an idle table is loaded and maintained.
+const IDLE_INTERVAL: Duration = Duration::from_secs(60);
+/// Maintenance waits this long for its turn, and starts steps for this long.
+const MAINTENANCE_TURN: Duration = Duration::from_secs(10);
+
+pub(super) struct Session<'a> {
+    job: &'a Job,
+    batch: Batch<'a>,
+    consumer: Consumer,
+    /// The log's end offsets when they were last measured.
+    ends: Vec<i64>,
+    measured: Instant,
+    /// Earlier end offsets that are not reached yet, with their wall time.
+    goal: Option<(i64, Vec<i64>)>,
+    /// Until the first goal is reached, which is committed at once.
+    is_catching_up: bool,
+    /// The time spent in polls that returned none of the records that exist.
+    starved: Duration,
+    /// Of the table and of its errors table.
+    maintenance: [Maintenance; 2],
+    maintenance_due: Instant,
+    /// The commit after which maintenance last ran.
+    maintained: Option<Instant>,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn run(
+        job: &'a Job,
+        retained: &'a mut Retained,
+    ) -> BoxFuture<'a, Result<Infallible, Error>> {
+        Box::pin(async move {
+            let started_ms = job.now_ms();
+            let (mut batch, continuity) = Box::pin(start::start(job, retained)).await?;
+            batch.follow_table()?;
+            batch.commit_group().await;
+            let mut session = Session::new(job, batch, continuity, started_ms);
+            loop {
+                session.commit_if_due().await?;
+                session.read().await?;
+            }
+        })
+    }
+
+    fn new(job: &'a Job, mut batch: Batch<'a>, continuity: Continuity, started_ms: i64) -> Self {
+        let Continuity { findings, ends, .. } = continuity;
+        let mut offsets = Vec::new();
+        for (at, position) in batch.progress.positions.iter_mut().enumerate() {
+            let mut offset = position.next;
+            if let Some(last) = position.last.filter(|_| findings[at] == Finding::Confirmed) {
+                // A restored log may have records where the original had markers. In an idle
+                // partition, the last record gives the consumer an epoch to detect truncation with.
+                offset = last.offset + i64::from(position.next < ends[at]);
+                position.next = position.next.min(ends[at]);
+            }
+            offsets.push((at as i32, offset));
+        }
+        let (now, mut status) = (job.shared.env.now(), job.status.lock());
+        // A failure counts as over only with the next commit, if there is anything to commit.
+        if !matches!(status.state, State::Retrying(_)) || batch.progress.lag(&ends) == 0 {
+            status.state = State::Running;
+        }
+        status.lag = Some(batch.progress.lag(&ends));
+        Session {
+            job,
+            batch,
+            consumer: job.log().consumer(offsets),
+            goal: Some((started_ms, ends.clone())),
+            ends,
+            measured: now,
+            is_catching_up: true,
+            starved: Duration::ZERO,
+            maintenance: Default::default(),
+            maintenance_due: now + IDLE_INTERVAL,
+            maintained: None,
+        }
+    }
+
+    fn interval(&self) -> Duration {
+        Duration::from_millis(self.job.settings.config.commit_interval_ms.unsigned_abs())
+            .min(INTERVAL_MAX)
+    }
+
+    fn commit_due(&self) -> Option<Instant> {
+        let earliest = self.batch.began?.0 + LINGER;
+        Some(self.batch.last_commit.map_or(earliest, |last| earliest.max(last + self.interval())))
+    }
+
+    async fn read(&mut self) -> Result<(), Error> {
+        let (env, log) = (&self.job.shared.env, self.job.log());
+        let began = env.now();
+        let timeout = self.commit_due().map_or(POLL_TIMEOUT, |due| (due - began).min(POLL_TIMEOUT));
+        let polled = match log.poll(&mut self.consumer, timeout).await {
+            Ok(polled) if polled.is_empty() && self.starved >= STALL_TIMEOUT => Err(stalled()),
+            polled => polled,
+        };
+        let polled = match polled {
+            Ok(polled) => polled,
+            Err(error) => {
+                // Retention may have deleted what was read, so the batch is its only copy.
+                if log
+                    .starts()
+                    .await?
+                    .iter()
+                    .zip(&self.batch.committed.positions)
+                    .any(|(start, it)| it.next < *start)
+                {
+                    self.batch.commit().await?;
+                }
+                return Err(error);
+            }
+        };
+        let is_starved = polled.is_empty() && self.goal.is_some();
+        self.starved = if is_starved { self.starved + (env.now() - began) } else { Duration::ZERO };
+        for fetched in polled {
+            let end = &mut self.ends[fetched.partition.1 as usize];
+            *end = self.consumer.end_offset(&fetched.partition).unwrap_or(*end);
+            self.batch.add(&fetched).await?;
+        }
+        if env.now() >= self.measured + LAG_INTERVAL {
+            let now_ms = self.job.now_ms();
+            match log.ends().await {
+                Ok(ends) => self.ends = ends,
+                Err(error) => return self.batch.commit().await.and(Err(error)),
+            }
+            self.goal.get_or_insert_with(|| (now_ms, self.ends.clone()));
+            self.measured = env.now();
+        }
+        self.batch.free_memory().await
+    }
+
+    async fn commit_if_due(&mut self) -> Result<(), Error> {
+        let now = self.job.shared.env.now();
+        let mut is_due = self.commit_due().is_some_and(|due| due <= now);
+        if let Some((reached_ms, _)) =
+            self.goal.take_if(|(_, ends)| self.batch.progress.lag(ends) == 0)
+        {
+            self.batch.progress.complete_ms = reached_ms;
+            is_due |= std::mem::take(&mut self.is_catching_up);
+        }
+        // Commits that memory or a schema change forces leave no empty batch for maintenance.
+        is_due |= self.maintained != self.batch.last_commit && self.maintenance_due <= now;
+        if is_due {
+            self.batch.commit().await?;
+        }
+        self.job.status.lock().lag = Some(self.batch.committed.lag(&self.ends));
+        if self.batch.began.is_some() {
+            return Ok(());
+        }
+        if self.maintained == self.batch.last_commit {
+            if now < self.maintenance_due {
+                return Ok(());
+            }
+            // Notices a rollback or a takeover, and keeps the group's offsets from expiring.
+            if let Some(target) = &mut self.batch.target {
+                target.table.refresh().await?;
+            }
+            self.batch.commit_group().await;
+        }
+        let has_more =
+            self.job.settings.config.maintenance_enable && Box::pin(self.maintain()).await;
+        // A backlog of maintenance leaves half of the time to the records.
+        let ended = self.job.shared.env.now();
+        self.maintenance_due = ended + if has_more { ended - now } else { IDLE_INTERVAL };
+        self.maintained = self.batch.last_commit;
+        self.batch.follow_table()
+    }
+
+    /// Returns whether there is more to do. A failure does not hold up the records.
+    async fn maintain(&mut self) -> bool {
+        let (shared, turn) = (&self.job.shared, MAINTENANCE_TURN.min(self.interval()));
+        let _guard = tokio::select! {
+            biased;
+            guard = shared.maintenance.lock() => guard,
+            () = shared.env.sleep(turn) => return true,
+        };
+        let (deadline, mut has_more) = (shared.env.now() + turn, false);
+        let tables = [
+            self.batch.target.as_mut().map(|it| &mut it.table),
+            self.batch.errors.as_mut().map(|it| &mut it.table),
+        ];
+        for (table, maintenance) in tables.into_iter().zip(&mut self.maintenance) {
+            let Some(table) = table else { continue };
+            has_more |= loop {
+                match maintenance
+                    .step(
+                        table,
+                        self.job.settings.config.snapshot_retention_ms,
+                        shared.maintenance_bytes(),
+                    )
+                    .await
+                {
+                    Ok(true) if shared.env.now() < deadline => {}
+                    Ok(has_more) => break has_more,
+                    Err(Error::Conflict(_)) => break false,
+                    Err(error) => {
+                        self.job.report(&format!("maintenance failed: {error}"));
+                        break false;
+                    }
+                }
+            };
+        }
+        has_more
+    }
+}

@@ -1,0 +1,170 @@
+//! Loads a table, carries out the user's request, and finds where to go on reading.
+
+use std::collections::BTreeMap;
+
+use iceberg_catalog::TableName;
+use iceberg_files::Layout;
+use iceberg_rows::{Format, Mapper, Mode, Options};
+
+use super::batch::Batch;
+use super::errors_table::ErrorsTable;
+use super::target::Target;
+use super::{Job, Retained};
+use crate::error::Error;
+use crate::log::{Continuity, Finding, Group, SKIP_OR_REBUILD, last_common};
+use crate::progress::{Position, Progress};
+use crate::settings::Request;
+use crate::table::Table;
+
+/// Returns an empty batch at the table's offsets, and what the log has there.
+pub(super) async fn start<'a>(
+    job: &'a Job,
+    retained: &'a mut Retained,
+) -> Result<(Batch<'a>, Continuity), Error> {
+    let (request, catalog) = (retained.request, &job.shared.catalog);
+    if request.rebuild {
+        for name in [&job.name.errors(), &job.name] {
+            let is_own = match load(job, name, request.take_over).await {
+                Err(iceberg_catalog::Error::Lost { topic, .. }) => topic == *job.settings.topic,
+                loaded => loaded?.is_some_and(|it| is_of_topic(job, &it)),
+            };
+            if is_own {
+                catalog.drop_table(name, true).await?;
+            }
+        }
+    }
+    let mut mapper = mapper(job);
+    let (mut target, mut source) = (None, job.source());
+    if let Some(loaded) = load(job, &job.name, request.take_over).await? {
+        catalog.check_writer(&job.name, &loaded, &source.topic)?;
+        source = loaded.source().unwrap_or_default();
+        let table = Table::open(&job.shared.lake(), job.name.clone(), loaded).await?;
+        target = Some(Target::new(job, table, &mut mapper)?);
+    }
+    let errors =
+        load(job, &job.name.errors(), request.take_over).await?.filter(|it| is_of_topic(job, it));
+    let stored = match &target {
+        Some(target) => target.stored.clone(),
+        None => first_progress(job, request).await?,
+    };
+    let (progress, continuity, has_skipped) =
+        continue_at(job, &stored, target.as_ref(), request.skip).await?;
+    if request.skip && !has_skipped {
+        retained.skip_before.clone_from(&continuity.ends);
+    }
+    if let Some(target) = &mut target {
+        if source != job.source() {
+            catalog.take_over(&job.name, &job.source()).await?;
+            target.table.refresh().await?;
+        }
+        if has_skipped || progress.topic_id != stored.topic_id {
+            target.commit_offsets(&progress).await?;
+        }
+    } else if job.settings.config.start == "latest" {
+        Group(job.log()).commit(&progress, false).await?;
+    }
+    let may_adopt = target.is_some() || request.skip;
+    let errors = match errors {
+        Some(loaded) => Some(ErrorsTable::open(job, loaded, &progress, may_adopt).await?),
+        None => None,
+    };
+    retained.request = Request::default();
+    Ok((Batch::new(job, retained, mapper, target, errors, progress), continuity))
+}
+
+fn mapper(job: &Job) -> Mapper {
+    let config = &job.settings.config;
+    // The settings were validated when they were set.
+    Mapper::new(Options {
+        topic: job.settings.local_topic.clone(),
+        key_format: Format::parse(&config.key_format).unwrap_or_default(),
+        value_format: Format::parse(&config.value_format).unwrap_or_default(),
+        mode: Mode::parse(&config.mode).unwrap_or_default(),
+        compacted: job.settings.is_compacted,
+    })
+}
+
+fn is_of_topic(job: &Job, table: &iceberg_catalog::Table) -> bool {
+    table.source().is_some_and(|source| source.topic == *job.settings.topic)
+}
+
+/// A table that is taken over keeps its topic ID until the log is known to continue it.
+async fn load(
+    job: &Job,
+    name: &TableName,
+    take_over: bool,
+) -> Result<Option<iceberg_catalog::Table>, iceberg_catalog::Error> {
+    let catalog = &job.shared.catalog;
+    let Some(loaded) = catalog.load(name).await? else { return Ok(None) };
+    match (catalog.check_writer(name, &loaded, &job.settings.topic), loaded.source()) {
+        (Err(iceberg_catalog::Error::OtherCluster { .. }), Some(source)) if take_over => {
+            Ok(Some(catalog.take_over(name, &source).await?))
+        }
+        _ => Ok(Some(loaded)),
+    }
+}
+
+/// Where a table starts that does not exist yet.
+async fn first_progress(job: &Job, request: Request) -> Result<Progress, Error> {
+    let offsets = if job.settings.config.start != "latest" {
+        job.log().starts().await?
+    } else if !request.rebuild
+        && let Some(chosen) = Group(job.log()).start().await?
+    {
+        chosen
+    } else {
+        job.log().ends().await?
+    };
+    let positions = offsets.into_iter().map(Position::at).collect();
+    Ok(Progress {
+        topic_id: job.source().topic_id,
+        positions,
+        complete_ms: job.now_ms(),
+        truncated: BTreeMap::new(),
+    })
+}
+
+/// Returns the progress to go on from, and whether it is past a gap.
+async fn continue_at(
+    job: &Job,
+    stored: &Progress,
+    target: Option<&Target>,
+    skip: bool,
+) -> Result<(Progress, Continuity, bool), Error> {
+    let (mut progress, partitions, topic_id) =
+        (stored.clone(), job.settings.partitions as usize, job.source().topic_id);
+    if progress.positions.len() > partitions && progress.topic_id == topic_id {
+        return Err(Error::Retry(
+            "the table has partitions of the topic that this node does not know yet".to_owned(),
+        ));
+    }
+    progress.positions.resize(partitions, Position::default());
+    let continuity = Continuity::check(job.log(), &progress).await?;
+    progress.topic_id = topic_id;
+    let Some(gap) = continuity.gap(&progress.positions) else {
+        return Ok((progress, continuity, false));
+    };
+    if target.is_none() && job.settings.config.start != "latest" {
+        return Err(Error::Retry(gap));
+    } else if !skip {
+        return Err(Error::Stop(format!("{gap}; {SKIP_OR_REBUILD}")));
+    }
+    tracing::warn!("table {} skips a gap: {gap}", job.name);
+    let mut diverged = BTreeMap::new();
+    for (at, position) in progress.positions.iter_mut().enumerate() {
+        if matches!(continuity.findings[at], Finding::Expired | Finding::Diverged) {
+            diverged
+                .insert(at as i32, continuity.starts[at]..continuity.ends[at].min(position.next));
+            *position = Position::at(continuity.starts[at]);
+        }
+    }
+    diverged.retain(|_, range| range.start < range.end);
+    if let Some(target) = target.filter(|_| !diverged.is_empty()) {
+        let columns = Layout::select(target.table.metadata.schema(), &target.kafka_columns()?)?;
+        for (partition, last) in last_common(job.log(), &target.table, &columns, diverged).await? {
+            progress.positions[partition as usize] = Position::after(last);
+        }
+    }
+    progress.complete_ms = job.now_ms();
+    Ok((progress, continuity, true))
+}

@@ -1,0 +1,157 @@
+//! Logs that do not simply continue their table, and what the user can do then.
+
+use std::ops::Range;
+
+use client_core::ProducerRecord;
+use serde_json::json;
+
+use super::world::{REBUILD, SECOND, SKIP, record, run};
+use crate::Request;
+
+/// The same number always gives the same record, as in a restored log.
+fn numbers(range: Range<i64>) -> impl Iterator<Item = ProducerRecord> {
+    range.map(|n| record(n as i32 % 3, n, n, Some(json!({"n": n}).to_string())))
+}
+
+#[test]
+fn a_copy_of_the_log_continues_the_table() {
+    run(1, async |world| {
+        world.produce(numbers(0..9)).await;
+        world.write(Request::default()).await.unwrap();
+        world.create_topic(&[]).await;
+        world.produce(numbers(0..15)).await;
+        assert_eq!(world.write(Request::default()).await, Ok((0..15).collect()));
+        assert_eq!(
+            world.table("t").await.unwrap().metadata.properties["ottla.topic.id"],
+            world.settings.topic_id.to_string()
+        );
+    });
+}
+
+#[test]
+fn after_an_older_copy_skip_adds_exactly_the_new_records() {
+    run(2, async |world| {
+        world.produce(numbers(0..30)).await;
+        world.write(Request::default()).await.unwrap();
+        world.create_topic(&[]).await;
+        // Partition 0 is complete. The others have grown past the table's offsets again.
+        world.produce(numbers(0..28).chain(numbers(100..130))).await;
+        world.stops_with("partition 1 lacks the table's last record before offset 10").await;
+        assert_eq!(world.write(SKIP).await, Ok((0..30).chain(100..130).collect()));
+        assert_eq!(world.write(REBUILD).await, Ok((0..28).chain(100..130).collect()));
+    });
+}
+
+#[test]
+fn a_running_writer_takes_nothing_from_a_namesake_topic() {
+    run(3, async |world| {
+        world.produce(numbers(0..3)).await;
+        let old = world.start(Request::default());
+        world.settle(&old).await.unwrap();
+        world.create_topic(&[]).await;
+        world.produce(numbers(10..20)).await;
+        world.env.sleep(20 * SECOND).await;
+        world.stops_with("re-created").await;
+        assert_eq!(world.column("t", "n").await, [0, 1, 2]);
+        assert_eq!(world.write(SKIP).await, Ok((0..3).chain(10..20).collect()));
+    });
+}
+
+#[test]
+fn only_the_deletion_of_unread_records_is_a_gap() {
+    run(4, async |world| {
+        let delete = |offset| {
+            world.admin.delete_records([((world.settings.topic.clone(), 0), offset)].into())
+        };
+        world.produce(numbers(0..3)).await;
+        world.write(Request::default()).await.unwrap();
+        delete(1).await.unwrap();
+        world.write(Request::default()).await.unwrap();
+        world.produce(numbers(3..7)).await;
+        delete(2).await.unwrap();
+        world.stops_with("offsets 1 to 1 of partition 0 were deleted").await;
+        assert_eq!(world.write(SKIP).await, Ok(vec![0, 1, 2, 4, 5, 6]));
+    });
+}
+
+#[test]
+fn a_late_start_survives_a_crash_and_covers_added_partitions() {
+    run(5, async |world| {
+        "latest".clone_into(&mut world.settings.config.start);
+        world.produce(numbers(0..3)).await;
+        let first = world.start(Request::default());
+        world.env.sleep(10 * SECOND).await;
+        drop(first);
+        world.produce(numbers(3..6)).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![3, 4, 5]));
+        world.admin.create_partitions(&world.settings.topic, 4, None).await.unwrap();
+        world.settings.partitions = 4;
+        world.env.sleep(SECOND).await;
+        world.produce(numbers(6..7).map(|it| ProducerRecord { partition: Some(3), ..it })).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![3, 4, 5, 6]));
+    });
+}
+
+#[test]
+fn skip_applies_only_to_the_bad_records_that_exist() {
+    run(6, async |world| {
+        "stop".clone_into(&mut world.settings.config.errors);
+        let bad = || [record(0, 0, 0, Some("{".to_owned()))];
+        world.produce(numbers(0..1).chain(bad()).chain(numbers(3..4))).await;
+        world.stops_with("partition 0, offset 1").await;
+        assert_eq!(world.column("t", "n").await, [0]);
+        let writer = world.start(SKIP);
+        assert_eq!(world.settle(&writer).await, Ok(vec![0, 3]));
+        world.produce(bad()).await;
+        assert!(world.settle(&writer).await.unwrap_err().contains("offset 3"));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [1]);
+    });
+}
+
+#[test]
+fn a_takeover_stops_the_former_cluster() {
+    run(7, async |world| {
+        world.produce(numbers(0..3)).await;
+        let former = world.start(Request::default());
+        world.settle(&former).await.unwrap();
+        world.catalog = world.catalog.of_cluster("standby");
+        let _writer = world.start(Request { take_over: true, ..Request::default() });
+        world.env.sleep(SECOND).await;
+        world.produce(numbers(3..6)).await;
+        world.env.sleep(5 * SECOND).await;
+        assert!(world.settle(&former).await.unwrap_err().contains("another cluster"));
+        assert_eq!(world.column("t", "n").await, [0, 1, 2, 3, 4, 5]);
+    });
+}
+
+#[test]
+fn a_tombstone_that_was_compacted_away_is_a_gap() {
+    run(8, async |world| {
+        (world.settings.is_compacted, world.settings.delete_retention_ms) = (true, 20_000);
+        let configs = [
+            ("cleanup.policy", "compact"),
+            ("delete.retention.ms", "20000"),
+            ("segment.ms", "1000"),
+            ("min.cleanable.dirty.ratio", "0"),
+        ];
+        world.create_topic(&configs).await;
+        let put = |id, n: Option<i64>| {
+            world.produce([record(
+                0,
+                world.env.clock().wall_ms(),
+                id,
+                n.map(|n| json!({"n": n}).to_string()),
+            )])
+        };
+        put(1, Some(1)).await;
+        world.write(Request::default()).await.unwrap();
+        put(1, None).await;
+        for n in 2..6 {
+            world.env.sleep(30 * SECOND).await;
+            put(n, Some(n)).await;
+        }
+        world.stops_with("missed tombstones").await;
+        assert_eq!(world.write(SKIP).await, Ok((1..6).collect()));
+        assert_eq!(world.write(REBUILD).await, Ok((2..6).collect()));
+    });
+}

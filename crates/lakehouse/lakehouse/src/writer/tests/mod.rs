@@ -1,0 +1,6 @@
+//! Writers beside a simulated broker, object store and catalog.
+
+mod gaps;
+mod model;
+mod upserts;
+mod world;

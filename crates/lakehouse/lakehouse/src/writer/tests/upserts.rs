@@ -1,0 +1,86 @@
+//! Changes that only timestamps put in order, values that are left out, and the memory budget.
+
+use client_core::ProducerRecord;
+use serde_json::json;
+
+use super::world::{REBUILD, SECOND, SKIP, UNAVAILABLE, event, record, run};
+use crate::Request;
+
+/// The column `n` has the timestamp.
+fn put(partition: i32, timestamp: i64, id: i64) -> ProducerRecord {
+    record(
+        partition,
+        timestamp,
+        id,
+        Some(event("u", &json!({"id": id, "n": timestamp, "doc": "text"}))),
+    )
+}
+
+fn truncate(partition: i32, timestamp: i64) -> ProducerRecord {
+    ProducerRecord { key: None, ..record(partition, timestamp, 0, Some(event("t", &json!(null)))) }
+}
+
+#[test]
+fn offsets_order_a_partition_and_timestamps_order_partitions() {
+    run(1, async |world| {
+        let writer = world.start(Request::default());
+        world
+            .produce([
+                put(0, 15, 1),
+                put(1, 11, 1),
+                put(0, 25, 2),
+                put(0, 35, 3),
+                record(0, 45, 4, None),
+                put(0, 55, 5),
+            ])
+            .await;
+        assert_eq!(world.settle(&writer).await, Ok(vec![15, 25, 35, 55]));
+        world.produce([put(0, 21, 2), put(1, 31, 3), put(1, 41, 4), put(1, 59, 5)]).await;
+        assert_eq!(world.settle(&writer).await, Ok(vec![15, 21, 35, 59]));
+    });
+}
+
+#[test]
+fn a_truncate_removes_the_earlier_rows_of_all_partitions() {
+    run(2, async |world| {
+        world.produce([put(1, 1, 1), put(1, 6, 2)]).await;
+        world.write(Request::default()).await.unwrap();
+        world.produce([truncate(0, 5), put(0, 5, 3)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![5, 6]));
+        world.produce([put(2, 4, 4), put(2, 7, 5)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![5, 6, 7]));
+        assert_eq!(world.write(REBUILD).await, Ok(vec![5, 6, 7]));
+        world.produce([truncate(0, 7)]).await;
+        world.stops_with("order is not known").await;
+        assert_eq!(world.write(SKIP).await, Ok(vec![7]));
+    });
+}
+
+#[test]
+fn an_unavailable_value_without_an_earlier_row_is_reported() {
+    run(3, async |world| {
+        world.produce([put(0, 1, 1)]).await;
+        world.write(Request::default()).await.unwrap();
+        let partial = |id| {
+            record(0, 2, id, Some(event("c", &json!({"id": id, "n": id, "doc": UNAVAILABLE}))))
+        };
+        world.produce([record(0, 2, 1, None), partial(1), partial(2)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![1, 2]));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [2, 3]);
+    });
+}
+
+#[test]
+fn keys_beyond_the_budget_move_to_the_disk() {
+    run(4, async |world| {
+        world.memory_bytes = 2 << 20;
+        world.produce((0..8_000).map(|n| put(0, n, n * 7 % 5_000))).await;
+        let writer = world.start(Request::default());
+        for _ in 0..2_000 {
+            world.env.sleep(SECOND / 1000).await;
+            assert!(writer.shared.memory_used() < world.memory_bytes);
+        }
+        assert_eq!(world.settle(&writer).await, Ok((3_000..8_000).collect()));
+        assert!(world.directory.path().join("writer0/index").exists());
+    });
+}
