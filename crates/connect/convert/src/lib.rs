@@ -22,6 +22,7 @@ mod protobuf;
 mod registered;
 mod registry_compat;
 mod subject;
+pub mod table;
 mod text;
 mod transform;
 mod transforms;

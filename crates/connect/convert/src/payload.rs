@@ -18,6 +18,14 @@ pub trait Payload: Send + Sync {
     /// The bytes do not match the schema.
     fn read(&self, bytes: &Bytes) -> Result<Value, Error>;
 
+    /// As [`Payload::read`], with the JSON of the properties that a JSON Schema does not declare.
+    ///
+    /// # Errors
+    /// The bytes do not match the schema.
+    fn read_with_rest(&self, bytes: &Bytes) -> Result<(Value, Option<String>), Error> {
+        Ok((self.read(bytes)?, None))
+    }
+
     /// # Errors
     /// The value does not match [`Payload::schema`].
     fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), Error>;
@@ -34,7 +42,7 @@ pub fn payload(
     references: &[(String, String)],
     message: &[usize],
 ) -> Result<Box<dyn Payload>, Error> {
-    compile(schema_type, text, references, message, false)
+    compile(schema_type, text, references, message, Purpose::Connect)
 }
 
 /// As [`payload`], but where an Avro record or a Protobuf message contains itself, that value is
@@ -48,19 +56,27 @@ pub fn finite_payload(
     references: &[(String, String)],
     message: &[usize],
 ) -> Result<Box<dyn Payload>, Error> {
-    compile(schema_type, text, references, message, true)
+    compile(schema_type, text, references, message, Purpose::Finite)
 }
 
-fn compile(
+/// Which of [`payload`], [`finite_payload`] and [`crate::table::payload`] compiles a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Connect,
+    Finite,
+    Table,
+}
+
+pub(crate) fn compile(
     schema_type: SchemaType,
     text: &str,
     references: &[(String, String)],
     message: &[usize],
-    cuts_cycles: bool,
+    purpose: Purpose,
 ) -> Result<Box<dyn Payload>, Error> {
     match schema_type {
-        SchemaType::Avro => avro::payload(text, references, cuts_cycles),
-        SchemaType::Json => json_schema::payload(text, references),
-        SchemaType::Protobuf => protobuf::payload(text, references, message, cuts_cycles),
+        SchemaType::Avro => avro::payload(text, references, purpose),
+        SchemaType::Json => json_schema::payload(text, references, purpose),
+        SchemaType::Protobuf => protobuf::payload(text, references, message, purpose),
     }
 }

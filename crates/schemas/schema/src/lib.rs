@@ -21,7 +21,7 @@ mod style;
 pub mod tags;
 mod time;
 mod typed;
-mod uuid;
+pub mod uuid;
 
 pub use checks::Checks;
 pub use error::{Error, Problem};

@@ -1,6 +1,7 @@
 //! UUIDs as text.
 
-pub(crate) fn to_text(uuid: u128) -> String {
+/// Writes the form with four hyphens, in lower case.
+pub fn to_text(uuid: u128) -> String {
     let hex = format!("{uuid:032x}");
     format!("{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
 }

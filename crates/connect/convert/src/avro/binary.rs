@@ -1,6 +1,6 @@
 //! Avro's binary form of data.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use connector::{Kind, Schema, Value};
 
 use super::Options;
@@ -8,7 +8,7 @@ use super::read_schema::{Form, Node, UNION};
 use super::write_schema::{fixed_size, is_map_key, symbols};
 use crate::Error;
 
-/// Items that one block may announce without having bytes for them, such as nulls.
+/// Items that one value may announce without having bytes for them, such as nulls.
 const EMPTY_ITEMS_MAX: i64 = 1_000_000;
 
 /// Appends a value, whose Avro schema follows from its own.
@@ -163,9 +163,14 @@ pub(super) fn number(out: &mut BytesMut, number: i64) {
 
 /// Takes a value from the beginning of `rest`.
 pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
+    read_counting(rest, node, &mut 0)
+}
+
+/// `empty` counts the items so far that took no bytes.
+fn read_counting(rest: &mut Bytes, node: &Node, empty: &mut i64) -> Result<Value, Error> {
     Ok(match &node.form {
         Form::Null => Value::Null,
-        Form::Boolean => match take(rest, 1)?[0] {
+        Form::Boolean => match fixed::<1>(rest)?[0] {
             0 => Value::Boolean(false),
             1 => Value::Boolean(true),
             _ => return Err(Error::data("invalid Avro data: a boolean is neither 0 nor 1")),
@@ -184,13 +189,7 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
         Form::Double => Value::Float64(f64::from_le_bytes(fixed(rest)?)),
         Form::Bytes => Value::Bytes(take_bytes(rest)?),
         Form::Fixed(length) => Value::Bytes(take(rest, *length)?),
-        Form::String => {
-            let content = take_bytes(rest)?;
-            let text = std::str::from_utf8(&content);
-            Value::text(
-                text.map_err(|_| Error::data("invalid Avro data: a string is not valid UTF-8"))?,
-            )
-        }
+        Form::String => take_text(rest)?,
         Form::Enum(symbols) => {
             let at = usize::try_from(take_number(rest)?).ok();
             let symbol = at.and_then(|at| symbols.get(at));
@@ -200,41 +199,45 @@ pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
         }
         Form::Array(element) => {
             let mut values = Vec::new();
-            blocks(rest, |rest| {
-                values.push(read(rest, element)?);
+            blocks(rest, empty, |rest, empty| {
+                values.push(read_counting(rest, element, empty)?);
                 Ok(())
             })?;
             Value::Array(values)
         }
         Form::Map(key, element) => {
             let mut pairs = Vec::new();
-            blocks(rest, |rest| {
-                let key = read(rest, key)?;
-                pairs.push((key, read(rest, element)?));
+            blocks(rest, empty, |rest, empty| {
+                let key = read_counting(rest, key, empty)?;
+                pairs.push((key, read_counting(rest, element, empty)?));
                 Ok(())
             })?;
             Value::Map(pairs)
         }
         Form::Record(fields) => {
-            let values = fields.iter().map(|field| read(rest, field));
-            Value::Struct(values.collect::<Result<_, _>>()?)
+            let mut values = Vec::with_capacity(fields.len());
+            for field in fields {
+                values.push(read_counting(rest, field, empty)?);
+            }
+            Value::Struct(values)
         }
         Form::Optional(nodes) => {
             let at = usize::try_from(take_number(rest)?).ok();
             let node = at.and_then(|at| nodes.get(at));
-            read(rest, node.ok_or_else(|| Error::data("the union branch is not in the schema"))?)?
+            let node = node.ok_or_else(|| Error::data("the union branch is not in the schema"))?;
+            read_counting(rest, node, empty)?
         }
-        Form::Union(nodes) => read_union(rest, nodes)?,
-        Form::Recursive(record) => Value::Bytes(record.take(rest)?),
+        Form::Union(nodes) => read_union(rest, nodes, empty)?,
+        Form::Recursive(record) => record.take(rest)?,
     })
 }
 
 /// A union of several types is a struct with one field for each branch but null; only the one that
 /// is there has a value.
-fn read_union(rest: &mut Bytes, nodes: &[Node]) -> Result<Value, Error> {
+fn read_union(rest: &mut Bytes, nodes: &[Node], empty: &mut i64) -> Result<Value, Error> {
     let at = usize::try_from(take_number(rest)?).ok().filter(|at| *at < nodes.len());
     let at = at.ok_or_else(|| Error::data("the union branch is not in the schema"))?;
-    let value = read(rest, &nodes[at])?;
+    let value = read_counting(rest, &nodes[at], empty)?;
     if matches!(nodes[at].form, Form::Null) {
         return Ok(Value::Null);
     }
@@ -249,9 +252,9 @@ fn read_union(rest: &mut Bytes, nodes: &[Node]) -> Result<Value, Error> {
 
 fn blocks(
     rest: &mut Bytes,
-    mut item: impl FnMut(&mut Bytes) -> Result<(), Error>,
+    empty: &mut i64,
+    mut item: impl FnMut(&mut Bytes, &mut i64) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let mut empty = 0;
     loop {
         let mut count = take_number(rest)?;
         if count == 0 {
@@ -264,9 +267,9 @@ fn blocks(
         }
         for _ in 0..count {
             let before = rest.len();
-            item(rest)?;
-            empty += i64::from(rest.len() == before);
-            if empty > EMPTY_ITEMS_MAX {
+            item(rest, empty)?;
+            *empty += i64::from(rest.len() == before);
+            if *empty > EMPTY_ITEMS_MAX {
                 return Err(Error::data(
                     "invalid Avro data: an array has too many zero-length items",
                 ));
@@ -275,28 +278,47 @@ fn blocks(
     }
 }
 
+#[cold]
+fn truncated() -> Error {
+    Error::data("invalid Avro data: unexpected end of input")
+}
+
 fn take(rest: &mut Bytes, length: usize) -> Result<Bytes, Error> {
     if rest.len() < length {
-        return Err(Error::data("invalid Avro data: unexpected end of input"));
+        return Err(truncated());
     }
     Ok(rest.split_to(length))
 }
 
 fn fixed<const N: usize>(rest: &mut Bytes) -> Result<[u8; N], Error> {
-    let mut array = [0; N];
-    array.copy_from_slice(&take(rest, N)?);
+    let array = *rest.first_chunk::<N>().ok_or_else(truncated)?;
+    rest.advance(N);
     Ok(array)
 }
 
 fn take_bytes(rest: &mut Bytes) -> Result<Bytes, Error> {
-    let length = usize::try_from(take_number(rest)?);
-    take(rest, length.map_err(|_| Error::data("invalid Avro data: negative length"))?)
+    let length = take_length(rest)?;
+    take(rest, length)
+}
+
+fn take_text(rest: &mut Bytes) -> Result<Value, Error> {
+    let length = take_length(rest)?;
+    let text = str::from_utf8(rest.get(..length).ok_or_else(truncated)?)
+        .map_err(|_| Error::data("invalid Avro data: a string is not valid UTF-8"))?;
+    let value = Value::text(text);
+    rest.advance(length);
+    Ok(value)
+}
+
+fn take_length(rest: &mut Bytes) -> Result<usize, Error> {
+    usize::try_from(take_number(rest)?)
+        .map_err(|_| Error::data("invalid Avro data: negative length"))
 }
 
 pub(super) fn take_number(rest: &mut Bytes) -> Result<i64, Error> {
     let mut number = 0_u64;
     for shift in (0..64).step_by(7) {
-        let byte = take(rest, 1)?[0];
+        let byte = fixed::<1>(rest)?[0];
         number |= u64::from(byte & 0x7f) << shift;
         if byte & 0x80 == 0 {
             return Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed());

@@ -9,14 +9,19 @@ use connector::{Schema, Value};
 use super::binary::{self, block, bytes, number};
 use super::read_schema::{self, Form, Node};
 use super::recursion::Records;
+use crate::payload::Purpose;
 use crate::{Error, Payload};
 
 pub(crate) fn payload(
     text: &str,
     references: &[(String, String)],
-    cuts_cycles: bool,
+    purpose: Purpose,
 ) -> Result<Box<dyn Payload>, Error> {
-    let records = cuts_cycles.then(Arc::default);
+    let records = match purpose {
+        Purpose::Connect => None,
+        Purpose::Finite => Some(Arc::default()),
+        Purpose::Table => Some(Arc::new(Records::as_json(text, references)?)),
+    };
     let root = read_schema::read_with_logical_names(text, references, records.as_ref())?;
     Ok(Box::new(AvroPayload { root, _records: records }))
 }

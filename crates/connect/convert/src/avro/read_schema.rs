@@ -7,19 +7,35 @@ use connector::{Field, Kind, Schema, Value, logical};
 use schema::json::{Dialect, Json, Value as JsonValue, read as read_json};
 
 use super::recursion::{Records, Recursion};
-use crate::Error;
+use crate::{Error, table};
 
 const DEFAULT_NAME: &str = "io.confluent.connect.avro.ConnectDefault";
 pub(super) const ENUM: &str = "io.confluent.connect.avro.Enum";
 pub(super) const UNION: &str = "io.confluent.connect.avro.Union";
 pub(super) const FIXED_SIZE: &str = "connect.fixed.size";
 const MAP_ENTRY: &str = "io.confluent.connect.avro.MapEntry";
+/// Each use of a named type is a copy, so a short schema can grow exponentially.
+const COPIED_MAX: usize = 1_000_000;
 
 /// A schema of both kinds: what the data means, and how it is read.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) schema: Arc<Schema>,
     pub(super) form: Form,
+}
+
+impl Node {
+    fn size(&self) -> usize {
+        1 + match &self.form {
+            Form::Array(item) => item.size(),
+            Form::Map(key, item) => key.size() + item.size(),
+            Form::Record(nodes) | Form::Optional(nodes) | Form::Union(nodes) => {
+                nodes.iter().map(Node::size).sum()
+            }
+            Form::Enum(symbols) => symbols.len() / 4,
+            _ => 0,
+        }
+    }
 }
 
 /// How Avro has written a value.
@@ -59,7 +75,7 @@ pub(super) fn read(
     references: &[(String, String)],
     naming: Naming,
 ) -> Result<Node, Error> {
-    Names { types: HashMap::new(), naming, records: None }.all(text, references)
+    Names { types: HashMap::new(), naming, records: None, copied: 0 }.all(text, references)
 }
 
 /// As [`read`], but a logical type that Connect lacks becomes the name of its schema. With
@@ -70,7 +86,8 @@ pub(super) fn read_with_logical_names(
     records: Option<&Arc<Records>>,
 ) -> Result<Node, Error> {
     let naming = Naming { full: false, logical: true };
-    Names { types: HashMap::new(), naming, records: records.cloned() }.all(text, references)
+    Names { types: HashMap::new(), naming, records: records.cloned(), copied: 0 }
+        .all(text, references)
 }
 
 fn parse(text: &str) -> Result<Json, Error> {
@@ -82,6 +99,8 @@ struct Names {
     types: HashMap<String, Option<Node>>,
     naming: Naming,
     records: Option<Arc<Records>>,
+    /// The nodes that uses of named types have added.
+    copied: usize,
 }
 
 fn wrong(what: &str) -> Error {
@@ -99,9 +118,13 @@ impl Names {
         }
         let root = self.node(&parse(text)?, "")?;
         if let Some(records) = self.records {
-            records.get_or_init(|| self.types);
+            records.named.get_or_init(|| self.types);
         }
         Ok(root)
+    }
+
+    fn is_for_table(&self) -> bool {
+        self.records.as_ref().is_some_and(|records| records.json.is_some())
     }
 
     fn node(&mut self, json: &Json, space: &str) -> Result<Node, Error> {
@@ -154,13 +177,26 @@ impl Names {
                 .get_key_value(&full(other, space))
                 .or_else(|| self.types.get_key_value(other))
             {
-                Some((_, Some(node))) => node.clone(),
+                Some((_, Some(node))) => {
+                    self.copied += node.size();
+                    if self.copied > COPIED_MAX {
+                        return Err(wrong("it has over a million fields when it is written out"));
+                    }
+                    node.clone()
+                }
                 Some((name, None)) => {
                     let records = self
                         .records
                         .as_ref()
                         .ok_or_else(|| wrong("recursive records cannot be converted"))?;
-                    simple(Kind::Bytes, Form::Recursive(Recursion::new(name, records)))
+                    let schema = match records.json {
+                        Some(_) => Schema::new(Kind::String).named(name.as_str()),
+                        None => Schema::new(Kind::Bytes),
+                    };
+                    Node {
+                        schema: schema.into(),
+                        form: Form::Recursive(Recursion::new(name, records)),
+                    }
                 }
                 None => return Err(wrong(&format!("unknown type {other}"))),
             },
@@ -201,6 +237,13 @@ impl Names {
             if let Some(default) = json.get("default").and_then(|json| default_of(&node, json)) {
                 Arc::make_mut(&mut node.schema).default = Some(default);
             }
+            if let Some(aliases) = json.get("aliases").and_then(Json::as_array)
+                && self.is_for_table()
+            {
+                let aliases: Vec<_> = aliases.iter().filter_map(Json::as_text).collect();
+                let parameters = &mut Arc::make_mut(&mut node.schema).parameters;
+                parameters.insert(table::ALIASES.to_owned(), aliases.join(","));
+            }
             fields.push(Field { name: name.into(), schema: node.schema.clone() });
             nodes.push(node);
         }
@@ -225,7 +268,12 @@ impl Names {
         let size = json.get("size").and_then(Json::as_number).and_then(|size| size.as_i64());
         let size = size.and_then(|size| usize::try_from(size).ok());
         let size = size.ok_or_else(|| wrong("a fixed type has no size"))?;
-        let schema = Schema::new(Kind::Bytes).parameter(FIXED_SIZE, size.to_string());
+        let mut schema = Schema::new(Kind::Bytes).parameter(FIXED_SIZE, size.to_string());
+        if let Some(name) = json.get("logicalType").and_then(Json::as_text)
+            && self.is_for_table()
+        {
+            schema = schema.parameter(table::FIXED_TYPE, name);
+        }
         self.end(name, Node { schema: schema.into(), form: Form::Fixed(size) }, json)
     }
 
@@ -257,7 +305,10 @@ impl Names {
         let mut taken = HashSet::new();
         let fields = others.into_iter().enumerate().map(|(index, node)| {
             let name: Arc<str> = match (&node.schema.name, &node.form) {
-                (Some(name), Form::Record(_) | Form::Enum(_) | Form::Fixed(_)) => {
+                (
+                    Some(name),
+                    Form::Record(_) | Form::Enum(_) | Form::Fixed(_) | Form::Recursive(_),
+                ) => {
                     let simple = name.rsplit('.').next().unwrap_or_default();
                     if self.naming.full { &**name } else { simple }.into()
                 }

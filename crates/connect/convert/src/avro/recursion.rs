@@ -1,9 +1,13 @@
-//! A record inside itself. Kafka Connect has no schema for it, so it is read as its bytes.
+//! A record inside itself. Kafka Connect has no schema for it, so it is read as its bytes, or
+//! as JSON.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 
+use ::schema::avro::Schema as AvroSchema;
+use ::schema::{Checks, ReferencedSchema, Style};
 use bytes::Bytes;
+use connector::Value;
 
 use super::binary::{read, take_number};
 use super::read_schema::{Form, Node};
@@ -13,8 +17,24 @@ use crate::Error;
 const STEPS_PER_BYTE_MAX: usize = 16;
 const STEPS_MIN: usize = 10_000;
 
-/// The named types of a schema, once all are read.
-pub(super) type Records = OnceLock<HashMap<String, Option<Node>>>;
+/// What the recursive records of a schema are read with.
+#[derive(Default)]
+pub(super) struct Records {
+    /// The named types, once all are read.
+    pub(super) named: OnceLock<HashMap<String, Option<Node>>>,
+    /// Set for a table, where they become JSON.
+    pub(super) json: Option<AvroSchema>,
+}
+
+impl Records {
+    pub(super) fn as_json(text: &str, references: &[(String, String)]) -> Result<Self, Error> {
+        let references: Vec<_> =
+            references.iter().map(|(name, schema)| ReferencedSchema { name, schema }).collect();
+        let schema = AvroSchema::parse(text, &references, Checks::Stored)
+            .map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
+        Ok(Records { named: OnceLock::new(), json: Some(schema) })
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct Recursion {
@@ -27,12 +47,13 @@ impl Recursion {
         Recursion { name: name.to_owned(), records: Arc::downgrade(records) }
     }
 
-    /// Takes the bytes of one value. The data decides its depth, so this does not recurse.
-    pub(super) fn take(&self, rest: &mut Bytes) -> Result<Bytes, Error> {
+    /// Takes one value. The data decides its depth, so this does not recurse.
+    pub(super) fn take(&self, rest: &mut Bytes) -> Result<Value, Error> {
         let invalid = || Error::data("invalid Avro data in a recursive record");
         let records = self.records.upgrade().ok_or_else(invalid)?;
-        let named =
-            |name: &str| records.get().and_then(|all| all.get(name)?.as_ref()).ok_or_else(invalid);
+        let named = |name: &str| {
+            records.named.get().and_then(|all| all.get(name)?.as_ref()).ok_or_else(invalid)
+        };
         // Each node with the items left in its block, if it is an array or a map.
         let (start, mut pending, mut steps) = (rest.clone(), vec![(named(&self.name)?, 0)], 0);
         while let Some((node, left)) = pending.pop() {
@@ -62,6 +83,9 @@ impl Recursion {
                 _ => drop(read(rest, node)?),
             }
         }
-        Ok(start.slice(..start.len() - rest.len()))
+        let bytes = start.slice(..start.len() - rest.len());
+        let Some(schema) = &records.json else { return Ok(Value::Bytes(bytes)) };
+        let json = schema.part_to_json(&self.name, &bytes, Style::Readable);
+        json.map(Value::text).map_err(|error| Error::data(error.to_string()))
     }
 }

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use ::schema::json::{Dialect, read_at_most};
+use ::schema::json::{Dialect, Json, read_at_most};
 use ::schema::limits::MAX_RECORD_BYTES;
 use bytes::Bytes;
 use connector::{Schema, Value};
 
-use super::{Options, parse, read, read_schema, write, write_schema};
+use super::{Options, parse, read, read_schema, table, write, write_schema};
+use crate::payload::Purpose;
 use crate::{Error, Payload};
 
 const OPTIONS: Options = Options {
@@ -29,8 +30,11 @@ pub fn json_schema_text(schema: &Schema) -> Result<String, Error> {
 pub(crate) fn payload(
     text: &str,
     references: &[(String, String)],
+    purpose: Purpose,
 ) -> Result<Box<dyn Payload>, Error> {
-    Ok(Box::new(JsonPayload(Arc::new(read_schema::read(&parse(text, references)?, OPTIONS)?))))
+    let parsed = parse(text, references)?;
+    let schema = read_schema::read_for(&parsed, OPTIONS, purpose == Purpose::Table)?;
+    Ok(Box::new(JsonPayload(Arc::new(schema))))
 }
 
 struct JsonPayload(Arc<Schema>);
@@ -42,6 +46,13 @@ impl Payload for JsonPayload {
 
     fn read(&self, bytes: &Bytes) -> Result<Value, Error> {
         read_json(&self.0, bytes, OPTIONS.json)
+    }
+
+    fn read_with_rest(&self, bytes: &Bytes) -> Result<(Value, Option<String>), Error> {
+        let json = parse_record(bytes, Dialect::Verbatim)?;
+        let value = read::value(&self.0, Some(&json), OPTIONS.json)?;
+        let rest = table::undeclared(&self.0, &json, &value).map(|rest| rest.to_string());
+        Ok((value, rest))
     }
 
     fn write(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), Error> {
@@ -56,12 +67,20 @@ pub(super) fn read_json(
     bytes: &[u8],
     options: crate::json::Options,
 ) -> Result<Value, Error> {
-    let text = std::str::from_utf8(bytes)
-        .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
-    let json = read_at_most(text, Dialect::Plain, MAX_RECORD_BYTES, "bytes of a record")
-        .map_err(|error| Error::data(error.to_string()))?;
+    let json = parse_record(bytes, Dialect::Plain)?;
     if json.value == ::schema::json::Value::Null {
         return Ok(Value::Null);
     }
     read::value(schema, Some(&json), options)
+}
+
+/// Parses the JSON of a record.
+///
+/// # Errors
+/// The bytes are not valid JSON, or too many.
+pub fn parse_record(bytes: &[u8], dialect: Dialect) -> Result<Json, Error> {
+    let text = std::str::from_utf8(bytes)
+        .map_err(|_| Error::data("invalid JSON: the bytes are not valid UTF-8"))?;
+    read_at_most(text, dialect, MAX_RECORD_BYTES, "bytes of a record")
+        .map_err(|error| Error::data(error.to_string()))
 }

@@ -27,6 +27,7 @@ pub(super) fn value(
     };
     match (&schema.kind, &json.value) {
         (Kind::Struct(fields), _) if is_union(schema) => union(fields, json, options),
+        (Kind::String, _) if schema.is(crate::table::JSON) => Ok(Value::text(json.to_string())),
         (Kind::Struct(fields), JsonValue::Object(object)) => {
             let values = fields.iter().map(|field| {
                 value(&field.schema, object.get(&*field.name), options)
@@ -65,6 +66,7 @@ fn union(fields: &[Field], json: &Json, options: Options) -> Result<Value, Error
     let best = || {
         let structs = fields.iter().enumerate();
         let structs = structs.filter(|(_, field)| matches!(field.schema.kind, Kind::Struct(_)));
+        let structs = structs.filter(|(_, field)| !super::table::excludes(&field.schema, json));
         let matches = structs.filter_map(|(at, field)| Some((at, matching(&field.schema, json)?)));
         // Of equal ones the first counts.
         matches.rev().max_by_key(|(_, count)| *count).map(|(at, _)| at)

@@ -9,7 +9,7 @@ use indexmap::IndexMap;
 
 use super::Options;
 use super::classify::{Form, Shape, Type, classify};
-use super::read;
+use super::{read, table};
 use crate::Error;
 use crate::registered;
 
@@ -27,12 +27,22 @@ pub(super) fn is_union(schema: &Schema) -> bool {
 }
 
 pub(super) fn read(schema: &JsonSchema, options: Options) -> Result<Schema, Error> {
-    let mut reader = Reader { options, known: HashMap::new(), unions: 0 };
+    read_for(schema, options, false)
+}
+
+pub(super) fn read_for(
+    schema: &JsonSchema,
+    options: Options,
+    is_table: bool,
+) -> Result<Schema, Error> {
+    let mut reader = Reader { options, is_table, known: HashMap::new(), unions: 0 };
     reader.schema(schema.part()).map_err(|error| error.inside("invalid schema"))
 }
 
 struct Reader {
     options: Options,
+    /// Whether the rules of [`crate::table`] apply.
+    is_table: bool,
     /// By the address of the JSON; `None` while a schema is being read.
     known: HashMap<usize, Option<Schema>>,
     unions: usize,
@@ -46,6 +56,7 @@ impl Reader {
         let address = std::ptr::from_ref(part.json()).addr();
         match self.known.get(&address) {
             Some(Some(known)) => return Ok(known.clone()),
+            Some(None) if self.is_table => return Ok(table::any()),
             Some(None) => {
                 return Err(Error::data("recursive objects cannot be converted"));
             }
@@ -64,6 +75,11 @@ impl Reader {
     }
 
     fn shape(&mut self, shape: &Shape<'_>) -> Result<Schema, Error> {
+        let schema = self.connect_shape(shape);
+        if self.is_table { Ok(table::adjust(schema.ok(), &shape.form)) } else { schema }
+    }
+
+    fn connect_shape(&mut self, shape: &Shape<'_>) -> Result<Schema, Error> {
         let schema = match &shape.form {
             Form::Any | Form::Not => {
                 return Err(Error::data(

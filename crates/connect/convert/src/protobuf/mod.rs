@@ -17,6 +17,7 @@ use ::schema::{Checks, ReferencedSchema};
 use bytes::{BufMut, Bytes};
 use connector::{Data, Setting, SettingError, Settings};
 
+use crate::payload::Purpose;
 use crate::registered::{
     Compiled, GENERALIZED, IGNORE_DEFAULTS, NORMALIZE, REGISTER, Registered, URL, head, remember,
 };
@@ -25,6 +26,7 @@ use crate::{Converter, ConverterPlugin, Error, SchemaRequest, SchemaResponse, Sc
 pub(crate) use payload::payload;
 pub use payload::protobuf_text;
 use read_schema::Record;
+pub(crate) use read_schema::{TAG, TYPE};
 use write_schema::Written;
 
 pub(crate) const PLUGIN: ConverterPlugin = ConverterPlugin {
@@ -189,7 +191,8 @@ impl Converter for ProtobufConverter {
         let record = match self.records.get(&key) {
             Some(record) => Arc::clone(record),
             None => {
-                let record = Arc::new(read_schema::read(&schema, &key.1, self.options, false)?);
+                let record =
+                    Arc::new(read_schema::read(&schema, &key.1, self.options, Purpose::Connect)?);
                 remember(&mut self.records, key, Arc::clone(&record));
                 record
             }

@@ -8,6 +8,7 @@ use connector::{Schema, Value};
 use super::read_schema::{self, Count, Record};
 use super::write::{Field, Message, Of};
 use super::{Options, parse, read, write, write_schema};
+use crate::payload::Purpose;
 use crate::{Error, Payload};
 
 const OPTIONS: Options = Options {
@@ -38,9 +39,10 @@ pub(crate) fn payload(
     text: &str,
     references: &[(String, String)],
     message: &[usize],
-    cuts_cycles: bool,
+    purpose: Purpose,
 ) -> Result<Box<dyn Payload>, Error> {
-    let record = read_schema::read(&parse(text, references)?, message, OPTIONS, cuts_cycles)?;
+    let options = Options { union_index: purpose != Purpose::Table, ..OPTIONS };
+    let record = read_schema::read(&Arc::new(parse(text, references)?), message, options, purpose)?;
     Ok(Box::new(ProtobufPayload { writer: writer(&record.of, &mut Vec::new()), record }))
 }
 
@@ -73,6 +75,10 @@ fn writer(of: &read_schema::Of, turned: &mut Turned) -> Of {
         read_schema::Of::Wrapper(scalar, _) => Of::Wrapper(*scalar),
         read_schema::Of::Enum(of, _) => Of::Enum(Arc::new(of.constants.clone())),
         read_schema::Of::Special(special, scale) => Of::Special(*special, *scale),
+        // Only tables have these, and no value matches this writer.
+        read_schema::Of::Exact(_) | read_schema::Of::Json(..) => {
+            Of::Message(Arc::new(Message { size: 0, fields: Vec::new() }))
+        }
         read_schema::Of::Message(read) => {
             let address = Arc::as_ptr(read).addr();
             if let Some((_, known)) = turned.iter().find(|(known, _)| *known == address) {

@@ -22,7 +22,12 @@ fn no_message() -> Error {
 pub(super) fn value(of: &Of, bytes: &Bytes) -> Result<Value, Error> {
     match of {
         Of::Message(message) => Ok(Value::Struct(self::message(message, bytes)?)),
-        Of::Special(special, scale) => special.read(bytes, *scale),
+        Of::Special(special, scale) => special.read(bytes, Some(*scale)),
+        Of::Exact(special) => special.read(bytes, None),
+        Of::Json(schema, name) => {
+            let json = schema.record_to_json(name, bytes, ::schema::Style::Readable);
+            json.map(Value::text).map_err(|error| Error::data(error.to_string()))
+        }
         Of::Wrapper(scalar, kind) => {
             let mut value = scalar.zero(kind);
             for field in Fields::new(bytes) {

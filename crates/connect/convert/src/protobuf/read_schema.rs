@@ -10,13 +10,14 @@ use connector::{Kind, Schema, Value, logical};
 use super::scalar::Scalar;
 use super::special::Special;
 use super::{Options, read};
-use crate::{Error, registered};
+use crate::payload::Purpose;
+use crate::{Error, registered, table};
 
 pub(super) const ENUM: &str = "io.confluent.connect.protobuf.Enum";
 pub(super) const UNION: &str = "io.confluent.connect.protobuf.Union";
 /// Parameters with the number of a field, its type, and whether it is a message around a scalar.
-pub(super) const TAG: &str = "io.confluent.connect.protobuf.Tag";
-pub(super) const TYPE: &str = "io.confluent.connect.protobuf.Type";
+pub(crate) const TAG: &str = "io.confluent.connect.protobuf.Tag";
+pub(crate) const TYPE: &str = "io.confluent.connect.protobuf.Type";
 pub(super) const WRAPPER: &str = "io.confluent.connect.protobuf.Wrapper";
 pub(super) const PRECISION: &str = "connect.decimal.precision";
 
@@ -63,29 +64,39 @@ pub(super) enum Of {
     Enum(Arc<EnumType>, bool),
     /// With the scale of decimals.
     Special(Special, i32),
+    /// A time in microseconds, or a decimal as text.
+    Exact(Special),
+    /// A message, by its full name, that is read as JSON.
+    Json(Arc<ProtobufSchema>, String),
     Message(Arc<Message>),
 }
 
 /// Reads the message at a place in the schema.
 pub(super) fn read(
-    schema: &ProtobufSchema,
+    schema: &Arc<ProtobufSchema>,
     place: &[usize],
     options: Options,
-    cuts_cycles: bool,
+    purpose: Purpose,
 ) -> Result<Record, Error> {
     let name = schema.message_name(place);
     let name =
         name.ok_or_else(|| Error::data("the schema has no message at the record's message index"))?;
-    let message =
-        if cuts_cycles { schema.finite_message_type(&name) } else { schema.message_type(&name) };
+    let message = if purpose == Purpose::Connect {
+        schema.message_type(&name)
+    } else {
+        schema.finite_message_type(&name)
+    };
     let message = message.map_err(|error| Error::Data(format!("invalid schema: {error}")))?;
-    let mut reader = Reader { options, known: HashMap::new() };
+    let table = (purpose == Purpose::Table).then(|| Arc::clone(schema));
+    let mut reader = Reader { options, table, known: HashMap::new() };
     let (schema, of) = reader.message(&message)?;
     Ok(Record { schema: schema.into(), of })
 }
 
 struct Reader {
     options: Options,
+    /// The whole schema, if it is read for a table.
+    table: Option<Arc<ProtobufSchema>>,
     /// By full name.
     known: HashMap<String, (Schema, Arc<Message>)>,
 }
@@ -100,7 +111,11 @@ struct PartialStruct {
 impl Reader {
     fn message(&mut self, of: &MessageType) -> Result<(Schema, Of), Error> {
         if let Some(scalar) = wrapped(of).filter(|_| self.options.raw_wrappers) {
-            return Ok((Schema::new(scalar.kind()), Of::Wrapper(scalar, scalar.kind())));
+            let mut schema = Schema::new(scalar.kind());
+            if self.table.is_some() {
+                schema = schema.parameter(TYPE, scalar.word());
+            }
+            return Ok((schema, Of::Wrapper(scalar, scalar.kind())));
         }
         if let Some((schema, message)) = self.known.get(&of.full_name) {
             return Ok((schema.clone(), Of::Message(Arc::clone(message))));
@@ -195,7 +210,7 @@ impl Reader {
     }
 
     fn schema(&mut self, field: &FieldType) -> Result<(Schema, Count, Of), Error> {
-        let (mut schema, of) = self.value(field)?;
+        let (mut schema, of) = self.table_value(field).map_or_else(|| self.value(field), Ok)?;
         let mut count = Count::One;
         if field.is_repeated {
             (schema, count) = match self.map(field)? {
@@ -215,6 +230,31 @@ impl Reader {
             schema = schema.parameter(WRAPPER, "true");
         }
         Ok((schema.parameter(TAG, field.number.to_string()), count, of))
+    }
+
+    /// As [`Reader::value`], where a table has another type than Kafka Connect.
+    fn table_value(&self, field: &FieldType) -> Option<(Schema, Of)> {
+        let whole = self.table.as_ref()?;
+        let name = match &field.of {
+            ValueType::Message(message) => &message.full_name,
+            _ => field.cut.as_ref()?,
+        };
+        let is_json =
+            matches!(name.strip_prefix("google.protobuf."), Some("Struct" | "Value" | "ListValue"));
+        if is_json || field.cut.is_some() {
+            let schema = Schema::new(Kind::String).named(table::JSON);
+            return Some((schema, Of::Json(Arc::clone(whole), name.clone())));
+        }
+        let special = Special::of_message(name)?;
+        let schema = match special {
+            Special::Timestamp => Schema::new(Kind::Int64).named("timestamp-micros"),
+            Special::Time => Schema::new(Kind::Int64).named("time-micros"),
+            Special::Decimal if field.params.iter().all(|(key, _)| key != "scale") => {
+                Schema::new(Kind::String)
+            }
+            Special::Decimal | Special::Date => return None,
+        };
+        Some((schema, Of::Exact(special)))
     }
 
     /// The schema of a value without what its field adds.
@@ -274,8 +314,14 @@ impl Reader {
         if (&*key.name, &*value.name) != ("key", "value") || key.is_repeated || value.is_repeated {
             return Ok(None);
         }
-        let (key, value) = (self.schema(key)?.0, self.schema(value)?.0);
         let name = self.name(full_name);
+        // The entries of a map are named after its field. Other pairs may repeat their keys.
+        let is_map = name.starts_with("ConnectDefault")
+            || name.replace('_', "").eq_ignore_ascii_case(&field.name.replace('_', ""));
+        if self.table.is_some() && !is_map {
+            return Ok(None);
+        }
+        let (key, value) = (self.schema(key)?.0, self.schema(value)?.0);
         let (around, name) = name.rsplit_once('.').map_or(("", &*name), |parts| parts);
         let dot = if around.is_empty() { "" } else { "." };
         let schema = Schema::new(Kind::Map(key.into(), value.into()));

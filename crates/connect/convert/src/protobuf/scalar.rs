@@ -105,8 +105,9 @@ impl Scalar {
             (Scalar::Bool, Raw::Number(number)) => return Ok(Some(Value::Boolean(number != 0))),
             (Scalar::String, Raw::Bytes(bytes)) => {
                 let text = std::str::from_utf8(bytes);
-                let text = text
-                    .map_err(|_| Error::data("invalid Avro data: a string is not valid UTF-8"))?;
+                let text = text.map_err(|_| {
+                    Error::data("invalid Protobuf data: a string is not valid UTF-8")
+                })?;
                 return Ok(Some(Value::text(text)));
             }
             (Scalar::Bytes, Raw::Bytes(bytes)) => {

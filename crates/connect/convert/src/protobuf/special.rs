@@ -42,8 +42,9 @@ impl Special {
         SPECIALS.iter().find(|row| row.2 == full_name).map(|row| row.0)
     }
 
-    /// Reads the message; `scale` is that of the schema's decimals.
-    pub(super) fn read(self, message: &[u8], scale: i32) -> Result<Value, Error> {
+    /// Reads the message; `scale` is that of the schema's decimals. Without it, a decimal is read
+    /// as text, and times in microseconds.
+    pub(super) fn read(self, message: &[u8], scale: Option<i32>) -> Result<Value, Error> {
         let (mut numbers, mut unscaled) = ([0_i64; 5], &[][..]);
         for field in Fields::new(message) {
             match field.ok_or_else(|| Error::data("the bytes are not a valid Protobuf message"))? {
@@ -56,11 +57,14 @@ impl Special {
         }
         let [_, first, second, third, fourth] = numbers;
         let wrong = |what: &str| Error::Data(format!("the message is not a valid {what}"));
+        let unit = if scale.is_some() { MS_NANOS } else { 1_000 };
+        let per_second = SECOND_MS * MS_NANOS / unit;
         Ok(match self {
             Special::Decimal => {
                 let own_scale = i32::try_from(third).map_err(|_| wrong("decimal"))?;
                 let number = Decimal::from_bytes(unscaled, own_scale);
                 let number = number.ok_or_else(|| wrong("decimal"))?;
+                let Some(scale) = scale else { return Ok(Value::text(number.plain())) };
                 let fitting = number.with_scale(scale).ok_or_else(|| {
                     Error::Data(format!(
                         "{number} has more fractional digits than the scale of {scale} in the \
@@ -81,13 +85,16 @@ impl Special {
                     return Err(wrong("time"));
                 }
                 let seconds = (first * 60 + second) * 60 + third;
-                let ms = seconds * SECOND_MS + fourth / MS_NANOS;
-                Value::Int32(ms.try_into().map_err(|_| wrong("time"))?)
+                let units = seconds * per_second + fourth / unit;
+                match scale {
+                    Some(_) => Value::Int32(units.try_into().map_err(|_| wrong("time"))?),
+                    None => Value::Int64(units),
+                }
             }
             Special::Timestamp => {
-                let ms = first.checked_mul(SECOND_MS);
-                let ms = ms.and_then(|ms| ms.checked_add(second.div_euclid(MS_NANOS)));
-                Value::Int64(ms.ok_or_else(|| wrong("timestamp"))?)
+                let units = first.checked_mul(per_second);
+                let units = units.and_then(|units| units.checked_add(second.div_euclid(unit)));
+                Value::Int64(units.ok_or_else(|| wrong("timestamp"))?)
             }
         })
     }

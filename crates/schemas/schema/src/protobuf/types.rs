@@ -35,6 +35,8 @@ pub struct FieldType {
     pub default: Option<String>,
     /// Names and values of `params` in the option `confluent.field_meta`.
     pub params: Vec<(String, String)>,
+    /// The full name of the message that [`Schema::finite_message_type`] has replaced with `bytes`.
+    pub cut: Option<String>,
 }
 
 /// The type of a field, or of its items.
@@ -120,7 +122,8 @@ impl Types<'_> {
                 Kind::Map(key, value) => {
                     let part = |name: &str, number, of| FieldType::plain(name, number, of);
                     let key = part("key", 1, ValueType::Scalar(key.clone()));
-                    let value = part("value", 2, self.value(value, scope)?);
+                    let cut = self.cut(value, scope);
+                    let value = FieldType { cut, ..part("value", 2, self.value(value, scope)?) };
                     let full_name = join(Some(scope), &format!("{}Entry", field.name));
                     let (fields, oneofs) = (vec![key, value], Vec::new());
                     ValueType::Message(Arc::new(MessageType {
@@ -133,18 +136,29 @@ impl Types<'_> {
             };
             let number = u32::try_from(field.number)
                 .map_err(|_| wrong(format!("field '{}' has no number", field.name)))?;
-            let is_cut = matches!((&field.kind, &of), (Kind::Named(word), ValueType::Scalar(_)) if !is_scalar(word));
+            let cut =
+                if let Kind::Named(word) = &field.kind { self.cut(word, scope) } else { None };
             let is_map = matches!(field.kind, Kind::Map(..));
             Ok(FieldType {
                 is_repeated: is_map || field.label == Some(Label::Repeated),
-                is_optional: is_cut || field.label == Some(Label::Optional),
+                is_optional: cut.is_some() || field.label == Some(Label::Optional),
                 oneof,
                 default: field.default.clone().filter(|_| !is_proto3),
                 params: params(field),
+                cut,
                 ..FieldType::plain(&field.name, number, of)
             })
         });
         fields.collect()
+    }
+
+    /// The full name of a message that would contain itself here.
+    fn cut(&self, word: &str, scope: &str) -> Option<String> {
+        if !self.cuts_cycles || is_scalar(word) {
+            return None;
+        }
+        let (full_name, _) = self.names.resolve(word, scope)?;
+        matches!(self.known.get(&full_name), Some(None)).then_some(full_name)
     }
 
     fn value(&mut self, word: &str, scope: &str) -> Result<ValueType, Error> {
@@ -155,9 +169,7 @@ impl Types<'_> {
         let missing = || wrong(format!("unknown type '{word}'"));
         let (full_name, known) = names.resolve(word, scope).ok_or_else(missing)?;
         Ok(match &known.definition {
-            Definition::Message(_)
-                if self.cuts_cycles && matches!(self.known.get(&full_name), Some(None)) =>
-            {
+            Definition::Message(_) if self.cut(word, scope).is_some() => {
                 ValueType::Scalar("bytes".to_owned())
             }
             Definition::Message(_) => ValueType::Message(self.message(&full_name)?),
@@ -177,6 +189,7 @@ impl FieldType {
             oneof: None,
             default: None,
             params: Vec::new(),
+            cut: None,
         }
     }
 }

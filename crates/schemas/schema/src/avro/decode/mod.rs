@@ -25,6 +25,19 @@ impl Schema {
         self.translate(self, record, style)
     }
 
+    /// As [`Schema::record_to_json`], for a value of one of the schema's records, by its full name.
+    pub fn part_to_json(&self, name: &str, value: &[u8], style: Style) -> Result<String, Error> {
+        let mut translation = Translation::new(&self.types, &self.types, value, style);
+        let found = (0..)
+            .map(TypeId)
+            .zip(&self.types.all)
+            .find(|(_, it)| matches!(&it.kind, Kind::Record(record) if record.name.full() == name));
+        let (id, _) = found.ok_or_else(|| translation.error(format!("unknown record '{name}'")))?;
+        let mut out = String::new();
+        translation.value(id, id, &mut out)?;
+        translation.end().map(|()| out)
+    }
+
     /// A record that this schema wrote, as `reader` sees it: without fields it does not know, and
     /// with its defaults for those that the record lacks.
     pub fn record_to_json_of(&self, reader: &Schema, record: &[u8]) -> Result<String, Error> {
