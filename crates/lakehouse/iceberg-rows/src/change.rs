@@ -1,0 +1,67 @@
+//! What goes into a [`crate::Mapper`], and what comes out.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use connector::Value;
+use convert::SchemaRequest;
+use records::Header;
+
+/// A record of the topic.
+#[derive(Clone, Copy, Debug)]
+pub struct Record<'a> {
+    pub partition: i32,
+    pub offset: i64,
+    /// In ms since the Unix epoch, -1 if there is none.
+    pub timestamp: i64,
+    pub key: Option<&'a Bytes>,
+    pub value: Option<&'a Bytes>,
+    pub headers: &'a [Header],
+}
+
+/// What a record does to the table. Rows are positional in the schema that was bound last. Their
+/// binary values share the record's buffer.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Change {
+    Append(Vec<Value>),
+    Upsert {
+        /// [`crate::encode_key`] of the row's key columns.
+        key: Vec<u8>,
+        row: Vec<Value>,
+        /// The positions of columns that the database left out because they did not change. They
+        /// are null in `row`, and are to be copied from the key's previous row.
+        unavailable: Vec<usize>,
+    },
+    Delete {
+        key: Vec<u8>,
+    },
+    /// Deletes every row.
+    Truncate,
+    /// The record changes no row.
+    Skip,
+}
+
+/// Why a record has not become a [`Change`].
+#[derive(Clone, Debug, PartialEq)]
+pub enum Unmapped {
+    /// The record cannot be decoded, or has a value that its column cannot hold.
+    Bad(String),
+    /// Ask the registry, call [`crate::Mapper::learn`], and map the record again.
+    NeedsSchema(Box<SchemaRequest>),
+    /// Create or change the table, call [`crate::Mapper::bind`], and map the record again.
+    Evolve(Box<Evolution>),
+    /// The table cannot take this record until somebody acts.
+    Stop(String),
+}
+
+/// What the table has to become.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Evolution {
+    /// Has the ID of the bound schema, and equals it if only properties change. New fields are at
+    /// the end of their struct.
+    pub schema: iceberg::Schema,
+    pub last_column_id: i32,
+    /// To set in the same commit; other properties stay.
+    pub properties: BTreeMap<String, String>,
+    pub is_upsert: bool,
+}

@@ -1,0 +1,187 @@
+//! Which column each source field fills.
+//!
+//! Columns are remembered by field ID, so one that another program renames is still filled, and one
+//! that it drops stays dropped.
+
+use std::collections::BTreeMap;
+
+use iceberg::{Field, Properties, Type};
+
+const COLUMNS: &str = "ottla.columns";
+const KEY: &str = "ottla.key.columns";
+
+pub(crate) const KAFKA: &str = "_kafka";
+pub(crate) const REST: &str = "_rest";
+pub(crate) const WHOLE_KEY: &str = "_key";
+/// The table's own columns, and Iceberg's metadata columns.
+const RESERVED: [&str; 10] = [
+    KAFKA,
+    REST,
+    WHOLE_KEY,
+    "_file",
+    "_pos",
+    "_deleted",
+    "_spec_id",
+    "_partition",
+    "_row_id",
+    "_last_updated_sequence_number",
+];
+
+/// Stands for the parent of top-level columns.
+pub(crate) const TOP: i32 = 0;
+
+/// What a name of a column means. The letters are stored in tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub(crate) enum Role {
+    /// A field of the value or of a nested record, or an alias of it.
+    Field = b'f',
+    /// A field of the key.
+    Key = b'k',
+    /// One of the table's own columns.
+    Own = b'o',
+    /// A field that is a record without fields. It gets another column when it gains some.
+    Empty = b'e',
+    /// A field of schemaless JSON whose column holds JSON text.
+    Json = b'j',
+    /// The ID of a key column whose namesake in the value has had another value.
+    Unshared = b'u',
+}
+
+impl Role {
+    pub(crate) fn of(self, name: &str) -> String {
+        format!("{}:{name}", self as u8 as char)
+    }
+
+    /// As [`Role::of`], for the number of a Protobuf field.
+    pub(crate) fn of_number(self, message: &str, number: u32) -> String {
+        format!("{}{number}:{message}", self as u8 as char)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Columns {
+    /// Field IDs, by the ID of their struct and by [`Role::of`].
+    ids: BTreeMap<i32, BTreeMap<String, i32>>,
+    /// The field IDs of an upsert table's key.
+    pub(crate) key: Vec<i32>,
+    pub(crate) last_id: i32,
+}
+
+impl Columns {
+    pub(crate) fn read(properties: &Properties, last_id: i32) -> Result<Self, String> {
+        let text = |name: &str, empty: &'static str| properties.get(name).map_or(empty, |it| it);
+        let invalid = |name, error| format!("the table property {name} is not valid: {error}");
+        Ok(Columns {
+            ids: serde_json::from_str(text(COLUMNS, "{}")).map_err(|it| invalid(COLUMNS, it))?,
+            key: serde_json::from_str(text(KEY, "[]")).map_err(|it| invalid(KEY, it))?,
+            last_id,
+        })
+    }
+
+    pub(crate) fn write(&self, properties: &mut Properties) {
+        properties.insert(COLUMNS.to_owned(), serde_json::json!(self.ids).to_string());
+        properties.insert(KEY.to_owned(), format!("{:?}", self.key));
+    }
+
+    pub(crate) fn next_id(&mut self) -> i32 {
+        self.last_id = self.last_id.saturating_add(1);
+        self.last_id
+    }
+
+    pub(crate) fn get(&self, parent: i32, identity: &str) -> Option<i32> {
+        self.ids.get(&parent)?.get(identity).copied()
+    }
+
+    pub(crate) fn within(&mut self, parent: i32) -> &mut BTreeMap<String, i32> {
+        self.ids.entry(parent).or_default()
+    }
+
+    /// The names and field IDs of the value's top-level fields.
+    pub(crate) fn value_fields(&self) -> impl Iterator<Item = (&str, i32)> {
+        let (all, prefix) = (self.ids.get(&TOP).into_iter().flatten(), Role::Field.of(""));
+        all.filter_map(move |(identity, id)| Some((identity.strip_prefix(&prefix)?, *id)))
+    }
+
+    /// Ends the sharing of a key column with the value's field of the same name.
+    pub(crate) fn unshare(&mut self, id: i32) {
+        let (top, prefix) = (self.within(TOP), Role::Key as u8 as char);
+        top.retain(|identity, other| *other != id || identity.starts_with(prefix));
+        top.insert(Role::Unshared.of(&id.to_string()), id);
+    }
+
+    /// Finds or adds the column of a source field, and returns its position; `None` if the column
+    /// was dropped. `known` is the ID that it has had. A nested type is `None`, and its new column
+    /// is a struct without fields until it is planned.
+    pub(crate) fn place(
+        &mut self,
+        (parent, fields): (i32, &mut Vec<Field>),
+        (role, name): (Role, &str),
+        known: Option<i32>,
+        ty: Option<&Type>,
+    ) -> Option<usize> {
+        if let Some(at) = known.and_then(|id| position(fields, id)) {
+            return Some(at);
+        }
+        let is_value = parent == TOP && role == Role::Field;
+        let shared = ty.filter(|_| is_value).and_then(|ty| self.shared(fields, name, ty));
+        let at = match shared.map_or_else(|| self.unclaimed(parent, fields, role, name), Ok) {
+            Ok(at) => at,
+            Err(_) if known.is_some() => return None,
+            Err(free) => {
+                fields.push(Field::optional(self.next_id(), free, ty.cloned().unwrap_or(UNTYPED)));
+                fields.len() - 1
+            }
+        };
+        self.within(parent).insert(role.of(name), fields[at].id);
+        Some(at)
+    }
+
+    /// The key column that a field of the value has in common with the key.
+    fn shared(&self, fields: &[Field], name: &str, ty: &Type) -> Option<usize> {
+        let id = self.get(TOP, &Role::Key.of(name))?;
+        let is_free = self.get(TOP, &Role::Unshared.of(&id.to_string())).is_none()
+            && self.value_fields().all(|(_, other)| other != id);
+        let fits = |own: &Type| own == ty || own.widens_to(ty) || ty.widens_to(own);
+        position(fields, id).filter(|at| is_free && fits(&fields[*at].ty))
+    }
+
+    /// The position of a column with this name that nothing fills, or else a free name.
+    fn unclaimed(
+        &self,
+        parent: i32,
+        fields: &[Field],
+        role: Role,
+        name: &str,
+    ) -> Result<usize, String> {
+        // Iceberg joins nested names with dots, and SQL engines ignore case.
+        let base = name.replace(|it: char| it == '.' || it.is_control(), "_");
+        let base = if base.is_empty() { "_".to_owned() } else { base };
+        let is_claimed =
+            |id| self.ids.get(&parent).is_some_and(|it| it.values().any(|it| *it == id));
+        let (mut name, mut count) = (base.clone(), 1);
+        loop {
+            let lower = name.to_lowercase();
+            if parent != TOP || role == Role::Own || !RESERVED.contains(&lower.as_str()) {
+                match fields.iter().position(|field| folded(&field.name).eq(folded(&name))) {
+                    None => return Err(name),
+                    Some(at) if !is_claimed(fields[at].id) => return Ok(at),
+                    Some(_) => {}
+                }
+            }
+            count += 1;
+            name = format!("{base}_{count}");
+        }
+    }
+}
+
+/// The type of a new column until it is planned.
+pub(crate) const UNTYPED: Type = Type::Struct(Vec::new());
+
+pub(crate) fn position(fields: &[Field], id: i32) -> Option<usize> {
+    fields.iter().position(|field| field.id == id)
+}
+
+fn folded(name: &str) -> impl Iterator<Item = char> {
+    name.chars().flat_map(char::to_lowercase)
+}

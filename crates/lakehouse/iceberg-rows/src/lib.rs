@@ -1,0 +1,32 @@
+//! Kafka records as the rows of Iceberg tables.
+//!
+//! A [`Mapper`] decodes a record and says what it does to the table, or what has to happen first: a
+//! lookup in Schema Registry, or a change of the table's schema. All that it has decided is in the
+//! table's schema and properties, so another writer continues with the same columns.
+//!
+//! `docs/guide/iceberg-columns.md` has the rules.
+
+mod change;
+mod columns;
+mod debezium;
+mod decode;
+mod formats;
+mod json;
+mod kafka;
+mod key;
+mod mapper;
+mod options;
+mod plan;
+mod planner;
+mod row;
+mod scalar;
+#[cfg(test)]
+mod tests;
+
+pub use change::{Change, Evolution, Record, Unmapped};
+pub use convert::{SchemaRequest, SchemaResponse, SchemaType};
+pub use formats::is_upsert;
+pub use kafka::{error_row, errors_schema};
+pub use key::encode_key;
+pub use mapper::Mapper;
+pub use options::{Format, Mode, Options};

@@ -1,0 +1,169 @@
+//! Schema evolution: matches a writer schema with the columns, adds and widens them, and compiles
+//! the [`Plan`].
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use connector::{Kind, Schema};
+use convert::table;
+use iceberg::{Field, MAX_DEPTH, Type};
+
+use crate::columns::{Columns, Role, TOP, UNTYPED};
+use crate::plan::{Plan, Slot, Slots};
+use crate::scalar::{Cast, scalar};
+
+/// Of a table, with the nested ones.
+const COLUMNS_MAX: usize = 5_000;
+
+struct Planner<'a> {
+    columns: &'a mut Columns,
+    /// The names of the columns around the one that is being planned.
+    path: Vec<String>,
+    count: usize,
+}
+
+/// Plans the fields of a struct as top-level columns. The error says why the table has to stop.
+pub(crate) fn plan(
+    columns: &mut Columns,
+    fields: &mut Vec<Field>,
+    role: Role,
+    source: &Schema,
+) -> Result<Slots, String> {
+    let count = fields.iter().map(count).sum();
+    Planner { columns, path: Vec::new(), count }.fields(TOP, fields, role, source)
+}
+
+fn count(field: &Field) -> usize {
+    1 + field.ty.children().into_iter().map(count).sum::<usize>()
+}
+
+impl Planner<'_> {
+    fn fields(
+        &mut self,
+        parent: i32,
+        fields: &mut Vec<Field>,
+        role: Role,
+        source: &Schema,
+    ) -> Result<Slots, String> {
+        let identities: Vec<_> =
+            source.fields().iter().map(|it| identities(role, source, it)).collect();
+        let known = self.matches(parent, &identities);
+        let mut slots = Vec::new();
+        for (field, known) in source.fields().iter().zip(known) {
+            let (ty, before) = (scalar(&field.schema).map(|(ty, _)| ty), fields.len());
+            let name = (role_of(role, field), &*field.name);
+            let Some(at) = self.columns.place((parent, fields), name, known, ty.as_ref()) else {
+                slots.push(None);
+                continue;
+            };
+            self.count += fields.len() - before;
+            let plan = self.column(&mut fields[at], &field.schema)?;
+            slots.push(Some(Slot { name: Arc::clone(&field.name), at, plan }));
+        }
+        for (slot, identities) in slots.iter().zip(identities) {
+            let Some(slot) = slot else { continue };
+            for identity in identities.into_iter().flatten() {
+                self.columns.within(parent).entry(identity).or_insert(fields[slot.at].id);
+            }
+        }
+        Ok(slots)
+    }
+
+    /// Gives each known column to the field with the strongest claim.
+    fn matches(&self, parent: i32, fields: &[Identities]) -> Vec<Option<i32>> {
+        let (mut found, mut taken) = (vec![None; fields.len()], HashSet::new());
+        for rank in 0..RANKS {
+            for (found, field) in found.iter_mut().zip(fields).filter(|it| it.0.is_none()) {
+                let mut ids = field[rank].iter().filter_map(|it| self.columns.get(parent, it));
+                *found = ids.find(|id| taken.insert(*id));
+            }
+        }
+        found
+    }
+
+    fn column(&mut self, column: &mut Field, source: &Arc<Schema>) -> Result<Plan, String> {
+        self.path.push(column.name.clone());
+        if self.path.len() > MAX_DEPTH || self.count > COLUMNS_MAX {
+            return Err(format!(
+                "column {} exceeds the limit of {COLUMNS_MAX} columns in {MAX_DEPTH} levels",
+                self.path.join(".")
+            ));
+        }
+        let plan = match scalar(source) {
+            Some((ty, cast)) => self.primitive(&mut column.ty, ty, cast),
+            None => self.nested(column, source),
+        };
+        self.path.pop();
+        plan
+    }
+
+    fn primitive(&self, column: &mut Type, ty: Type, cast: Option<Cast>) -> Result<Plan, String> {
+        if *column == UNTYPED || column.widens_to(&ty) {
+            *column = ty.clone();
+        }
+        let cast = match (&ty, &*column) {
+            (Type::Int, Type::Long) => Some(Cast::Long),
+            (Type::Float, Type::Double) => Some(Cast::Double),
+            (ty, column) if ty == column || ty.widens_to(column) => cast,
+            _ => return Err(self.incompatible(column, &ty.to_string())),
+        };
+        Ok(cast.map_or(Plan::Keep, |cast| Plan::Cast(cast, ty)))
+    }
+
+    fn nested(&mut self, column: &mut Field, source: &Schema) -> Result<Plan, String> {
+        if column.ty == UNTYPED {
+            let mut id = || self.columns.next_id();
+            match source.kind {
+                Kind::Array(_) => column.ty = Type::list(id(), UNTYPED),
+                Kind::Map(..) => column.ty = Type::map(id(), UNTYPED, id(), UNTYPED),
+                _ => {}
+            }
+            self.count += column.ty.children().len();
+        }
+        Ok(match (&source.kind, &mut column.ty) {
+            (Kind::Array(item), Type::List(element)) => {
+                Plan::List(self.column(element, item)?.into())
+            }
+            (Kind::Map(key, value), Type::Map(keys, values)) => {
+                Plan::Map(self.column(keys, key)?.into(), self.column(values, value)?.into())
+            }
+            (Kind::Struct(_), Type::Struct(fields)) => {
+                Plan::Struct(self.fields(column.id, fields, Role::Field, source)?, fields.len())
+            }
+            (Kind::Array(_), ty) => return Err(self.incompatible(ty, "list")),
+            (Kind::Map(..), ty) => return Err(self.incompatible(ty, "map")),
+            (_, ty) => return Err(self.incompatible(ty, "struct")),
+        })
+    }
+
+    fn incompatible(&self, column: &Type, wanted: &str) -> String {
+        format!(
+            "column {} has the type {column}, which cannot change to {wanted}",
+            self.path.join(".")
+        )
+    }
+}
+
+const RANKS: usize = 3;
+/// What a field's column may be known by, the strongest first.
+type Identities = [Vec<String>; RANKS];
+
+fn role_of(role: Role, field: &connector::Field) -> Role {
+    let is_empty = matches!(&field.schema.kind, Kind::Struct(fields) if fields.is_empty());
+    if is_empty && role == Role::Field { Role::Empty } else { role }
+}
+
+fn identities(role: Role, record: &Schema, field: &connector::Field) -> Identities {
+    let role = role_of(role, field);
+    let name = vec![role.of(&field.name)];
+    let message = record.name.as_deref().unwrap_or_default();
+    // Kafka Connect numbers fields by position, so a new column may get a dropped one's number.
+    let is_generated = matches!(message, "Key" | "Value") || message.starts_with("ConnectDefault");
+    if let Some(number) = table::field_number(&field.schema).filter(|_| !is_generated) {
+        let number = role.of_number(message, number);
+        return [vec![format!("{number}:{}", field.name)], name, vec![number]];
+    }
+    let aliases: Vec<_> = table::aliases(&field.schema).map(|alias| role.of(alias)).collect();
+    // A renamed field keeps its column when a new field takes its former name.
+    if aliases.is_empty() { [Vec::new(), name, aliases] } else { [name, Vec::new(), aliases] }
+}

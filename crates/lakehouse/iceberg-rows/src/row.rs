@@ -1,0 +1,223 @@
+//! Puts a row together from the key, the value and the position of a record.
+
+use std::sync::Arc;
+
+use connector::{Kind, Schema, Value};
+use iceberg::Field;
+
+use crate::columns::{Columns, KAFKA, REST, Role, WHOLE_KEY, position};
+use crate::debezium::is_unavailable;
+use crate::decode::Decoded;
+use crate::json::JsonColumns;
+use crate::plan::{Slot, Slots, fill, nulls};
+use crate::planner::plan;
+use crate::{Change, Record, Unmapped, encode_key, kafka};
+
+/// A decoded record.
+pub(crate) struct Content {
+    /// `None` for a null key whose type is not known.
+    pub(crate) key: Option<(Arc<Schema>, Value)>,
+    /// Whether only the record is to blame for a key that does not fit the key columns.
+    pub(crate) is_key_inferred: bool,
+    pub(crate) value: Decoded,
+    /// Whether the value is the row of a change event.
+    pub(crate) is_event: bool,
+}
+
+impl Content {
+    fn schemas(&self) -> [Option<&Arc<Schema>>; 2] {
+        let value = if let Decoded::Typed(schema, ..) = &self.value { Some(schema) } else { None };
+        [self.key.as_ref().map(|(schema, _)| schema), value]
+    }
+
+    fn needs_rest(&self) -> bool {
+        matches!(self.value, Decoded::Schemaless(_) | Decoded::Typed(_, _, Some(_)))
+    }
+}
+
+/// The plan for one pair of key schema and value schema.
+pub(crate) struct RowPlan {
+    schemas: [Option<Arc<Schema>>; 2],
+    needs_rest: bool,
+    key: Slots,
+    /// The positions of the key columns, in the table's key order. Empty for an append table.
+    key_columns: Vec<usize>,
+    value: Slots,
+    rest: Option<usize>,
+    kafka: Option<Slot>,
+    width: usize,
+}
+
+pub(crate) enum Rejected {
+    Bad(String),
+    /// The key and the value disagree on the column at this position.
+    Disagreement(usize),
+}
+
+impl From<String> for Rejected {
+    fn from(reason: String) -> Self {
+        Rejected::Bad(format!("field {reason}"))
+    }
+}
+
+impl RowPlan {
+    /// Changes `columns` and `fields` as the record needs. The plan holds only if they stay as they are.
+    pub(crate) fn new(
+        content: &Content,
+        is_upsert: bool,
+        json: &JsonColumns,
+        columns: &mut Columns,
+        fields: &mut Vec<Field>,
+    ) -> Result<Self, Unmapped> {
+        let [key_schema, value_schema] = content.schemas();
+        let key = match key_schema.filter(|_| is_upsert) {
+            Some(schema) => plan_key(schema, columns, fields)
+                .map_err(if content.is_key_inferred { Unmapped::Bad } else { Unmapped::Stop })?,
+            None => Vec::new(),
+        };
+        if let Decoded::Schemaless(value) = &content.value {
+            json.evolve(value, columns, fields);
+        }
+        let value = match value_schema {
+            Some(schema) if is_struct(schema) => plan(columns, fields, Role::Field, schema),
+            Some(schema) => plan(columns, fields, Role::Field, &single("value", schema)),
+            None => Ok(Vec::new()),
+        };
+        let value = value.map_err(Unmapped::Stop)?;
+        let mut own = |name, schema: Schema| {
+            let slots = plan(columns, fields, Role::Own, &single(name, &schema));
+            slots.map(|mut slots| slots.pop().flatten()).map_err(Unmapped::Stop)
+        };
+        let needs_rest = content.needs_rest();
+        let rest = if needs_rest { own(REST, Schema::new(Kind::String))? } else { None };
+        let kafka = own(KAFKA, kafka::schema(key_schema.map(|it| &**it)))?;
+        Ok(RowPlan {
+            schemas: [key_schema.cloned(), value_schema.cloned()],
+            needs_rest,
+            key,
+            key_columns: columns.key.iter().filter_map(|id| position(fields, *id)).collect(),
+            value,
+            rest: rest.map(|slot| slot.at),
+            kafka,
+            width: fields.len(),
+        })
+    }
+
+    pub(crate) fn is_for(
+        &self,
+        content: &Content,
+        same: fn(&Arc<Schema>, &Arc<Schema>) -> bool,
+    ) -> bool {
+        self.needs_rest == content.needs_rest()
+            && self.schemas.iter().zip(content.schemas()).all(|pair| match pair {
+                (Some(own), Some(other)) => same(own, other),
+                (own, other) => own.is_none() && other.is_none(),
+            })
+    }
+
+    pub(crate) fn change(
+        &self,
+        record: &Record<'_>,
+        content: Content,
+        json: &JsonColumns,
+    ) -> Result<Change, Rejected> {
+        let (mut row, mut unavailable) = (nulls(self.width), Vec::new());
+        let is_delete = matches!(content.value, Decoded::Null);
+        let rest = match content.value {
+            Decoded::Null => None,
+            Decoded::Schemaless(value) => {
+                json.fill(value, &mut row, content.is_event.then_some(&mut unavailable))
+            }
+            Decoded::Typed(_, value, rest) => {
+                let mut values = fields_of(value);
+                if content.is_event {
+                    for (slot, value) in
+                        self.value.iter().zip(&mut values).filter(|it| is_unavailable(it.1))
+                    {
+                        *value = Value::Null;
+                        unavailable.extend(slot.as_ref().map(|slot| slot.at));
+                    }
+                }
+                fill(&self.value, values, &mut row)?;
+                rest
+            }
+        };
+        if let Some((at, rest)) = self.rest.zip(rest) {
+            row[at] = Value::text(rest);
+        }
+        let key = content.key.map(|(_, key)| key);
+        if let Some(key) = key.as_ref().filter(|_| !self.key.is_empty()) {
+            self.fill_key(key.clone(), &mut row)?;
+        }
+        if let Some(slot) = &self.kafka {
+            row[slot.at] = kafka::value(record, key);
+            slot.convert(&mut row[slot.at])?;
+        }
+        if self.key.is_empty() {
+            return Ok(Change::Append(row));
+        }
+        unavailable.retain(|at| !self.key_columns.contains(at));
+        let key = encode_key(self.key_columns.iter().map(|at| &row[*at]));
+        Ok(if is_delete {
+            Change::Delete { key }
+        } else {
+            Change::Upsert { key, row, unavailable }
+        })
+    }
+
+    fn fill_key(&self, key: Value, row: &mut [Value]) -> Result<(), Rejected> {
+        for (slot, mut value) in self.key.iter().flatten().zip(fields_of(key)) {
+            slot.convert(&mut value)?;
+            let shared = &row[slot.at];
+            // A NaN is equal to itself only when it is encoded.
+            if !shared.is_null() && *shared != value && encode_key([shared]) != encode_key([&value])
+            {
+                return Err(Rejected::Disagreement(slot.at));
+            }
+            row[slot.at] = value;
+        }
+        Ok(())
+    }
+}
+
+fn plan_key(key: &Schema, columns: &mut Columns, fields: &mut Vec<Field>) -> Result<Slots, String> {
+    let slots = if is_struct(key) {
+        plan(columns, fields, Role::Key, key)?
+    } else {
+        plan(columns, fields, Role::Own, &single(WHOLE_KEY, key))?
+    };
+    let ids: Vec<i32> = slots.iter().flatten().map(|slot| fields[slot.at].id).collect();
+    if ids.is_empty() {
+        return Err("the key has no fields, and an upsert table needs some".to_owned());
+    }
+    if columns.key.is_empty() {
+        columns.key.clone_from(&ids);
+    }
+    if slots.len() == columns.key.len() && columns.key.iter().all(|id| ids.contains(id)) {
+        return Ok(slots);
+    }
+    let names = |ids: &[i32]| {
+        let found = fields.iter().filter(|field| ids.contains(&field.id));
+        found.map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")
+    };
+    Err(format!(
+        "the table's key is ({}), which cannot change to ({})",
+        names(&columns.key),
+        names(&ids)
+    ))
+}
+
+fn is_struct(schema: &Schema) -> bool {
+    matches!(schema.kind, Kind::Struct(_))
+}
+
+fn single(name: &str, schema: &Schema) -> Schema {
+    Schema::of_fields([(name, schema.clone())])
+}
+
+fn fields_of(value: Value) -> Vec<Value> {
+    match value {
+        Value::Struct(fields) => fields,
+        other => vec![other],
+    }
+}

@@ -1,0 +1,293 @@
+//! The rules that generated records do not reach. `interop/lakehouse` has the types and the readers.
+
+use bytes::Bytes;
+use connector::Value;
+use iceberg::{Field, Properties, Schema, Type};
+use schema::framing::{SchemaId, prefix};
+
+use crate::*;
+
+/// A writer with a registry, and a catalog that renumbers the fields of a new table.
+#[derive(Default)]
+struct Lake {
+    options: Options,
+    schemas: Vec<(SchemaType, String)>,
+    schema: Schema,
+    last_id: i32,
+    properties: Properties,
+}
+
+fn renumber(field: &mut Field) {
+    field.id += 100;
+    field.ty.children_mut().into_iter().for_each(renumber);
+}
+
+impl Lake {
+    fn new(format: Format, mode: Mode) -> Self {
+        let options =
+            Options { key_format: format, value_format: format, mode, ..Options::default() };
+        Lake { options, ..Lake::default() }
+    }
+
+    fn framed(&mut self, schema_type: SchemaType, text: &str, payload: &[u8]) -> Vec<u8> {
+        self.schemas.push((schema_type, text.replace('\'', "\"")));
+        [&prefix(self.schemas.len() as i32), payload].concat()
+    }
+
+    fn avro(&mut self, fields: &[(&str, &str)], payload: &[u8]) -> Vec<u8> {
+        let fields: Vec<_> =
+            fields.iter().map(|(name, ty)| format!("{{'name':'{name}','type':{ty}}}")).collect();
+        let text = format!("{{'type':'record','name':'R','fields':[{}]}}", fields.join(","));
+        self.framed(SchemaType::Avro, &text, payload)
+    }
+
+    fn look_up(&self, request: &SchemaRequest) -> Option<SchemaResponse> {
+        let SchemaRequest::Schema { id: SchemaId::Id(id), .. } = *request else { return None };
+        let (schema_type, schema) = self.schemas.get(id as usize - 1)?.clone();
+        Some(SchemaResponse {
+            request: request.clone(),
+            id,
+            schema_type,
+            schema,
+            references: Vec::new(),
+        })
+    }
+
+    /// Uses a new mapper each time, since the table is the only state. Empty bytes stand for null.
+    fn map(&mut self, key: &[u8], value: &[u8]) -> Result<Change, Unmapped> {
+        let [key, value] =
+            [key, value].map(|it| (!it.is_empty()).then(|| Bytes::copy_from_slice(it)));
+        let (key, value) = (key.as_ref(), value.as_ref());
+        let record = Record { partition: 0, offset: 0, timestamp: -1, key, value, headers: &[] };
+        let mut mapper = Mapper::new(self.options.clone());
+        for _ in 0..10 {
+            if self.last_id > 0 {
+                mapper
+                    .bind(&self.schema, self.last_id, &self.properties)
+                    .map_err(Unmapped::Stop)?;
+            }
+            match mapper.map(&record) {
+                Err(Unmapped::NeedsSchema(request)) => {
+                    mapper.learn((*request).clone(), self.look_up(&request))
+                }
+                Err(Unmapped::Evolve(mut next)) => {
+                    if self.last_id == 0 {
+                        next.schema.fields.iter_mut().for_each(renumber);
+                        next.last_column_id += 100;
+                    }
+                    (self.schema, self.last_id) = (next.schema, next.last_column_id);
+                    self.properties.extend(next.properties);
+                }
+                done => return done,
+            }
+        }
+        panic!("the mapper does not come to an end");
+    }
+
+    /// The row's values without `_kafka` and nulls, or else the outcome.
+    fn show(&mut self, key: &[u8], value: &[u8]) -> String {
+        let row = match self.map(key, value) {
+            Ok(Change::Append(row) | Change::Upsert { row, .. }) => row,
+            Ok(other) => return format!("{other:?}"),
+            Err(other) => return format!("{other:?}"),
+        };
+        let cells = self
+            .schema
+            .fields
+            .iter()
+            .zip(row)
+            .filter(|(it, value)| it.name != "_kafka" && !value.is_null());
+        let cells =
+            cells.map(|(Field { name, .. }, value)| match (value.as_integer(), value.as_text()) {
+                (Some(number), _) => format!("{name}={number}"),
+                (_, Some(text)) => format!("{name}={text}"),
+                _ => format!("{name}={value:?}"),
+            });
+        cells.collect::<Vec<_>>().join(" ")
+    }
+
+    fn show_avro(&mut self, fields: &[(&str, &str)], payload: &[u8]) -> String {
+        let value = self.avro(fields, payload);
+        self.show(b"", &value)
+    }
+
+    fn show_protobuf(&mut self, message: &str, payload: &[u8]) -> String {
+        let text = format!("syntax = 'proto3'; message {message}");
+        let value = self.framed(SchemaType::Protobuf, &text, payload);
+        self.show(b"", &value)
+    }
+}
+
+const INT: &str = "'int'";
+
+#[track_caller]
+fn starts(found: String, expected: &str) {
+    assert!(found.replace('"', "").starts_with(expected), "{found}");
+}
+
+#[test]
+fn an_incompatible_change_names_its_column() {
+    let mut lake = Lake::default();
+    lake.show_avro(&[("a", "{'type':'array','items':'int'}")], &[0]);
+    let found = lake.show_avro(&[("a", "{'type':'array','items':'string'}")], &[0]);
+    starts(found, "Stop(column a.element has the type int, which cannot change to string");
+}
+
+#[test]
+fn another_program_may_rename_drop_and_add_columns() {
+    let (mut lake, fields) = (Lake::default(), [("a", INT), ("b", INT), ("c", INT)]);
+    assert_eq!(lake.show_avro(&fields[..2], &[2, 4]), "a=1 b=2");
+    lake.schema.fields[0].name = "z".to_owned();
+    lake.schema.fields[1] = Field::optional(500, "C", Type::Long);
+    assert_eq!(lake.show_avro(&fields, &[2, 4, 6]), "z=1 C=3");
+    lake.schema.fields.insert(0, Field::optional(501, "b", Type::Int));
+    assert_eq!(lake.show_avro(&fields, &[2, 4, 6]), "b=2 z=1 C=3");
+    lake.schema.fields[0].required = true;
+    starts(lake.show_avro(&fields, &[2, 4, 6]), "Stop(column b is required");
+}
+
+#[test]
+fn a_renamed_field_keeps_its_column_when_its_name_is_reused() {
+    let (mut lake, renamed) = (Lake::default(), ("b", "'int','aliases':['a']"));
+    lake.show_avro(&[("a", INT)], &[2]);
+    assert_eq!(lake.show_avro(&[renamed], &[4]), "a=2");
+    assert_eq!(lake.show_avro(&[("a", INT), renamed], &[2, 4]), "a=2 a_2=1");
+    assert_eq!(lake.show_avro(&[("a", INT), ("b", INT)], &[2, 4]), "a=2 a_2=1");
+}
+
+#[test]
+fn a_protobuf_number_counts_only_within_a_handwritten_message() {
+    let mut lake = Lake::default();
+    let cases = [
+        ("M", "a", "a"),
+        ("M", "b", "a"),
+        ("N", "c", "c"),
+        ("Value", "d", "d"),
+        ("Value", "e", "e"),
+    ];
+    for (message, field, column) in cases {
+        let found = lake.show_protobuf(&format!("{message} {{ int32 {field} = 1; }}"), &[0, 8, 7]);
+        assert_eq!(found, format!("{column}=7"));
+    }
+    starts(lake.show_protobuf("M {}", &[2, 8]), "Bad(the value cannot be decoded");
+}
+
+#[test]
+fn an_empty_message_may_gain_fields() {
+    let mut lake = Lake::default();
+    assert_eq!(lake.show_protobuf("M { E e = 1; } message E {}", &[0, 10, 0]), "e={}");
+    let found = lake.show_protobuf("M { E e = 1; } message E { bool b = 1; }", &[0, 10, 0]);
+    assert_eq!(found, "e_2=Struct([Boolean(false)])");
+}
+
+#[test]
+fn values_that_readers_would_reject_do_not_reach_a_file() {
+    let show = |ty, payload: &[u8]| Lake::default().show_avro(&[("a", ty)], payload);
+    starts(
+        show("{'type':'bytes','logicalType':'decimal','precision':2}", &[2, 100]),
+        "Bad(field a",
+    );
+    starts(
+        show(
+            "{'type':'long','logicalType':'timestamp-millis'}",
+            b"\x80\x80\x80\x80\x80\x80\x80\x80\x40",
+        ),
+        "Bad(field a",
+    );
+    starts(
+        show("{'type':'map','values':'int'}", &[4, 0, 2, 0, 4, 0]),
+        "a=Map([(String(), Int32(2))])",
+    );
+}
+
+#[test]
+fn small_input_cannot_take_unbounded_memory() {
+    let mut lake = Lake::new(Format::Registry, Mode::Append);
+    let doubled = |levels| {
+        (1..=levels).fold("{'type':'fixed','name':'T0','size':0}".to_owned(), |inner, at| {
+            let fields =
+                format!("{{'name':'a','type':{inner}}},{{'name':'b','type':'T{}'}}", at - 1);
+            format!("{{'type':'record','name':'T{at}','fields':[{fields}]}}")
+        })
+    };
+    assert!(lake.show_avro(&[("a", &doubled(13))], &[]).contains("limit of 5000 columns"));
+    assert!(lake.show_avro(&[("a", &doubled(21))], &[]).contains("over a million fields"));
+    let nested = "{'type':'array','items':{'type':'array','items':'null'}}";
+    let payload = [4, 0x80, 0x80, 0x60, 0, 0x80, 0x80, 0x60, 0, 0];
+    assert!(lake.show_avro(&[("a", nested)], &payload).contains("too many zero-length items"));
+}
+
+#[test]
+fn a_key_survives_widening_and_reordering_but_no_new_field() {
+    let mut lake = Lake::new(Format::Registry, Mode::Upsert);
+    let (key, value) =
+        (lake.avro(&[("a", INT), ("b", INT)], &[2, 4]), lake.avro(&[("a", INT)], &[2]));
+    assert_eq!(lake.map(&key, b""), Ok(Change::Skip));
+    assert_eq!(lake.show(&key, &value), "a=1 b=2");
+    let wider = lake.avro(&[("b", "'long'"), ("a", INT)], &[4, 2]);
+    let key = encode_key(&[Value::Int32(1), Value::Int32(2)]);
+    assert_eq!(lake.map(&wider, b""), Ok(Change::Delete { key }));
+    let longer = lake.avro(&[("a", INT), ("b", INT), ("c", INT)], &[2, 4, 6]);
+    starts(
+        lake.show(&longer, &value),
+        "Stop(the table's key is (a, b), which cannot change to (a, b, c)",
+    );
+    starts(lake.show(b"", &value), "Bad(the key is null");
+    lake.schema.fields.remove(0);
+    starts(lake.show(&wider, &value), "Stop(the key column");
+}
+
+#[test]
+fn a_value_that_contradicts_its_key_gets_a_column_of_its_own() {
+    let mut lake = Lake::new(Format::Json, Mode::Upsert);
+    assert_eq!(lake.show(br#"{"id":1}"#, br#"{"id":1}"#), "id=1");
+    assert_eq!(lake.show(br#"{"id":1}"#, br#"{"id":2}"#), "id=1 id_2=2");
+    starts(lake.show(br#"{"id":"1"}"#, b"{}"), "Bad(column id has the type long");
+}
+
+#[test]
+fn what_has_no_column_is_kept_in_rest() {
+    let mut lake = Lake::new(Format::Json, Mode::Append);
+    let fields: Vec<_> = (0..=200).map(|at| format!("\"f{at}\":1")).collect();
+    let found = lake.show(b"", format!("{{{}}}", fields.join(",")).as_bytes());
+    assert!(found.ends_with(r#"f199=1 _rest={"f200":1}"#), "{found}");
+
+    let mut lake = Lake::default();
+    let schema = "{'properties':{'a':{'items':{'properties':{'b':{'type':'integer'}}}}}}";
+    let value = lake.framed(SchemaType::Json, schema, br#"{"a":[{"b":1},{"c":2}],"d":3}"#);
+    assert!(lake.show(b"", &value).ends_with(r#"_rest={"a":[null,{"c":2}],"d":3}"#));
+}
+
+#[test]
+fn formats_and_mode_are_decided_once() {
+    let event = br#"{"op":"c","source":{},"after":{"id":1}}"#;
+    assert_eq!(Lake::default().show(br#"{"id":1}"#, event), "id=1");
+    assert_eq!(Lake::default().show(b"", event), r#"op=c source={} after={"id":1}"#);
+    let mut lake = Lake::default();
+    starts(lake.show(b"", &prefix(9)), "value=Bytes");
+    starts(lake.show(b"k", event), "value=Bytes");
+    lake.options.value_format = Format::Json;
+    starts(
+        lake.show(b"", event),
+        "Stop(iceberg.value.format is json, but the table was created with bytes",
+    );
+}
+
+#[test]
+fn an_unknown_schema_is_looked_up_again_for_the_next_record() {
+    let mut mapper = Mapper::new(Lake::new(Format::Registry, Mode::Append).options);
+    let value = Bytes::copy_from_slice(&prefix(9));
+    let record = Record {
+        partition: 0,
+        offset: 0,
+        timestamp: 0,
+        key: None,
+        value: Some(&value),
+        headers: &[],
+    };
+    for _ in 0..2 {
+        let Err(Unmapped::NeedsSchema(request)) = mapper.map(&record) else { panic!("no lookup") };
+        mapper.learn(*request, None);
+        assert!(matches!(mapper.map(&record), Err(Unmapped::Bad(_))));
+    }
+}
