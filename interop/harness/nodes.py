@@ -21,7 +21,7 @@ KAFKA = os.environ.get("KAFKA_VERSION", "4.4.0")
 KAFKA_CONNECTORS = "4.3.1" if KAFKA == "4.4.0" else KAFKA
 JAVA_CLASSES = CACHE / f"java-{KAFKA}"
 PORTS = iter(random.sample(range(15000, 32000), 17000))
-SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql")
+SERVICES = ("metrics", "schema.registry", "rest.proxy", "console", "connect", "ksql", "iceberg")
 #: A space turns a listener off. An empty value would be left out of the file, and the default port would apply.
 NO_HTTP = {f"{name}.listeners": " " for name in SERVICES}
 #: For servers on loopback, whatever proxy the environment names.

@@ -69,6 +69,7 @@ fn check_start_fails(wrong: &str, expected: &str) {
         "console.listeners=",
         "connect.listeners=",
         "ksql.listeners=",
+        "iceberg.listeners=",
         "amqp.listeners=amqp://127.0.0.1:0",
         wrong,
     ] {

@@ -55,7 +55,7 @@ cluster:
     - {name: tls, port: 9093, type: internal, tls: true}
   config: {} # Broker settings. Replication factors and min.insync.replicas follow the number of nodes.
   # For TLS, set spec.ottla.NAME.tls below.
-  services: {console: false, schemaRegistry: false, restProxy: false, sql: false, amqp: false}
+  services: {console: false, schemaRegistry: false, restProxy: false, sql: false, amqp: false, iceberg: false}
   spec: {} # Merged into the spec of the Kafka, such as {kafka: {authorization: {type: simple}}}.
 
 # Resources of the Prometheus Operator, whose CRDs have to be installed.

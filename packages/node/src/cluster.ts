@@ -18,6 +18,7 @@ export class Cluster {
   readonly sqlUrl?: string;
   readonly postgresUrl?: string;
   readonly amqpUrl?: string;
+  readonly icebergUrl?: string;
   readonly consoleUrl?: string;
   readonly directory: string;
   readonly pid: number;
@@ -36,6 +37,7 @@ export class Cluster {
     this.sqlUrl = ready.sql_url;
     this.postgresUrl = ready.postgres_url;
     this.amqpUrl = ready.amqp_url;
+    this.icebergUrl = ready.iceberg_url;
     this.consoleUrl = ready.console_url;
     this.directory = ready.directory;
     this.pid = ready.pid;

@@ -24,6 +24,7 @@ export interface Ready {
   sql_url?: string;
   postgres_url?: string;
   amqp_url?: string;
+  iceberg_url?: string;
   console_url?: string;
   directory: string;
   pid: number;

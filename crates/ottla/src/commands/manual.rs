@@ -110,6 +110,8 @@ const NOT_AT_ONCE: &[&str] = &[
     "ottla demo",
     "ottla dev",
     "ottla doctor",
+    "ottla table drop",
+    "ottla table rebuild",
     "ottla tenant",
     "ottla recover-quorum",
     "ottla registry",

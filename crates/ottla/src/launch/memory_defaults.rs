@@ -4,8 +4,9 @@ use config::{Origin, StaticConfig};
 use env::Env;
 
 /// The settings, with their defaults for a process that has ample memory.
-const BUDGETS: [(&str, usize); 4] = [
+const BUDGETS: [(&str, usize); 5] = [
     ("amqp.temporary.max.bytes", 256 << 20),
+    ("iceberg.memory.bytes", 256 << 20),
     ("ksql.query.transient.state.max.bytes", 256 << 20),
     ("ksql.streams.state.memory.max.bytes", 128 << 20),
     ("sql.table.index.max.bytes", 256 << 20),

@@ -20,6 +20,8 @@ pub(crate) mod connect_users;
 pub mod connect_worker;
 pub mod console;
 mod eviction;
+mod iceberg;
+mod iceberg_catalog;
 pub mod mcp;
 mod metrics;
 #[cfg(feature = "connectors")]
@@ -84,8 +86,10 @@ pub(crate) const SERVICES: &[Service] = &[
     #[cfg(not(feature = "sql"))]
     left_out!(SQL, "ksql.listeners", SQL),
     amqp::SERVICE,
+    iceberg_catalog::SERVICE,
     backups::SERVICE,
     push::SERVICE,
+    iceberg::SERVICE,
     mirrors::SERVICE,
     balancer::SERVICE,
 ];

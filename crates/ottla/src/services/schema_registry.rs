@@ -10,13 +10,16 @@ use env::Env;
 use node::{BrokerView, StartError, settings};
 use registry::{Registry, Settings};
 use service::{Access, Hold, Host, LoggedIn, REALM, Running, Service, start_error};
-use web::Handler;
+use web::{Answering, Handler, Request};
+use wire::Str;
 
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};
 
 const CLIENT_ID: &str = "schema-registry";
 /// Where a broker has its registry.
 const BESIDE_BROKER: &str = "schema.registry.listeners";
+/// In a request to [`Running::api`], the tenant whose registry is meant.
+pub(crate) const TENANT_HEADER: &str = "ottla-tenant";
 
 pub(crate) const SERVICE: Service = Service {
     declaration: &system_topics::REGISTRY,
@@ -147,13 +150,31 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     }
     let tls = settings::ssl_settings(config, "");
     settings.tls = Some(Arc::new(tls::Connector::new(tls)));
+    let has_tenants = matches!(access, Access::Users { .. });
     let (registry, handler) = open(&own, access, settings, REALM, true);
     let mut running = Running::in_node(host);
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
+    running.api = Some(Arc::new(ForServices { registry: registry.clone(), has_tenants }));
     running.also(own.spawn("schemas", follow_topics(host.view.clone(), registry)));
     *started = running;
     Ok(())
+}
+
+/// The registry with the node's own permissions. No listener serves it.
+struct ForServices {
+    registry: Registry,
+    /// Without logins, the clients of tenants use the cluster's registry too.
+    has_tenants: bool,
+}
+
+impl Handler for ForServices {
+    fn answer(&self, request: Request) -> Answering {
+        match request.header(TENANT_HEADER).filter(|_| self.has_tenants).map(Str::copy_from) {
+            Some(tenant) => self.registry.of_tenant(&tenant).answer(request),
+            None => self.registry.answer(request),
+        }
+    }
 }
 
 /// Reloads a tenant's registry when a hold on its topic begins or ends. During a hold, a new leader

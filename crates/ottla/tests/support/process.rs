@@ -26,6 +26,7 @@ rest.proxy.listeners=http://127.0.0.1:0
 console.listeners=http://127.0.0.1:0
 connect.listeners=
 ksql.listeners=
+iceberg.listeners=
 ";
 
 /// A node in a folder of its own; both go when it is dropped.
@@ -93,6 +94,7 @@ impl Process {
             "console.listeners=http://127.0.0.1:0",
             "connect.listeners=",
             "ksql.listeners=",
+            "iceberg.listeners=",
         ] {
             words.extend(["--override", setting]);
         }
@@ -119,6 +121,7 @@ impl Process {
             "rest.proxy.listeners=http://127.0.0.1:0",
             "console.listeners=http://127.0.0.1:0",
             "ksql.listeners=http://127.0.0.1:0",
+            "iceberg.listeners=",
         ] {
             words.extend(["--override", setting]);
         }

@@ -1,6 +1,7 @@
 //! The HTTP client of Schema Registry's REST API.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use serde_json::json;
 use web::client::{ClientRequest, ask_over};
 use web::header::{HeaderName, HeaderValue};
 use web::url::encode;
-use web::{HeaderMap, Method, header};
+use web::{Body, Handler, HeaderMap, Method, Request, header};
 
 use crate::server::{self, SchemaRegistry};
 use crate::subject;
@@ -25,8 +26,10 @@ const ALL_PROPERTIES: HeaderName = HeaderName::from_static("confluent-accept-unk
 /// Sends requests to one Schema Registry. It caches nothing; [`Registry`](crate::Registry) does.
 pub struct Client {
     env: Env,
-    /// Replicas of the registry, each with the path of its URL. There is at least one.
+    /// Replicas of the registry, each with the path of its URL. There is at least one, unless
+    /// there is a `handler`.
     servers: Vec<(SchemaRegistry, String)>,
+    handler: Option<Arc<dyn Handler>>,
     /// The one that responded last.
     current: AtomicUsize,
     headers: HeaderMap,
@@ -130,11 +133,16 @@ impl Client {
         Self::with_servers(env, vec![(server, String::new())])
     }
 
+    /// Creates a client of a registry in this process, which needs neither a port nor a login.
+    pub fn in_process(env: &Env, registry: Arc<dyn Handler>) -> Self {
+        Self { handler: Some(registry), ..Self::with_servers(env, Vec::new()) }
+    }
+
     fn with_servers(env: &Env, servers: Vec<(SchemaRegistry, String)>) -> Self {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, MEDIA_TYPE);
         headers.insert(ALL_PROPERTIES, HeaderValue::from_static("true"));
-        Self { env: env.clone(), servers, current: AtomicUsize::new(0), headers }
+        Self { env: env.clone(), servers, handler: None, current: AtomicUsize::new(0), headers }
     }
 
     /// Creates a client that fails over between the URLs of `schema.registry.url`.
@@ -312,6 +320,16 @@ impl Client {
         path: &str,
         body: String,
     ) -> Result<bytes::Bytes, RequestError> {
+        if let Some(handler) = &self.handler {
+            let (path, query) = path.split_once('?').unwrap_or((path, ""));
+            let (path, query, headers) = (path.to_owned(), query.to_owned(), self.headers.clone());
+            let body = bytes::Bytes::from(body).into();
+            let response = handler.answer(Request { method, path, query, headers, body }).await;
+            return match response.body {
+                Body::Full(body) => successful(response.status, body),
+                Body::Stream(_) => Err(RequestError::InvalidResponse("it is a stream".to_owned())),
+            };
+        }
         let mut at = self.current.load(Ordering::Relaxed);
         let mut sent = self.send_to(at, method.clone(), path, body.clone()).await;
         for _ in 1..self.servers.len() {
@@ -341,13 +359,7 @@ impl Client {
         let request = ClientRequest { method, target, headers, body: body.into() };
         let sent = ask_over(&self.env, tls.as_deref(), (host, *port), request, REQUEST_TIMEOUT);
         let response = sent.await.map_err(RequestError::Unreachable)?;
-        if response.is_success() {
-            return Ok(response.body);
-        }
-        let status = response.status;
-        let body = serde_json::from_slice::<ErrorBody>(&response.body);
-        let message = body.map_or_else(|_| format!("HTTP status {status}"), |body| body.message);
-        Err(RequestError::Status { status, message })
+        successful(response.status, response.body)
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, RequestError> {
@@ -364,6 +376,15 @@ impl Client {
         let body = json!({"schema": new.schema, "schemaType": new.schema_type}).to_string();
         parse(&self.send(Method::POST, &path, body).await?)
     }
+}
+
+fn successful(status: u16, body: bytes::Bytes) -> Result<bytes::Bytes, RequestError> {
+    if (200..300).contains(&status) {
+        return Ok(body);
+    }
+    let body = serde_json::from_slice::<ErrorBody>(&body);
+    let message = body.map_or_else(|_| format!("HTTP status {status}"), |body| body.message);
+    Err(RequestError::Status { status, message })
 }
 
 fn by_id(id: i32, suffix: &str, subject: Option<&str>) -> String {

@@ -19,13 +19,14 @@ pub(crate) const SERVICE_NODE: i32 = 1;
 const POSTGRES_LISTENER: &str = "sql.postgres.listener";
 
 /// Each service with its key in the start line, its setting and its URL scheme.
-pub(crate) const SERVICES: [(&Declaration, &str, &str, &str); 7] = [
+pub(crate) const SERVICES: [(&Declaration, &str, &str, &str); 8] = [
     (&system_topics::REGISTRY, "schema_registry_url", "schema.registry.listeners", "http"),
     (&system_topics::CONNECT, "connect_url", "connect.listeners", "http"),
     (&system_topics::REST, "rest_proxy_url", "rest.proxy.listeners", "http"),
     (&system_topics::SQL, "sql_url", "ksql.listeners", "http"),
     (&system_topics::SQL, "postgres_url", POSTGRES_LISTENER, "postgresql"),
     (&system_topics::AMQP, "amqp_url", "amqp.listeners", "amqp"),
+    (&system_topics::ICEBERG, "iceberg_url", "iceberg.listeners", "http"),
     (&system_topics::CONSOLE, "console_url", "console.listeners", "http"),
 ];
 
@@ -101,6 +102,10 @@ pub(crate) fn plan(env: &Env, options: &Options) -> Result<(Vec<NodeSettings>, V
     let mut chosen = StaticConfig::new();
     for (_, _, setting, scheme) in SERVICES.into_iter().filter(|it| it.2 != POSTGRES_LISTENER) {
         chosen.set(setting, format!("{scheme}://{}", reserve()?), Origin::CommandLine);
+    }
+    if options.nodes > 1 {
+        let warehouse = format!("file://{}", options.directory.join("warehouse").display());
+        chosen.set("iceberg.warehouse.url", warehouse, Origin::CommandLine);
     }
     options.overrides.iter().try_for_each(|argument| chosen.set_argument(argument))?;
     let has_sql = chosen.get("ksql.listeners").is_some_and(|it| !it.trim().is_empty());

@@ -17,6 +17,7 @@ mod reach;
 mod record;
 mod role;
 mod show;
+mod table;
 mod tenant;
 mod tier;
 mod top;
@@ -67,6 +68,17 @@ pub enum ClusterCommand {
         /// The command.
         #[command(subcommand)]
         command: Option<queue::QueueCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Shows, resumes, rebuilds and drops the Iceberg tables of topics.
+    ///
+    /// Example: ottla table status
+    Table {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<table::TableCommand>,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -230,6 +242,7 @@ impl ClusterCommand {
             Self::Topic { to, .. }
             | Self::Group { to, .. }
             | Self::Queue { to, .. }
+            | Self::Table { to, .. }
             | Self::Record { to, .. }
             | Self::Config { to, .. }
             | Self::User { to, .. }
@@ -370,6 +383,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Queue { command, .. } => {
             queue::run(command.unwrap_or(queue::QueueCommand::List), &mut context).await
         }
+        ClusterCommand::Table { command, .. } => table::run(command, &mut context).await,
         ClusterCommand::Record { command, .. } => record::run(command, &mut context).await,
         ClusterCommand::Config { command, .. } => {
             config::run(command.unwrap_or(config::ConfigCommand::List), &mut context).await

@@ -109,6 +109,19 @@ pub(super) fn bytes(count: i64) -> String {
     if unit == 0 { format!("{count} B") } else { format!("{size:.1} {}", units[unit]) }
 }
 
+pub(super) fn age(ms: Option<i64>) -> Cell {
+    ms.map_or(Cell::Unknown, |ms| Cell::Measure(duration(ms)))
+}
+
+pub(super) fn duration(ms: i64) -> String {
+    match ms.max(0) / 1_000 {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ ..7_200 => format!("{}m", seconds / 60),
+        seconds @ ..172_800 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
 /// Removes characters that a terminal would take for a command.
 pub(super) fn printable(text: &str) -> String {
     if !text.contains(char::is_control) {

@@ -35,6 +35,8 @@ pub(crate) enum Kind {
     Mirror,
     /// A push subscription is failing or blocked.
     Push,
+    /// An Iceberg table is not being written.
+    Table,
 }
 
 /// Something that is wrong, for people.
@@ -94,6 +96,7 @@ impl Problem {
             Kind::Storage => "storage",
             Kind::Mirror => "mirror",
             Kind::Push => "push",
+            Kind::Table => "table",
         };
         format!("{kind}/{}", self.subject)
     }
@@ -160,6 +163,7 @@ pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<P
     storage(picture, &mut problems);
     mirrors(picture, &mut problems);
     pushes(picture, &mut problems);
+    tables(picture, &mut problems);
     problems.extend(connectors.iter().filter_map(Problem::failed_tasks));
     lags(picture, connectors, &mut problems);
     problems
@@ -345,6 +349,30 @@ pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
         let more = count(more, "more push subscription is", "more push subscriptions are");
         let (title, advice) = (format!("{more} failing or blocked"), "See the list of queues.");
         problems.push(Problem::new((Kind::Push, "others"), Level::Error, title, advice, "/queues"));
+    }
+}
+
+/// Iceberg tables that get no records although this cluster should write them.
+pub(crate) fn tables(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let stuck = || picture.tables.iter().filter(|table| table.state.is_problem());
+    for table in stuck().take(EACH_MAX) {
+        let title = format!("The Iceberg table of topic {} is not being written", table.topic);
+        let advice = format!(
+            "Cause: {}.",
+            table.reason.as_deref().unwrap_or("unknown").trim_end_matches('.')
+        );
+        problems.push(Problem::new(
+            (Kind::Table, &table.topic),
+            Level::Error,
+            title,
+            advice,
+            "/tables",
+        ));
+    }
+    if let more @ 1.. = stuck().skip(EACH_MAX).count() {
+        let more = count(more, "more Iceberg table is", "more Iceberg tables are");
+        let (title, advice) = (format!("{more} not being written"), "See the list of tables.");
+        problems.push(Problem::new((Kind::Table, "*"), Level::Error, title, advice, "/tables"));
     }
 }
 

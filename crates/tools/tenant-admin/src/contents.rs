@@ -1,5 +1,6 @@
 //! Everything in a cluster that has the prefix of a tenant.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::{
@@ -25,8 +26,8 @@ const GROUP_POLL: Duration = Duration::from_secs(1);
 
 type Rules = Vec<(ResourcePattern, AclRule)>;
 
-/// Deletes a tenant with everything in it, including its topics. Its users are shut out first, so
-/// that nothing new appears. `progress` is told of a long wait.
+/// Deletes a tenant with everything in it, including its topics and tables. Its users are shut out
+/// first, so that nothing new appears. `progress` is told of a long wait.
 ///
 /// # Errors
 /// A step has failed. The deletion can be repeated.
@@ -36,13 +37,34 @@ pub async fn delete(
     progress: impl FnMut(String),
 ) -> Result<(), Error> {
     let name = &tenant.name;
+    // Only before the deletion do the topics name their tables in a foreign catalog.
+    let mut all_tables = tables(admin, name).await.unwrap_or_default();
     alter(admin, name, state(DELETED)).await?;
     // An active tenant with topics cannot lose its encryption key, so this is a second request.
     if !tenant.settings.is_empty() {
         alter(admin, name, tenant.settings.into_keys().map(|key| (key, None)).collect()).await?;
     }
     let groups = Contents::read(admin, name).await?.delete(admin).await?;
+    all_tables.extend(tables(admin, name).await?);
+    for table in all_tables {
+        match table_admin::drop_table(admin.cluster(), &table).await {
+            Err(ClientError::Refused { code: ErrorCode::ResourceNotFound, .. }) => {}
+            dropped => dropped?,
+        }
+    }
     delete_groups(admin, name, groups, progress).await
+}
+
+/// Returns the names of a tenant's Iceberg tables, also of those whose topics are gone.
+///
+/// # Errors
+/// The catalog cannot be read.
+pub async fn tables(admin: &Admin, tenant: &str) -> Result<BTreeSet<String>, Error> {
+    let all = table_admin::list(admin.cluster(), true).await?;
+    let prefix = format!("{tenant}.");
+    let own =
+        all.into_iter().filter(|it| it.topic.starts_with(&prefix) && it.table.starts_with(&prefix));
+    Ok(own.map(|it| it.table).collect())
 }
 
 /// By stored names.

@@ -6,7 +6,7 @@ mod contents;
 mod create;
 mod settings;
 
-pub use contents::{delete, opens_tenant};
+pub use contents::{delete, opens_tenant, tables};
 pub use create::{Creation, NewTenant};
 pub use settings::{Changes, DELETED, alter, find, state};
 

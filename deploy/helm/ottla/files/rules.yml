@@ -95,6 +95,11 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "Queue {{ $labels.group }} has new dead letters; see ottla queue peek --dead-letters"}
+      - alert: IcebergTableFailing
+        expr: max by (topic) (ottla_iceberg_failing) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "The Iceberg table of topic {{ $labels.topic }} is not being written"}
       - alert: PushFailing
         expr: max by (group) (ottla_push_failing) > 0
         for: 2m

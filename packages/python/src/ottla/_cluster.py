@@ -42,6 +42,7 @@ class Cluster:
         self.sql_url: str | None = ready.get("sql_url")
         self.postgres_url: str | None = ready.get("postgres_url")
         self.amqp_url: str | None = ready.get("amqp_url")
+        self.iceberg_url: str | None = ready.get("iceberg_url")
         self.console_url: str | None = ready.get("console_url")
         self.directory = Path(ready["directory"])
         self.pid: int = ready["pid"]

@@ -59,6 +59,7 @@ struct Demo {
     rest: u16,
     connect: u16,
     sql: u16,
+    iceberg: u16,
     metrics: u16,
 }
 
@@ -69,12 +70,22 @@ struct Demo {
 pub fn run(arguments: &DemoArguments) -> Result<(), StartError> {
     let failed = |error: std::io::Error| StartError::Unsupported(format!("demo: {error}"));
     let directory = std::env::temp_dir().join(format!("ottla-demo-{:016x}", Random::os().u64()));
-    let [broker, controller, console, registry, rest, connect, sql, metrics] =
-        ports([9092, 9093, 8080, 8081, 8082, 8083, 8088, 9404], arguments.random_ports)
+    let [broker, controller, console, registry, rest, connect, sql, iceberg, metrics] =
+        ports([9092, 9093, 8080, 8081, 8082, 8083, 8088, 8181, 9404], arguments.random_ports)
             .map_err(failed)?;
     Files::os().create_dir_all(&directory).map_err(failed)?;
-    let demo =
-        Demo { directory, broker, controller, console, registry, rest, connect, sql, metrics };
+    let demo = Demo {
+        directory,
+        broker,
+        controller,
+        console,
+        registry,
+        rest,
+        connect,
+        sql,
+        iceberg,
+        metrics,
+    };
     let (directory, settings) = (demo.directory.clone(), demo.settings());
     let beginning = Beginning {
         log: Some(arguments.log.clone()),
@@ -130,6 +141,7 @@ impl Demo {
             ),
             // Retention deletes whole segments, also of the topics that SQL creates.
             ("log.roll.ms", "600000".to_owned()),
+            ("iceberg.listeners", url(self.iceberg)),
             ("metrics.listeners", url(self.metrics)),
         ] {
             settings.set(name, value, Origin::CommandLine);

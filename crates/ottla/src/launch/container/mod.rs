@@ -50,6 +50,7 @@ const REST: &str = "http://:8082";
 const CONSOLE: &str = "http://:8080";
 const CONNECT: &str = "http://:8083";
 const SQL: &str = "http://:8088";
+const ICEBERG: &str = "http://:8181";
 
 /// Whether the program was called as the entry point of an image.
 pub fn is_entry(called: &Path) -> bool {
@@ -202,6 +203,7 @@ fn complete(settings: &mut StaticConfig) -> Result<(), StartError> {
     built_in(settings, "console.listeners", CONSOLE);
     built_in(settings, "connect.listeners", CONNECT);
     built_in(settings, "ksql.listeners", SQL);
+    built_in(settings, "iceberg.listeners", ICEBERG);
     if is_alone(settings) {
         ALONE.iter().for_each(|(name, value)| built_in(settings, name, value));
         if let Some(advertised) = advertised_for(settings) {

@@ -119,7 +119,9 @@ impl Branch<'_> {
                 Err(error) => retry.after(error).await?,
             }
         };
-        let mut closed = gate::closed(&settings.own(false), 0);
+        let mut own = settings.own(false);
+        own.retain(|name, _| !config::iceberg::is_table_setting(name));
+        let mut closed = gate::closed(&own, 0);
         if staged.is_some() {
             closed.insert(INITIAL_LEADER_EPOCH.to_owned(), leader_epoch.to_string());
         }
@@ -132,7 +134,7 @@ impl Branch<'_> {
         let (hold, key) = (is_compacted.then_some(hold), settings.get(ENCRYPTION_KEY));
         let result = self.complete(staged, key, hold, progress).await;
         match result {
-            Ok(_) => gate::configure(cluster, &[(self.name.clone(), settings.own(false))]).await?,
+            Ok(_) => gate::configure(cluster, &[(self.name.clone(), own)]).await?,
             Err(_) => _ = Admin::new(cluster).delete_topics(std::slice::from_ref(&self.name)).await,
         }
         result

@@ -129,6 +129,10 @@ impl Plan {
         };
         let first = self.copy_at(all[0]);
         let mut settings = first.configs.clone();
+        if *first.name != *name {
+            // The Iceberg table belongs to the topic with the original name.
+            settings.retain(|setting, _| !config::iceberg::is_table_setting(setting));
+        }
         settings.extend(self.options.settings.iter().cloned());
         let backups = choose::label(&self.backup, self.earlier.as_ref(), self.at_ms);
         TopicPlan {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{describe, failed};
 use crate::backup::{note, warn};
-use crate::show::{Cell, Tint, number, printable, table};
+use crate::show::{Cell, Tint, age, duration, number, printable, table};
 use crate::{Context, Format};
 
 /// A table shows this many characters of a key or value.
@@ -63,19 +63,6 @@ fn push_state(push: &Push) -> Cell {
     match &push.status {
         Some(status) => Cell::from(&*status.state).tinted(status.is_problem().then_some(Tint::Bad)),
         None => Cell::from("unassigned").tinted(Some(Tint::Warning)),
-    }
-}
-
-fn age(ms: Option<i64>) -> Cell {
-    ms.map_or(Cell::Unknown, |ms| Cell::Measure(duration(ms)))
-}
-
-fn duration(ms: i64) -> String {
-    match ms.max(0) / 1_000 {
-        seconds @ ..120 => format!("{seconds}s"),
-        seconds @ ..7_200 => format!("{}m", seconds / 60),
-        seconds @ ..172_800 => format!("{}h", seconds / 3_600),
-        seconds => format!("{}d", seconds / 86_400),
     }
 }
 

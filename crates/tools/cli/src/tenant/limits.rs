@@ -25,6 +25,9 @@ pub struct Limits {
     /// The maximum number of topics.
     #[arg(long, value_name = "COUNT", value_parser = count)]
     topics: Option<Limit>,
+    /// The maximum number of Iceberg tables. With --storage the default is 0.
+    #[arg(long, value_name = "COUNT", value_parser = count_with_default)]
+    tables: Option<Limit>,
     /// The maximum number of partitions.
     #[arg(long, value_name = "COUNT", value_parser = count)]
     partitions: Option<Limit>,
@@ -49,7 +52,7 @@ pub struct Limits {
     #[arg(long, value_name = "HOSTS", value_parser = hosts)]
     connector_hosts: Option<Limit>,
     /// The maximum number of tasks of all its connectors. The default is 20.
-    #[arg(long, value_name = "COUNT", value_parser = tasks)]
+    #[arg(long, value_name = "COUNT", value_parser = count_with_default)]
     connector_tasks: Option<Limit>,
 }
 
@@ -86,7 +89,7 @@ fn hosts(text: &str) -> Result<Limit, String> {
 }
 
 /// Without the setting its default would hold.
-fn tasks(text: &str) -> Result<Limit, String> {
+fn count_with_default(text: &str) -> Result<Limit, String> {
     count(text).map(|Limit(count)| Limit(count.or_else(|| Some(u32::MAX.to_string()))))
 }
 
@@ -99,6 +102,7 @@ impl Limits {
             ("max.connections", self.connections),
             ("max.storage.bytes", self.storage),
             ("max.topics", self.topics),
+            ("max.tables", self.tables),
             ("max.partitions", self.partitions),
             ("max.users", self.users),
             ("max.acls", self.acls),

@@ -122,6 +122,12 @@ async fn delete(context: &mut Context<'_>, name: &str, with_topics: bool) -> Res
             "tenant {name} has topics; to delete them with all their records, add --with-topics"
         )));
     }
+    if !with_topics && !tenant_admin::tables(&context.admin, name).await.map_err(failed)?.is_empty()
+    {
+        return Err(Error::Refused(format!(
+            "tenant {name} has Iceberg tables; to delete them with all their rows, add --with-topics"
+        )));
+    }
     let progress = |text| context.terminal.complain(text);
     tenant_admin::delete(&context.admin, tenant, progress).await.map_err(failed)?;
     context.terminal.complain(format!("deleted tenant {name}"));

@@ -45,6 +45,7 @@ pub(crate) async fn find(
                 Kind::Storage,
                 Kind::Mirror,
                 Kind::Push,
+                Kind::Table,
             ];
             found.unknown.extend(of_picture);
             return found;
@@ -61,6 +62,7 @@ pub(crate) async fn find(
     problems::storage(picture, &mut found.problems);
     problems::mirrors(picture, &mut found.problems);
     problems::pushes(picture, &mut found.problems);
+    problems::tables(picture, &mut found.problems);
     if settings.lag_seconds > 0 && late(console, settings, picture, &mut found).await.is_err() {
         found.unknown.push(Kind::Lag);
     }

@@ -95,7 +95,7 @@ fn patience_ms(kind: Kind) -> i64 {
         Kind::Replica => 300_000,
         Kind::Broker | Kind::Leader => 45_000,
         Kind::Disk | Kind::Connector | Kind::Lag | Kind::Storage => 0,
-        Kind::Mirror | Kind::Push => 120_000,
+        Kind::Mirror | Kind::Push | Kind::Table => 120_000,
     }
 }
 

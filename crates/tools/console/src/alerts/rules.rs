@@ -58,9 +58,7 @@ pub(super) fn text(settings: &Settings) -> String {
     rules.push(balancer());
     rules.extend(storage());
     rules.extend(mirrors());
-    let failing = "max by (group) (ottla_push_failing) > 0".to_owned();
-    let says = "The push subscription of queue {{ $labels.group }} is failing or blocked";
-    rules.push(("PushFailing", "2m", "critical", failing, says));
+    rules.extend(jobs());
     let mut text = "groups:\n  - name: ottla-console\n    rules:\n".to_owned();
     for (name, time, severity, expression, says) in rules {
         // What JSON quotes, YAML reads.
@@ -99,6 +97,25 @@ fn storage() -> [Rule; 4] {
         ),
         ("BackupsBehind", "1m", "critical", backups, "Scheduled backups are behind"),
         ("BackupLacksTopic", "1m", "critical", failed, "The backup of {{ $labels.topic }} failed"),
+    ]
+}
+
+fn jobs() -> [Rule; 2] {
+    [
+        (
+            "PushFailing",
+            "2m",
+            "critical",
+            "max by (group) (ottla_push_failing) > 0".to_owned(),
+            "The push subscription of queue {{ $labels.group }} is failing or blocked",
+        ),
+        (
+            "IcebergTableFailing",
+            "2m",
+            "critical",
+            "max by (topic) (ottla_iceberg_failing) > 0".to_owned(),
+            "The Iceberg table of topic {{ $labels.topic }} is not being written",
+        ),
     ]
 }
 

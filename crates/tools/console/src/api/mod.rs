@@ -27,5 +27,6 @@ pub(crate) mod sql;
 pub(crate) mod sql_names;
 pub(crate) mod storage;
 pub(crate) mod streams_topology;
+pub(crate) mod tables;
 pub(crate) mod tenants;
 pub(crate) mod topics;

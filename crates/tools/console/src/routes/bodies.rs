@@ -57,6 +57,7 @@ pub(crate) fn schemas() -> Value {
 fn resource_schemas() -> Value {
     let text = json!({"type": "string"});
     let integer = json!({"type": "integer"});
+    let flag = json!({"type": "boolean"});
     let data = record_data();
     let object = |required: &[&str], properties: Value| json!({"type": "object", "required": required, "properties": properties});
     json!({
@@ -114,9 +115,8 @@ fn resource_schemas() -> Value {
         }})),
         "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
         "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
-        "QueueChange": object(&[], json!({
-            "preview": {"type": "boolean"}, "dead_letters": {"type": "boolean"},
-        })),
+        "QueueChange": object(&[], json!({"preview": flag, "dead_letters": flag})),
+        "TableResume": object(&[], json!({"skip": flag, "take_over": flag, "rebuild": flag})),
         "ResendRequest": object(&[], json!({"topic": text})),
         "OffsetReset": object(&["to"], json!({
             "to": reset_target(), "topic": text, "partition": integer, "preview": {"type": "boolean"},

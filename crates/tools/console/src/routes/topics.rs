@@ -3,7 +3,7 @@
 use web::api::Route;
 
 use super::{change, get};
-use crate::api::{policies, settings, topics};
+use crate::api::{policies, settings, tables, topics};
 use crate::call::Action;
 
 const TOPIC: &str = "/api/topics/{topic}";
@@ -56,5 +56,17 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "/api/topic-policies",
         |call| Box::pin(policies::list(call)),
         "List the cleanup policy and retention of all topics",
+    ),
+    get(
+        "/api/tables",
+        |call| Box::pin(tables::list(call)),
+        "List the Iceberg tables of topics with their state, lag and size",
+    ),
+    change(
+        ("POST", "/api/tables/{topic}/resume"),
+        |call| Box::pin(tables::resume(call)),
+        "Resume or rebuild the Iceberg table of a topic",
+        Some("TableResume"),
+        "Response",
     ),
 ];

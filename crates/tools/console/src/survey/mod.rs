@@ -283,6 +283,8 @@ impl Survey {
             let shared: Vec<Str> = shared.map(|group| group.id.clone()).collect();
             let pushes = queue_admin::push_statuses(cluster, &shared).await.map_err(Error::from);
             note("push subscriptions", pushes.map(|pushes| picture.pushes = Arc::new(pushes)));
+            let tables = table_admin::list(cluster, false).await.map_err(Error::from);
+            note("Iceberg tables", tables.map(|tables| picture.tables = Arc::new(tables)));
         }
         picture.missing = missing;
         self.0.history.lock().add(&mut picture, before.as_deref());

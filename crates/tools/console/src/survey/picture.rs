@@ -27,6 +27,7 @@ pub(crate) struct ClusterSnapshot {
     pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
     /// The push subscriptions, by group.
     pub(crate) pushes: Arc<std::collections::BTreeMap<String, queue_admin::PushStatus>>,
+    pub(crate) tables: Arc<Vec<table_admin::TableStatus>>,
     /// When sizes and first offsets were last asked for, which happens less often.
     pub(crate) slow_part: Option<Instant>,
     /// What could not be asked, in words.
@@ -244,6 +245,7 @@ impl ClusterSnapshot {
             balancer: None,
             mirrors: Arc::default(),
             pushes: Arc::default(),
+            tables: Arc::default(),
             slow_part: None,
             missing: Vec::new(),
         }

@@ -39,6 +39,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         balancer: None,
         mirrors: Default::default(),
         pushes: Default::default(),
+        tables: Default::default(),
         slow_part: None,
         missing: Vec::new(),
     })
@@ -110,6 +111,7 @@ pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnap
     picture.storage.clone_from(&before.storage);
     picture.mirrors.clone_from(&before.mirrors);
     picture.pushes.clone_from(&before.pushes);
+    picture.tables.clone_from(&before.tables);
     for broker in &mut picture.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);

@@ -182,7 +182,9 @@ impl Topics {
             for it in entries {
                 let is_fixed = it.read_only
                     || it.is_sensitive
-                    || it.name == *system_topics::settings::MIRROR_LINK;
+                    || it.name == *system_topics::settings::MIRROR_LINK
+                    // The copy has other offsets, and Apache Kafka would reject these settings.
+                    || config::iceberg::is_table_setting(&it.name);
                 if is_fixed
                     || it.config_source == STATIC_BROKER_CONFIG
                     || self.excluded_configs.matches(&it.name)?

@@ -32,6 +32,9 @@ const HTTP: [(&str, &[Endpoint]); 4] = [
     ("sql", &[http("sql", "ksql.listeners", 8088)]),
 ];
 
+/// It stays on loopback by default, since turning it off would restart the pods of every cluster.
+const ICEBERG: &[Endpoint] = &[http("iceberg", "iceberg.listeners", 8181)];
+
 const AMQP: &[Endpoint] = &[
     Endpoint {
         name: "amqp",
@@ -143,7 +146,7 @@ pub(super) fn read_all(
         }
         Some(service)
     };
-    HTTP.into_iter().chain([("amqp", AMQP)]).filter_map(read).collect()
+    HTTP.into_iter().chain([("amqp", AMQP), ("iceberg", ICEBERG)]).filter_map(read).collect()
 }
 
 /// Returns the reasons and messages of warnings.
@@ -160,9 +163,11 @@ pub(super) fn warnings(spec: &super::KafkaSpec) -> Vec<(&'static str, String)> {
     }
     let own = settings(&spec.services);
     let amqp = AMQP.iter().map(|it| (it.setting, "use spec.ottla.amqp"));
+    let iceberg = ICEBERG.iter().map(|it| (it.setting, "use spec.ottla.iceberg"));
     let postgres = ["sql.postgres.listener", "ksql.postgres.listener"]
         .map(|name| (name, "add your own Service and NetworkPolicy"));
-    for (name, advice) in amqp.chain(postgres).filter(|(it, _)| spec.config.contains_key(*it)) {
+    let optional = amqp.chain(iceberg).chain(postgres);
+    for (name, advice) in optional.filter(|(it, _)| spec.config.contains_key(*it)) {
         warnings.push(if own.contains_key(name) {
             ("IgnoredField", format!("spec.kafka.config.{name} is ignored: the operator sets it"))
         } else {

@@ -21,6 +21,7 @@ export const PAGES: PageLink[] = [
   { name: "Schemas", to: "/schemas", icon: "schema", key: "s" },
   { name: "Connectors", to: "/connectors", icon: "connector", key: "c" },
   { name: "SQL", to: "/sql", icon: "sql", key: "q" },
+  { name: "Iceberg tables", to: "/tables", icon: "iceberg", key: "i" },
   { name: "Brokers", to: "/brokers", icon: "broker", key: "b", section: "Cluster" },
   { name: "Storage", to: "/storage", icon: "database", key: "d" },
   { name: "Mirrors", to: "/mirrors", icon: "copy", key: "m" },

@@ -11,6 +11,7 @@ const Groups = lazy(async () => (await import("../pages/groups")).GroupsPage);
 const Group = lazy(async () => (await import("../pages/group")).GroupPage);
 const Queues = lazy(async () => (await import("../pages/queues")).QueuesPage);
 const Queue = lazy(async () => (await import("../pages/queue")).QueuePage);
+const Tables = lazy(async () => (await import("../pages/tables")).TablesPage);
 const Brokers = lazy(async () => (await import("../pages/brokers")).BrokersPage);
 const Broker = lazy(async () => (await import("../pages/brokers")).BrokerPage);
 const Mirrors = lazy(async () => (await import("../pages/mirrors")).MirrorsPage);
@@ -50,6 +51,8 @@ export function Page(): JSX.Element {
       return name === undefined ? <Groups /> : <Group key={name} id={name} />;
     case "queues":
       return name === undefined ? <Queues /> : <Queue key={name} name={name} tab={tab} />;
+    case "tables":
+      return <Tables />;
     case "brokers":
       return name === undefined ? <Brokers /> : <Broker key={name} id={name} tab={tab} />;
     case "mirrors":

@@ -47,6 +47,7 @@ const ICONS = {
   play: lucide.Play,
   plus: lucide.Plus,
   producer: lucide.Send,
+  iceberg: lucide.MountainSnow,
   queue: lucide.Inbox,
   reassign: lucide.ArrowLeftRight,
   records: lucide.List,

@@ -64,6 +64,10 @@ public final class Ottla implements AutoCloseable {
         return address("amqp_url");
     }
 
+    public String icebergUrl() {
+        return address("iceberg_url");
+    }
+
     public String consoleUrl() {
         return address("console_url");
     }

@@ -1,0 +1,256 @@
+//! Runs the commands of `ottla table` and the console, with their sender's permissions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client_core::BoxFuture;
+use iceberg_catalog::{Catalog, TableName};
+use metadata::{Image, TopicTable};
+use requests::RequestContext;
+use security::{Operation, Resource};
+use table_admin::{Command, Refusal, Reply, Request, TableState, TableStatus};
+use wire::{ErrorCode, Str};
+
+use super::{Entry, Scheduler, plan};
+use crate::status::State;
+
+/// How long a command waits for the writer's first result.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+const START_POLL: Duration = Duration::from_millis(50);
+
+impl Scheduler {
+    /// Runs a [`Command`] and returns its [`Reply`], both as JSON.
+    pub fn command(
+        self: Arc<Self>,
+        sender: &RequestContext,
+        json: &[u8],
+    ) -> BoxFuture<'static, Vec<u8>> {
+        let (sender, command) = (sender.clone(), serde_json::from_slice(json));
+        Box::pin(async move {
+            let reply = match command {
+                Ok(Command::List { with_detached }) => self.list(&sender, with_detached).await,
+                Ok(Command::Restart { topic, request }) => {
+                    self.restart(&sender, &topic, request).await
+                }
+                Ok(Command::Drop { table }) => self.drop_table(&sender, &table).await,
+                Err(error) => Err(rejected(format!("invalid command: {error}"))),
+            };
+            serde_json::to_vec(&reply).unwrap_or_default()
+        })
+    }
+
+    async fn list(&self, sender: &RequestContext, with_detached: bool) -> Reply {
+        let image = self.image()?;
+        let tables = plan::tables(&image);
+        let mut all: Vec<_> =
+            tables.iter().filter_map(|it| self.describe(sender, &image, it)).collect();
+        if with_detached && image.topics.id(system_topics::ICEBERG_CATALOG).is_some() {
+            let stored = self.with_catalog(|catalog| async move { catalog.list().await }).await?;
+            let mut shown: BTreeSet<_> =
+                tables.iter().map(|it| (name_of(it), it.topic.to_string())).collect();
+            let errors: Vec<_> = shown
+                .iter()
+                .chain(&stored)
+                .map(|(name, topic)| (name.errors(), topic.clone()))
+                .collect();
+            shown.extend(errors);
+            for (name, topic) in stored.iter().filter(|it| !shown.contains(*it)) {
+                all.extend(visible(sender, topic).map(|topic| TableStatus {
+                    topic,
+                    table: name.to_string(),
+                    state: TableState::Detached,
+                    ..TableStatus::default()
+                }));
+            }
+        }
+        Ok(all)
+    }
+
+    fn describe(
+        &self,
+        sender: &RequestContext,
+        image: &Image,
+        table: &TopicTable<'_>,
+    ) -> Option<TableStatus> {
+        let topic = visible(sender, table.topic)?;
+        let may = |operation| sender.may_unlogged(operation, Resource::Topic(table.topic));
+        let broker = plan::broker(image, table.topic);
+        let is_own = broker == Some(self.host.state()?.1.node.node_id);
+        let status = is_own.then(|| {
+            let status =
+                self.entries.lock().get(table.topic).map(Entry::status).unwrap_or_default();
+            status.report(may(Operation::Read) || may(Operation::DescribeConfigs))
+        });
+        Some(TableStatus {
+            topic,
+            table: name_of(table).to_string(),
+            broker,
+            ..status.unwrap_or_default()
+        })
+    }
+
+    async fn restart(&self, sender: &RequestContext, topic: &str, request: Request) -> Reply {
+        let topic =
+            sender.access.tenant().map_or_else(|| Str::copy_from(topic), |it| it.stored(topic));
+        require(sender, Operation::AlterConfigs, &topic)?;
+        require(sender, Operation::Read, &topic)?;
+        if request.rebuild {
+            require(sender, Operation::Delete, &topic)?;
+        }
+        if request.take_over && !sender.may(Operation::Alter, Resource::Cluster) {
+            return Err(needs_administrator("taking over a table"));
+        }
+        // A setting that was changed just before must not end the new writer.
+        self.settle().await;
+        let settings = {
+            let entries = self.entries.lock();
+            let entry = entries.get(&topic).ok_or_else(changed)?;
+            let halted = || rejected(entry.status().state.split().1.unwrap_or_default());
+            entry.settings().cloned().ok_or_else(halted)?
+        };
+        if request.skip || request.rebuild {
+            let name = TableName::new(&settings.namespace, &settings.name);
+            self.require_same_topic(sender, name, settings.topic_id.to_string()).await?;
+        }
+        let shared = self.shared().await.map_err(rejected)?;
+        {
+            let mut entries = self.entries.lock();
+            let entry = entries.get_mut(&topic).filter(|it| it.settings() == Some(&settings));
+            let permit = self.host.admit(&topic).map_err(rejected)?;
+            entry.ok_or_else(changed)?.start(shared, settings, request, permit);
+        }
+        let Request { skip, take_over, rebuild } = request;
+        tracing::info!(%topic, skip, take_over, rebuild, "{} restarts the table", sender.principal);
+        let deadline = self.env.now() + START_TIMEOUT;
+        let is_starting = || {
+            self.entries.lock().get(&topic).is_some_and(|it| it.status().state == State::Starting)
+        };
+        while is_starting() && self.env.now() < deadline {
+            self.env.sleep(START_POLL).await;
+        }
+        let image = self.image()?;
+        let table = plan::tables(&image).into_iter().find(|it| *it.topic == topic);
+        Ok(vec![table.and_then(|it| self.describe(sender, &image, &it)).ok_or_else(changed)?])
+    }
+
+    async fn drop_table(&self, sender: &RequestContext, table: &str) -> Reply {
+        let name =
+            TableName::parse(table).ok_or_else(|| rejected("name the table as NAMESPACE.TABLE"))?;
+        let topic = self.topic_of(name.clone()).await?.filter(|it| visible(sender, it).is_some());
+        let topic = topic.ok_or_else(|| {
+            refusal(ErrorCode::ResourceNotFound, format!("there is no table {table}"))
+        })?;
+        require(sender, Operation::Delete, &topic)?;
+        let image = self.image()?;
+        let topic_id = image.topics.id(&topic).map(|id| id.to_string()).unwrap_or_default();
+        self.require_same_topic(sender, name.clone(), topic_id).await?;
+        let written =
+            plan::tables(&image).iter().find(|it| it.topic.as_str() == topic).map(name_of);
+        if written.is_some_and(|it| it == name || it.errors() == name) {
+            return Err(rejected(format!(
+                "table {table} is in use; set iceberg.enable=false on its topic first"
+            )));
+        }
+        let has_errors = self.topic_of(name.errors()).await?.as_ref() == Some(&topic);
+        let permit = self.host.admit(&topic).map_err(rejected)?;
+        tracing::info!(topic, "{} drops the table {name}", sender.principal);
+        self.with_catalog(move |catalog| async move {
+            let _permit = permit;
+            if has_errors {
+                catalog.drop_table(&name.errors(), true).await?;
+            }
+            catalog.drop_table(&name, true).await.map(|_| Vec::new())
+        })
+        .await
+    }
+
+    /// The list also has a table whose metadata is lost.
+    async fn topic_of(&self, name: TableName) -> Result<Option<String>, Refusal> {
+        if self.image()?.topics.id(system_topics::ICEBERG_CATALOG).is_none() {
+            return Ok(None);
+        }
+        self.with_catalog(move |catalog| async move {
+            if let Some((_, topic)) = catalog.list().await?.into_iter().find(|it| it.0 == name) {
+                return Ok(Some(topic));
+            }
+            Ok(catalog.load(&name).await?.and_then(|table| Some(table.source()?.topic)))
+        })
+        .await
+    }
+
+    /// The permissions on a topic do not reach the table of an earlier topic with its name.
+    async fn require_same_topic(
+        &self,
+        sender: &RequestContext,
+        name: TableName,
+        topic_id: String,
+    ) -> Result<(), Refusal> {
+        if sender.may_on_own_cluster_unlogged(Operation::Alter) {
+            return Ok(());
+        }
+        for name in [name.errors(), name] {
+            let table =
+                self.with_catalog(move |catalog| async move { catalog.load(&name).await }).await?;
+            if table.and_then(|it| it.source()).is_some_and(|it| it.topic_id != topic_id) {
+                return Err(needs_administrator("changing the table of a deleted topic"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a call on the writers' thread, where it finishes even if the sender disconnects.
+    async fn with_catalog<T, F>(
+        &self,
+        call: impl FnOnce(Arc<dyn Catalog>) -> F,
+    ) -> Result<T, Refusal>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, iceberg_catalog::Error>> + Send + 'static,
+    {
+        let shared = self.shared().await.map_err(rejected)?;
+        let task = shared.env.spawn("table command", call(Arc::clone(&shared.catalog)));
+        let failed = |text: String| refusal(ErrorCode::UnknownServerError, text);
+        task.await.map_err(|it| failed(it.to_string()))?.map_err(|it| failed(it.to_string()))
+    }
+
+    fn image(&self) -> Result<Arc<Image>, Refusal> {
+        Ok(self.host.state().ok_or_else(changed)?.0)
+    }
+}
+
+fn name_of(table: &TopicTable<'_>) -> TableName {
+    TableName::new(&table.namespace, &table.name)
+}
+
+/// The name by which the sender knows a topic, if it may describe it.
+fn visible(sender: &RequestContext, topic: &str) -> Option<String> {
+    let name = sender.local_name(topic)?;
+    sender.may_unlogged(Operation::Describe, Resource::Topic(topic)).then(|| name.to_owned())
+}
+
+fn require(sender: &RequestContext, operation: Operation, topic: &str) -> Result<(), Refusal> {
+    if sender.may(operation, Resource::Topic(topic)) {
+        return Ok(());
+    }
+    Err(refusal(
+        ErrorCode::TopicAuthorizationFailed,
+        format!("this requires {operation:?} on the table's topic"),
+    ))
+}
+
+fn needs_administrator(what: &str) -> Refusal {
+    refusal(ErrorCode::ClusterAuthorizationFailed, format!("{what} requires Alter on the cluster"))
+}
+
+fn changed() -> Refusal {
+    rejected("the table has moved to another broker, or its settings have changed; try again")
+}
+
+fn rejected(message: impl Into<String>) -> Refusal {
+    refusal(ErrorCode::InvalidRequest, message.into())
+}
+
+fn refusal(code: ErrorCode, message: String) -> Refusal {
+    Refusal { code: code.code(), message }
+}

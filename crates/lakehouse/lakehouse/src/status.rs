@@ -1,0 +1,109 @@
+//! The state and the counters of a table, for `ottla table`, the console and metrics.
+
+use std::sync::Arc;
+
+use metrics::Text;
+use metrics::table::iceberg as rows;
+use parking_lot::{Mutex, MutexGuard};
+use table_admin::{TableState, TableStatus};
+use wire::Str;
+
+/// It outlasts the restarts of a table's writer on one broker.
+#[derive(Clone, Debug, Default)]
+pub struct SharedStatus(Arc<Mutex<Status>>);
+
+impl SharedStatus {
+    pub fn lock(&self) -> MutexGuard<'_, Status> {
+        self.0.lock()
+    }
+}
+
+/// A [`TableState`] with its reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum State {
+    #[default]
+    Starting,
+    Running,
+    Retrying(String),
+    Stopped(String),
+    Blocked(String),
+    Standby(String),
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Status {
+    pub state: State,
+    pub mode: Option<&'static str>,
+    /// `None` until the table is loaded.
+    pub location: Option<String>,
+    /// The offsets that are not committed to the table.
+    pub lag: Option<i64>,
+    pub last_commit_ms: Option<i64>,
+    /// This and the next three describe the current snapshot.
+    pub rows: u64,
+    pub data_files: u64,
+    pub delete_files: u64,
+    pub bytes: u64,
+    /// This and the next two count since the table came to this broker.
+    pub records: u64,
+    pub bad_records: u64,
+    pub commits: u64,
+    /// With its time in ms since the Unix epoch.
+    pub last_error: Option<(i64, String)>,
+}
+
+impl State {
+    pub(crate) fn split(&self) -> (TableState, Option<&str>) {
+        match self {
+            Self::Starting => (TableState::Starting, None),
+            Self::Running => (TableState::Running, None),
+            Self::Retrying(reason) => (TableState::Retrying, Some(reason)),
+            Self::Stopped(reason) => (TableState::Stopped, Some(reason)),
+            Self::Blocked(reason) => (TableState::Blocked, Some(reason)),
+            Self::Standby(reason) => (TableState::Standby, Some(reason)),
+        }
+    }
+}
+
+impl Status {
+    /// Errors can quote records and schemas, so not every user gets the details.
+    pub(crate) fn report(self, with_details: bool) -> TableStatus {
+        let (state, reason) = self.state.split();
+        let is_loaded = self.location.is_some();
+        let (last_error_ms, last_error) = self.last_error.filter(|_| with_details).unzip();
+        TableStatus {
+            state,
+            reason: reason.filter(|_| with_details).map(str::to_owned),
+            mode: self.mode.map(str::to_owned),
+            location: self.location.filter(|_| with_details),
+            lag: self.lag,
+            last_commit_ms: self.last_commit_ms,
+            rows: is_loaded.then_some(self.rows),
+            files: is_loaded.then_some(self.data_files + self.delete_files),
+            bytes: is_loaded.then_some(self.bytes),
+            bad_records: self.bad_records,
+            last_error,
+            last_error_ms,
+            ..TableStatus::default()
+        }
+    }
+}
+
+pub(crate) fn write_metrics(text: &mut Text, all: &[(Str, Status)]) {
+    let mut write = |metric, value: &dyn Fn(&Status) -> Option<u64>| {
+        let mut family = text.family(metric);
+        for (topic, status) in all {
+            if let Some(value) = value(status) {
+                family.sample([topic.as_str()], value);
+            }
+        }
+    };
+    write(&rows::RECORDS, &|it| Some(it.records));
+    write(&rows::BAD_RECORDS, &|it| Some(it.bad_records));
+    write(&rows::COMMITS, &|it| Some(it.commits));
+    write(&rows::LAG, &|it| it.lag?.try_into().ok());
+    write(&rows::LAST_COMMIT, &|it| (it.last_commit_ms? / 1_000).try_into().ok());
+    write(&rows::FILES, &|it| it.location.as_ref().map(|_| it.data_files + it.delete_files));
+    write(&rows::SIZE, &|it| it.location.as_ref().map(|_| it.bytes));
+    write(&rows::FAILING, &|it| Some(it.state.split().0.is_problem().into()));
+}

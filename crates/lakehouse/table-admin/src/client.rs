@@ -1,0 +1,108 @@
+//! Sends commands to the brokers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use client_core::{Cluster, Error, check};
+use futures_util::future::join_all;
+use wire::extension::tag::TABLES;
+use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use wire::{ApiKey, ErrorCode};
+
+use crate::{Command, Reply, Request, TableState, TableStatus};
+
+/// A broker has the state of its tables in memory.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+/// A change may delete all files of a table.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Returns the tables whose topics the client may describe. Apache Kafka has none.
+///
+/// # Errors
+/// No broker responds, or the catalog cannot be read for the detached tables.
+pub async fn list(cluster: &Cluster, with_detached: bool) -> Result<Vec<TableStatus>, Error> {
+    let response = cluster.call(&encode(&Command::List { with_detached })).await?;
+    let mut tables = decode(&response)?.unwrap_or_default();
+    let is_unknown = |table: &TableStatus| table.state == TableState::Unknown;
+    let brokers: BTreeSet<_> =
+        tables.iter().filter(|it| is_unknown(it)).filter_map(|it| it.broker).collect();
+    let asked: Vec<_> = brokers.into_iter().map(|id| of_broker(cluster, id)).collect();
+    let known = join_all(asked).await.into_iter().flatten().filter(|it| !is_unknown(it));
+    let mut known: BTreeMap<_, _> = known.map(|it| (it.topic.clone(), it)).collect();
+    for table in tables.iter_mut().filter(|it| is_unknown(it)) {
+        match known.remove(&table.topic) {
+            Some(status) => *table = status,
+            None => table.reason = Some("its broker does not report it".to_owned()),
+        }
+    }
+    Ok(tables)
+}
+
+async fn of_broker(cluster: &Cluster, id: i32) -> Vec<TableStatus> {
+    let request = encode(&Command::List { with_detached: false });
+    let asking = async { decode(&cluster.broker(id).await?.call(&request).await?) };
+    tokio::select! {
+        biased;
+        tables = asking => tables.ok().flatten().unwrap_or_default(),
+        () = cluster.env().sleep(STATUS_TIMEOUT) => Vec::new(),
+    }
+}
+
+/// Starts a table's writer again, and returns the status that follows.
+///
+/// # Errors
+/// The broker refuses, or does not respond.
+pub async fn restart(
+    cluster: &Cluster,
+    table: &TableStatus,
+    request: Request,
+) -> Result<TableStatus, Error> {
+    let command = Command::Restart { topic: table.topic.clone(), request };
+    change(cluster, table.broker, &command).await?.pop().ok_or_else(unsupported)
+}
+
+/// Deletes a table that no topic is written to, with its errors table and their files.
+///
+/// # Errors
+/// The broker refuses, or does not respond. The code is `ResourceNotFound` without such a table.
+pub async fn drop_table(cluster: &Cluster, table: &str) -> Result<(), Error> {
+    change(cluster, None, &Command::Drop { table: table.to_owned() }).await.map(drop)
+}
+
+/// Sends the command once, on a connection of its own so that no other request waits for it.
+async fn change(
+    cluster: &Cluster,
+    broker: Option<i32>,
+    command: &Command,
+) -> Result<Vec<TableStatus>, Error> {
+    let cluster = Cluster::new(cluster.env(), cluster.config().clone());
+    let connection = match broker {
+        Some(id) => cluster.broker(id).await?,
+        None => cluster.any().await?,
+    };
+    let version = connection.version(ApiKey::DescribeCluster, i16::MAX)?;
+    let response = connection.call_version(&encode(command), version, CHANGE_TIMEOUT).await?;
+    decode(&response)?.ok_or_else(unsupported)
+}
+
+fn encode(command: &Command) -> DescribeClusterRequest {
+    let mut request = DescribeClusterRequest::default();
+    request.unknown_tagged_fields.push(TABLES, serde_json::json!(command).to_string().into());
+    request
+}
+
+/// `None` if the broker does not know the extension.
+fn decode(response: &DescribeClusterResponse) -> Result<Option<Vec<TableStatus>>, Error> {
+    check(response.error_code, response.error_message.as_deref())?;
+    let mut tags = response.unknown_tagged_fields.as_slice().iter();
+    let Some((_, bytes)) = tags.find(|(tag, _)| *tag == TABLES) else { return Ok(None) };
+    match serde_json::from_slice::<Reply>(bytes).map_err(|_| unsupported())? {
+        Ok(tables) => Ok(Some(tables)),
+        Err(refusal) => check(refusal.code, Some(&refusal.message)).map(|()| None),
+    }
+}
+
+fn unsupported() -> Error {
+    let message = "the broker does not support this command for Iceberg tables".to_owned();
+    Error::Refused { code: ErrorCode::UnsupportedVersion, message }
+}

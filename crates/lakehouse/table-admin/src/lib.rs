@@ -1,0 +1,9 @@
+//! Shows, resumes, rebuilds and drops Iceberg tables, for `ottla table` and the console.
+//!
+//! The brokers run each command, with the permissions of its sender.
+
+mod client;
+mod protocol;
+
+pub use client::{drop_table, list, restart};
+pub use protocol::{Command, Refusal, Reply, Request, TableState, TableStatus};

@@ -1,0 +1,102 @@
+//! The JSON in the tagged field `wire::extension::tag::TABLES`. Topics have the names that the sender
+//! knows them by.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Command {
+    /// Lists the tables. A broker knows the state only of those that it writes.
+    List { with_detached: bool },
+    /// Starts the writer of a topic's table again, on the broker that runs it.
+    Restart { topic: String, request: Request },
+    /// Deletes a detached table, its errors table and their files.
+    Drop { table: String },
+}
+
+pub type Reply = Result<Vec<TableStatus>, Refusal>;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Refusal {
+    /// One of Kafka's error codes.
+    pub code: i16,
+    pub message: String,
+}
+
+/// What a writer may do once, as it starts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Request {
+    /// Keep the rows, and go on after the records that the table cannot get.
+    pub skip: bool,
+    /// Become the writer of a table that another cluster has written.
+    pub take_over: bool,
+    /// Delete the table, and write it again from the topic.
+    pub rebuild: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TableState {
+    Starting,
+    Running,
+    /// It goes on by itself once the error has passed.
+    Retrying,
+    /// It needs a command or another setting.
+    Stopped,
+    /// A setting or a permission does not allow it to run.
+    Blocked,
+    /// Its topic or the catalog is a mirror, or is being restored.
+    Standby,
+    /// No topic is written to it any more.
+    Detached,
+    /// Its broker does not respond.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl TableState {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Running => "running",
+            Self::Retrying => "retrying",
+            Self::Stopped => "stopped",
+            Self::Blocked => "blocked",
+            Self::Standby => "standby",
+            Self::Detached => "detached",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    /// Whether records should be written, but are not.
+    pub fn is_problem(self) -> bool {
+        matches!(self, Self::Retrying | Self::Stopped | Self::Blocked | Self::Unknown)
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TableStatus {
+    pub topic: String,
+    /// `NAMESPACE.TABLE`.
+    pub table: String,
+    /// The broker that writes it.
+    pub broker: Option<i32>,
+    pub state: TableState,
+    /// Why it does not run.
+    pub reason: Option<String>,
+    pub mode: Option<String>,
+    pub location: Option<String>,
+    pub lag: Option<i64>,
+    pub last_commit_ms: Option<i64>,
+    pub rows: Option<u64>,
+    /// Data files and delete files.
+    pub files: Option<u64>,
+    pub bytes: Option<u64>,
+    /// Since the table came to its broker.
+    pub bad_records: u64,
+    pub last_error: Option<String>,
+    pub last_error_ms: Option<i64>,
+}
