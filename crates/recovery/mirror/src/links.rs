@@ -58,6 +58,14 @@ impl Links {
         self.cluster.env().clock().wall_ms()
     }
 
+    /// Maps the ID of each mirror topic, also a promoted one, to the ID of its source topic.
+    pub fn source_ids(&self) -> std::collections::BTreeMap<String, String> {
+        let state = self.store.as_ref().map(Store::state);
+        let links = state.iter().flat_map(|state| state.links.values());
+        let topics = links.flat_map(|link| link.topics.values());
+        topics.map(|it| (it.local_id.clone(), it.source_id.clone())).collect()
+    }
+
     pub fn reports(&self) -> Vec<LinkReport> {
         self.store.iter().flat_map(|store| LinkReport::all(&store.state(), self.now_ms())).collect()
     }

@@ -1,0 +1,52 @@
+//! The name of a table in a catalog.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct TableName {
+    pub namespace: String,
+    pub name: String,
+}
+
+impl TableName {
+    pub fn new(namespace: &str, name: &str) -> Self {
+        Self { namespace: namespace.to_owned(), name: name.to_owned() }
+    }
+
+    /// Reads `NAMESPACE.TABLE`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (namespace, name) = text.split_once('.')?;
+        (!namespace.is_empty() && !name.is_empty() && !name.contains('.'))
+            .then(|| Self::new(namespace, name))
+    }
+
+    /// The table with this one's bad records.
+    #[must_use]
+    pub fn errors(&self) -> Self {
+        Self::new(&self.namespace, &format!("{}_errors", self.name))
+    }
+
+    /// The table's directory in a warehouse. Its characters need no escaping in a URL, and its
+    /// segments fit every file system.
+    pub(crate) fn directory(&self, uuid: &str) -> String {
+        let safe = |text: &str| -> String {
+            text.chars()
+                .take(100)
+                .map(|it| if it.is_ascii_alphanumeric() { it } else { '_' })
+                .collect()
+        };
+        format!("{}/{}-{uuid}", safe(&self.namespace), safe(&self.name))
+    }
+}
+
+pub(crate) fn random_uuid(env: &env::Env) -> String {
+    iceberg::uuid(u128::from_be_bytes(env.random().uuid()))
+}
+
+impl fmt::Display for TableName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.namespace, self.name)
+    }
+}

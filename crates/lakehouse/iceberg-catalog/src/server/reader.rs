@@ -1,0 +1,96 @@
+//! What a reader may see. The brokers decide, by the ACLs of each table's topic.
+
+use std::collections::BTreeSet;
+
+use client_core::Cluster;
+use security::Operation;
+use web::Authorization;
+
+use super::Context;
+use super::failure::Failure;
+use crate::built_in::versions::{Version, Versions};
+use crate::catalog_topic::Entry;
+use crate::{Call, Source, TableName};
+
+/// What the node knows about the identity of topics.
+pub trait Topics: Send + Sync {
+    /// Whether the topic of this name has this ID, or is a mirror of the topic that has it.
+    fn is_current<'a>(&'a self, source: &'a Source) -> Call<'a, bool>;
+}
+
+pub(super) struct Reader {
+    /// Has the reader's permissions and tenant.
+    pub(super) cluster: Cluster,
+    /// `None` without authentication.
+    pub(super) login: Option<Authorization>,
+}
+
+impl Reader {
+    /// The name under which the reader knows a table's topic; `None` outside its tenant.
+    fn topic<'a>(&self, entry: &'a Entry) -> Option<&'a str> {
+        match self.cluster.known_tenant() {
+            Some(tenant) => entry.topic.strip_prefix(tenant.as_str())?.strip_prefix('.'),
+            None => Some(&entry.topic),
+        }
+    }
+
+    /// The tables whose topics the reader may describe, sorted.
+    pub(super) async fn tables<'a>(
+        &self,
+        context: &'a Context<'_>,
+    ) -> Result<Vec<&'a TableName>, Failure> {
+        let tables = context.entries.tables();
+        let topics: BTreeSet<_> = tables.iter().filter_map(|it| self.topic(it)).collect();
+        let allowed = self.cluster.topic_operations_unlogged(&topics).await?;
+        let is_visible = |entry: &&Entry| {
+            let operations = self.topic(entry).and_then(|topic| allowed.get(topic));
+            operations.is_some_and(|it| Operation::Describe.is_in(*it))
+        };
+        Ok(tables.into_iter().filter(is_visible).map(|it| &it.table).collect())
+    }
+
+    /// Checks that the reader may read a table, and returns the location of its metadata.
+    pub(super) async fn open(
+        &self,
+        context: &Context<'_>,
+        entry: &Entry,
+    ) -> Result<String, Failure> {
+        let name = &entry.table;
+        let topic = self.topic(entry).ok_or_else(|| Failure::no_table(name))?;
+        let allowed = self.cluster.topic_operations(&BTreeSet::from([topic])).await?;
+        let operations = allowed.get(topic).copied().unwrap_or_default();
+        if !Operation::Describe.is_in(operations) {
+            return Err(Failure::no_table(name));
+        }
+        if !Operation::Read.is_in(operations) {
+            return Err(Failure::new(403, &format!("table {name} needs READ on topic {topic}")));
+        }
+        let newest = Versions::at(&context.state.warehouse, &entry.location)?.newest().await?;
+        let (location, source) = match newest {
+            Some((_, Version { metadata_location: Some(location), source })) => (location, source),
+            Some(_) => return Err(Failure::no_table(name)),
+            None => {
+                return Err(Failure::new(
+                    404,
+                    &format!("the files of table {name} are not in this node's warehouse"),
+                ));
+            }
+        };
+        // ACLs go by name, so they may be meant for a later topic, or a later tenant, of that name.
+        if !context.state.topics.is_current(&source).await? && !self.is_administrator().await? {
+            return Err(Failure::new(
+                403,
+                &format!(
+                    "table {name} has the records of an earlier topic {topic}, so it also needs ALTER on \
+                 the cluster"
+                ),
+            ));
+        }
+        Ok(location)
+    }
+
+    async fn is_administrator(&self) -> Result<bool, Failure> {
+        Ok(self.cluster.known_tenant().is_none()
+            && Operation::Alter.is_in(self.cluster.own_cluster_operations().await?))
+    }
+}

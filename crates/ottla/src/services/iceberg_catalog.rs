@@ -1,0 +1,131 @@
+//! The Iceberg catalog of a node: the server for readers, and the catalog that writers use.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use client_core::{Cluster, Users};
+use config::ServerConfig;
+use env::{Env, Instant};
+use iceberg_catalog::{
+    BuiltInCatalog, Call, Catalog, Error, Logins, RestCatalog, Server, Source, Topics, Warehouse,
+};
+use node::{BrokerView, StartError};
+use service::{Access, Host, Running, Service, own_client, start_error};
+use tokio::sync::Mutex;
+use web::{Answering, Handler, LazyThread, Request};
+
+const CLIENT_ID: &str = "iceberg-catalog";
+const LISTENERS: &str = "iceberg.listeners";
+/// How long a topic counts as no mirror before the links are read again.
+const MIRRORS_AGE_MAX: Duration = Duration::from_secs(5);
+
+pub(crate) const SERVICE: Service = Service {
+    declaration: &system_topics::ICEBERG,
+    listeners: Some(LISTENERS),
+    needs: &[],
+    is_required: false,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+/// Returns the catalog and the warehouse that the settings name. Sends no request yet.
+pub(crate) fn open(
+    env: &Env,
+    config: &ServerConfig,
+    cluster: &Cluster,
+) -> Result<(Arc<dyn Catalog>, Warehouse), String> {
+    if config.iceberg.catalog_uri.is_empty() {
+        let warehouse = built_in_warehouse(env, config)?;
+        return Ok((Arc::new(BuiltInCatalog::new(cluster, warehouse.clone())), warehouse));
+    }
+    let url = Some(config.iceberg.warehouse_url.as_str()).filter(|url| !url.is_empty());
+    let warehouse = Warehouse::foreign(env, url).map_err(warehouse_error)?;
+    let catalog = RestCatalog::new(cluster, &config.iceberg, warehouse.clone());
+    Ok((Arc::new(catalog.map_err(|error| error.to_string())?), warehouse))
+}
+
+/// A directory for other files than logs. It is inside the first log directory, since that may be a
+/// container's only volume. Apache Kafka rejects unknown directories there, but skips every partition
+/// of the metadata topic, and only uses partition 0.
+pub(crate) fn data_directory(config: &ServerConfig) -> std::path::PathBuf {
+    let logs = config.log_manager.dirs().first().map_or(".", String::as_str);
+    std::path::Path::new(logs).join(format!("{}-1", system_topics::CLUSTER_METADATA))
+}
+
+fn built_in_warehouse(env: &Env, config: &ServerConfig) -> Result<Warehouse, String> {
+    let mut url = config.iceberg.warehouse_url.clone();
+    if url.is_empty() {
+        let path = std::path::absolute(data_directory(config).join("iceberg"));
+        url = format!("file://{}", path.map_err(warehouse_error)?.display());
+    }
+    Warehouse::built_in(env, &url).map_err(warehouse_error)
+}
+
+fn warehouse_error(error: impl std::fmt::Display) -> String {
+    format!("iceberg.warehouse.url: {error}")
+}
+
+/// Listens. The thread starts with the first connection.
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let Host { env, config, addresses, listeners, .. } = host;
+    if !config.iceberg.catalog_uri.is_empty() {
+        return Ok(());
+    }
+    let access = Access::beside_broker(host, CLIENT_ID, listeners).await.map_err(start_error)?;
+    let own = own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
+    let warehouse = built_in_warehouse(env, config).map_err(start_error)?;
+    let (thread, view) = (Arc::new(LazyThread::new(env, "catalog")), host.view.clone());
+    running.thread = Some(Arc::clone(&thread));
+    let handler: Arc<dyn Handler> = Arc::new(LazyServer(LazyLock::new(Box::new(move || {
+        let env = thread.env();
+        let logins = match access {
+            Access::Open(client) => Logins::Open(Cluster::new(env, client)),
+            Access::Users { users, logins, .. } => {
+                let users = Users::new(env, users, logins, |cluster, _| cluster.clone());
+                Logins::Users(Box::new(users.with_tenants()))
+            }
+        };
+        let cluster = Cluster::new(env, own);
+        let topics = NodeTopics { view, cluster: cluster.clone(), mirrors: Mutex::default() };
+        Server::new(&cluster, warehouse, logins, Box::new(topics))
+    }))));
+    running.listen_at(env, (LISTENERS, listeners), (&[], &[]), &handler).await
+}
+
+struct LazyServer(LazyLock<Server, Box<dyn FnOnce() -> Server + Send>>);
+
+impl Handler for LazyServer {
+    fn answer(&self, request: Request) -> Answering {
+        self.0.answer(request)
+    }
+}
+
+struct NodeTopics {
+    view: BrokerView,
+    cluster: Cluster,
+    /// [`mirror::Links::source_ids`], and when they were read.
+    mirrors: Mutex<(BTreeMap<String, String>, Option<Instant>)>,
+}
+
+impl Topics for NodeTopics {
+    fn is_current<'a>(&'a self, source: &'a Source) -> Call<'a, bool> {
+        Box::pin(async move {
+            let Some(id) = self.view.topic_id(&source.topic).map(|id| id.to_string()) else {
+                return Ok(false);
+            };
+            if id == source.topic_id {
+                return Ok(true);
+            }
+            let (mut mirrors, now) = (self.mirrors.lock().await, self.cluster.env().now());
+            let (ids, read) = &mut *mirrors;
+            if ids.get(&id) != Some(&source.topic_id)
+                && read.is_none_or(|at| at + MIRRORS_AGE_MAX < now)
+            {
+                let links = mirror::Links::open(&self.cluster).await;
+                *ids = links.map_err(|error| Error::Unavailable(error.to_string()))?.source_ids();
+                *read = Some(now);
+            }
+            Ok(ids.get(&id) == Some(&source.topic_id))
+        })
+    }
+}
