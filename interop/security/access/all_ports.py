@@ -73,6 +73,9 @@ class AllPorts:
             for topic in ("payroll", "payroll-empty", "_ottla_mirrors"):
                 self.ottla("topic", "create", topic, "--partitions", 1)
             self.ottla("record", "write", "payroll", stdin=json.dumps({"note": RECORD}))
+            table = ("--topic", "payroll", "--add-config", "iceberg.enable=true,iceberg.value.format=bytes")
+            ottla("kafka-configs", "--bootstrap-server", self.server, "--alter", *table)
+            until("a table", lambda: self.http(ADMIN, "iceberg", "GET", "/v1/namespaces/kafka")[0] == 200)
             until("a coordinator", lambda: not errors(self.root.call("FindCoordinator", 0, Key="clerks")))
             offset = [{"Name": "payroll", "Partitions": [{}]}]
             until("a commit", lambda: not errors(self.root.call("OffsetCommit", 8, GroupId="clerks", Topics=offset)))

@@ -17,6 +17,7 @@ EXISTING = {"topic": "payroll", "subject": "payroll-value", "group": "clerks", "
 ABSENT = {"topic": "payroll-absent", "subject": "payroll-absent-value", "group": "clerks-absent"}
 OTHERS = {"cluster": CLUSTER_ID, "name": "compression.type", "plugin": "FileStreamSink", "queue": "clerks-queue"}
 OTHERS |= {"partition": "0", "offset": "0", "task": "0", "part": "value", "command": "promote", "user": "x"}
+OTHERS |= {"namespace": "kafka", "table": "payroll"}
 AMQP = {"vhost": "%2F", "source": "payroll-events", "type": "q", "destination": "payroll-jobs", "protocols": "amqp"}
 AMQP |= {"queue": "payroll-jobs", "exchange": "payroll-events"}
 
@@ -71,6 +72,9 @@ def served(node: AllPorts) -> Iterator[tuple[str, str, str]]:
     for port, base in bases.items():
         paths = json.loads(node.http(ADMIN, port, "GET", f"{base}/openapi.json")[1])["paths"]
         yield from ((port, method.upper(), path) for path, methods in paths.items() for method in methods)
+    for endpoint in json.loads(node.http(ADMIN, "iceberg", "GET", "/v1/config")[1])["endpoints"]:
+        method, path = endpoint.replace("/{prefix}", "").split()
+        yield "iceberg", method, path
     source = "".join(file.read_text() for file in (ROOT / "crates/sql/server/src/http").glob("*.rs"))
     constants = dict(re.findall(r'const (\w+): &str = "(.*)"', source))
     for method, path in re.findall(r'\("(\w+)", "?([^",]*)"?, Route::', source):
