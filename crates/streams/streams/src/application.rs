@@ -107,6 +107,7 @@ impl KafkaStreams {
             local: state,
             mode,
             discards_state: AtomicBool::new(false),
+            skips_small_checkpoints: AtomicBool::new(false),
             tasks: Mutex::default(),
             layout: Mutex::default(),
             hosts: Mutex::default(),
@@ -175,6 +176,13 @@ impl KafkaStreams {
         self.0.discards_state.store(true, Ordering::Relaxed);
         let closed = self.close().await;
         closed.and(self.clean_up().await)
+    }
+
+    /// Makes [`close`](Self::close) skip the first checkpoint of a store with a short changelog. In a
+    /// process with many applications, creating their files would take most of a shutdown.
+    #[doc(hidden)]
+    pub fn skip_small_checkpoints(&self) {
+        self.0.skips_small_checkpoints.store(true, Ordering::Relaxed);
     }
 
     fn require_idle(&self, action: &'static str) -> Result<(), StreamsError> {

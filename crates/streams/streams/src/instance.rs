@@ -29,6 +29,8 @@ pub(crate) struct Instance {
     pub(crate) lifecycle: Lifecycle,
     /// Set before a shutdown that deletes the local state.
     pub(crate) discards_state: AtomicBool,
+    /// See [`crate::KafkaStreams::skip_small_checkpoints`].
+    pub(crate) skips_small_checkpoints: AtomicBool,
     /// The open tasks of all threads. A task is open in at most one.
     pub(crate) tasks: Mutex<BTreeMap<TaskId, OpenTask>>,
     /// Known once the internal topics exist.

@@ -187,3 +187,43 @@ fn one_commit_flushes_a_chain_of_batching_processors() -> Result<(), Error> {
     assert_eq!(driver.read("out", text, text)?, [Record::new(String::new(), "aa".to_owned(), 0)]);
     Ok(())
 }
+
+/// Fails to write its batch.
+#[derive(Default)]
+struct Unflushable(Option<String>);
+
+impl Processor<String, String> for Unflushable {
+    type Key = String;
+    type Value = String;
+
+    fn process(
+        &mut self,
+        record: Record<String, String>,
+        _: &mut ProcessorContext<'_, String, String>,
+    ) -> Result<(), BoxError> {
+        self.0 = record.value;
+        Ok(())
+    }
+
+    fn flush(&mut self, _: &mut ProcessorContext<'_, String, String>) -> Result<(), BoxError> {
+        let Some(value) = self.0.take() else { return Ok(()) };
+        assert!(value != "panic", "lost by a panic");
+        Err("lost by an error".into())
+    }
+}
+
+#[test]
+fn no_handler_skips_a_failed_flush() -> Result<(), Error> {
+    for value in ["error", "panic"] {
+        let (builder, text) = (StreamsBuilder::new(), &serdes::StringSerde);
+        let stream: Stream = builder.stream("in", Consumed::default());
+        stream.process(Unflushable::default, &[]).to("out", Produced::default());
+        let processing_handler = std::sync::Arc::new(ErrorResponse::Continue);
+        let config = TaskConfig { processing_handler, ..TaskConfig::default() };
+        let mut driver = TopologyTestDriver::with_config(&builder.build()?, "app", config, 0)?;
+        let result = driver.pipe("in", text, text, Record::new(String::new(), value.to_owned(), 0));
+        assert!(result.is_err_and(|error| error.to_string().contains("lost by")));
+        assert!(driver.take_skipped().is_empty());
+    }
+    Ok(())
+}

@@ -22,6 +22,10 @@ use crate::epochs::Extent;
 /// The pause while compaction catches up.
 const STALL: Duration = Duration::from_millis(20);
 
+/// A changelog and a store below these sizes are restored faster than a table is created.
+const SMALL_CHANGELOG_RECORDS: i64 = 10_000;
+const SMALL_STORE_BYTES: usize = 1 << 20;
+
 pub(crate) struct LocalStore {
     /// Where checkpoints go, with the table's name; `None` for a store in memory.
     location: Option<(Arc<dyn Database>, String)>,
@@ -110,6 +114,14 @@ impl LocalStore {
 
     pub(crate) fn disk_bytes(&self) -> u64 {
         self.read().table.as_ref().map_or(0, |table| table.disk_bytes())
+    }
+
+    /// Whether it has no table yet, and is too small to gain from one.
+    pub(crate) fn is_small(&self) -> bool {
+        let contents = self.read();
+        contents.table.is_none()
+            && contents.buffer.bytes() < SMALL_STORE_BYTES
+            && contents.committed.offsets.values().sum::<i64>() < SMALL_CHANGELOG_RECORDS
     }
 
     pub(crate) fn needs_checkpoint(&self) -> bool {

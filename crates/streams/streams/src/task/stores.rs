@@ -219,19 +219,30 @@ impl TaskStores {
 
     /// Writes the committed state to disk, unless it is about to be deleted.
     pub(crate) async fn checkpoint(&self) -> Result<(), StreamsError> {
-        self.checkpoint_if(|_| true).await
+        self.checkpoint_if(|_, _| true).await
+    }
+
+    /// The same at a shutdown, which need not wait for the first checkpoint of a small store.
+    pub(crate) async fn checkpoint_to_close(&self) -> Result<(), StreamsError> {
+        if !self.instance.skips_small_checkpoints.load(Ordering::Relaxed) {
+            return self.checkpoint().await;
+        }
+        self.checkpoint_if(|store, local| store.changelog.is_none() || !local.is_small()).await
     }
 
     /// A store without a changelog has only its checkpoints, so each commit writes one.
     pub(crate) async fn checkpoint_unlogged(&self) -> Result<(), StreamsError> {
-        self.checkpoint_if(|store| store.changelog.is_none()).await
+        self.checkpoint_if(|store, _| store.changelog.is_none()).await
     }
 
-    async fn checkpoint_if(&self, which: fn(&StoreDescriptor) -> bool) -> Result<(), StreamsError> {
+    async fn checkpoint_if(
+        &self,
+        which: fn(&StoreDescriptor, &LocalStore) -> bool,
+    ) -> Result<(), StreamsError> {
         let instance = &self.instance;
         if instance.has_group() && !instance.discards_state.load(Ordering::Relaxed) {
             for (store, local) in self.descriptors.iter().zip(&self.local) {
-                if which(store) {
+                if which(store, local) {
                     local.checkpoint(instance.env()).await?;
                 }
             }

@@ -289,7 +289,7 @@ impl StreamThread {
         self.abandon();
         let mut result = Ok(());
         for stores in std::mem::take(&mut self.tasks.stopped).into_values() {
-            result = result.and(stores.checkpoint().await);
+            result = result.and(stores.checkpoint_to_close().await);
         }
         let farewell = async {
             if instance.is_transactional() && !is_clean {
