@@ -60,7 +60,7 @@ impl Services {
             let starting = (service.start)(host, &mut running);
             match node.progress().during(&format!("{title} to start"), starting).await {
                 Ok(()) => {}
-                Err(error) if service.is_required => return Err(error),
+                Err(error) if service.is_required || running.is_required => return Err(error),
                 Err(error) if has_default_listeners(config, service) => {
                     tracing::info!("{title} is not started: {error}")
                 }

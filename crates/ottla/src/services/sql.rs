@@ -387,6 +387,9 @@ async fn serve_in_node(
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let mut listening = Running::in_node(host);
+    // These have no default port, and their clients would reach whichever program has it instead.
+    listening.is_required = !server.postgres_listeners().is_empty();
+    running.is_required = listening.is_required;
     let address = listen.start(env, &server, &mut listening).await?;
     *running = listening;
     let topic = options.config.command_topic();
@@ -411,10 +414,7 @@ async fn serve_in_node(
             running,
         )));
     }
-    if let Err(error) = listen_postgres(env, &server, running).await {
-        tracing::error!("the SQL server runs without its PostgreSQL listener: {error}");
-    }
-    Ok(())
+    listen_postgres(env, &server, running).await
 }
 
 /// The Kafka Connect of this node, if it runs.
