@@ -1,5 +1,6 @@
 """Three nodes with TLS, users and ACLs: permissions, a tenant, the audit log, and the loss of a node."""
 
+import concurrent.futures
 import contextlib
 import pathlib
 from collections.abc import Iterator
@@ -100,6 +101,7 @@ def test_three_nodes(cluster: Cluster) -> None:
     check_permissions(cluster)
     check_audit(cluster)
     check_tenant(cluster, root[0])
+    check_transactions(root)
     check_failover(cluster, root)
 
 
@@ -147,6 +149,27 @@ def check_tenant(cluster: Cluster, root: Connection) -> None:
     tenant[0].execute("CREATE TABLE pay (id int PRIMARY KEY); INSERT INTO pay VALUES (1), (2)")
     tenant[1].execute("CREATE MATERIALIZED VIEW budget AS SELECT count(*) FROM pay")
     assert [rows(it, "TABLE budget") for it in (*tenant, root)] == [[(2,)]] * 3 + [[(60,)]]
+    tenant[2].execute("DROP TABLE pay CASCADE")
+    until("the tenant's topics are deleted", lambda: "acme.pay" not in cluster.ottla("topic", "list"))
+    assert rows(root, "SELECT count(*) FROM pay") == [(6,)]
+
+
+def check_transactions(root: list[Connection]) -> None:
+    """Two servers write both tables in blocks, while the third writes the second by itself."""
+    for table in "ab":
+        root[0].execute(f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} VALUES (1, 0)".encode())
+    single = "UPDATE b SET n = n + 1"
+    block = f"BEGIN; UPDATE a SET n = n + 1; {single}; COMMIT"
+
+    def count(connection: Connection, text: str) -> None:
+        for _ in range(8):
+            while state := sqlstate(connection, text):
+                assert state == "40001"
+                connection.execute("ROLLBACK")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(count, root, (block, block, single)))
+    assert rows(root[0], "SELECT a.n, b.n FROM a, b") == [(16, 24)]
 
 
 def check_failover(cluster: Cluster, root: list[Connection]) -> None:

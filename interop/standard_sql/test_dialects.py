@@ -91,6 +91,12 @@ def test_only_a_standard_construct_makes_a_materialized_view(ksql):
     rejects(ksql.execute, "CREATE STREAM x AS SELECT COUNT(*) FROM visits", "requires a GROUP BY")
     rejects(ksql.execute, "INSERT INTO visits SELECT DISTINCT * FROM visits", "Syntax Error")
     rejects(ksql.rows, "SELECT COUNT(*) FROM visits a JOIN `u` b ON a.page = b.name EMIT CHANGES", "WITHIN")
+    rejects(ksql.execute, "CREATE TABLE x AS WITH w AS (SELECT page FROM visits) SELECT * FROM w", "produces a stream")
+    ksql.execute("CREATE STREAM buys (id INT, page STRING) WITH (KAFKA_TOPIC='b', PARTITIONS=2, FORMAT='JSON')")
+    for join in ("buys b ON a.id = b.id AND a.page = b.page", "visits b ON a.id = b.id", "buys b USING (id)"):
+        query = f"SELECT a.page FROM visits a JOIN {join}"
+        rejects(ksql.execute, f"CREATE STREAM x AS {query}", "without WITHIN")
+        rejects(ksql.rows, f"{query} EMIT CHANGES", "without WITHIN")
     ksql.execute("""
         CREATE TABLE total WITH (KAFKA_TOPIC='sum') AS SELECT COUNT(*) n, MAX(name) m FROM users EMIT CHANGES;
         CREATE STREAM words AS SELECT page FROM visits UNION ALL SELECT UCASE(page) FROM visits;

@@ -2,9 +2,15 @@
 
 import json
 
+import httpx
+import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from table_support import produce
+from ksql_api import Ksql
+from standard_node import sqlstate
+from table_support import consume, create_topic, produce
+
+from harness.waiting import Failure
 
 
 def read(sql, view):
@@ -19,6 +25,11 @@ def read(sql, view):
     rows = sql.execute(f"SELECT * FROM {view} ORDER BY 1").fetchall()
     sql.remove_notice_handler(note)
     return rows, warnings
+
+
+def failed_rows(node):
+    lines = httpx.get(node.urls["ksql"] + "/metrics", trust_env=False).text.splitlines()
+    return [int(it.split()[-1]) for it in lines if it.startswith("ottla_sql_view_failed_rows")]
 
 
 def restart(node):
@@ -65,8 +76,43 @@ def test_rows_that_are_left_out_are_reported(node, sql):
     sql.execute("INSERT INTO sizes VALUES (1, 1), (2, 0), (3, 3000000)")
     rows, [warning] = read(sql, "texts")
     assert rows == [(1, "x", 10)] and " 2 " in f" {warning}"
+    assert failed_rows(node) == [2]
     sql.execute("UPDATE sizes SET size = 2 WHERE id IN (2, 3)")
     assert read(sql, "texts") == ([(1, "x", 10), (2, "xx", 5), (3, "xx", 5)], [])
     produce(node, "sizes", [(b"4", b"not JSON")])
     rows, [warning] = read(sql, "texts")
     assert len(rows) == 3 and " 1 " in f" {warning}"
+    assert failed_rows(node) == [1]
+
+
+def test_views_keep_the_times_of_their_input(node, sql):
+    sql.execute("CREATE TABLE events (n int)")
+    producer = Producer({"bootstrap.servers": node.bootstrap})
+    for number in (1, 3, 2):
+        producer.produce("events", json.dumps({"n": number}), timestamp=number * 1000)
+    assert producer.flush(30) == 0
+    sql.execute("CREATE MATERIALIZED VIEW copied AS SELECT n FROM events")
+    sql.execute("CREATE MATERIALIZED VIEW counts WITH (parallelism = 2) AS SELECT n, count(*) FROM events GROUP BY n")
+    sql.execute("CREATE MATERIALIZED VIEW pairs AS SELECT n FROM events a JOIN events b USING (n)")
+    assert [it.timestamp()[1] for it in consume(node, "copied", 3)] == [1000, 3000, 2000]
+    assert max(it.timestamp()[1] for it in consume(node, "counts", 3)) == 3000
+
+    ksql = Ksql(node)
+    windows = "SELECT n, WINDOWSTART, COUNT(*) FROM {} WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY n EMIT CHANGES LIMIT 1"
+    assert ksql.rows(windows.format("copied")) == [[1, 1000, 1]]
+    with pytest.raises(Failure, match="no timestamps of their own"):
+        ksql.rows(windows.format("pairs"))
+    ksql.execute("CREATE TABLE timed (n INT PRIMARY KEY, ms BIGINT) "
+                 "WITH (KAFKA_TOPIC='timed', PARTITIONS=1, FORMAT='JSON', TIMESTAMP='ms')")
+    for right in ("counts", "timed"):
+        query = f"SELECT e.n FROM events e JOIN {right} FOR SYSTEM_TIME AS OF e._timestamp AS r ON r.n = e.n"
+        assert [sqlstate(sql, it + query) for it in ("", "CREATE MATERIALIZED VIEW x AS ")] == ["0A000"] * 2
+
+
+def test_a_member_that_the_sample_lacks_is_reported(node, sql):
+    create_topic(node, "plain")
+    produce(node, "plain", [(None, b'{"N": 1, "rare": 2}')] + [(None, b'{"N": 1}')] * 100)
+    warnings = []
+    sql.add_notice_handler(lambda it: warnings.append(it.message_primary))
+    assert sql.execute("SELECT * FROM plain").fetchall() == [(1,)] * 101
+    assert len(warnings) == 1 and '"rare"' in warnings[0]

@@ -37,7 +37,7 @@ pub use input::{Input, Upsert};
 pub use plan::{Output, Plan};
 use sql_types::Value;
 pub use store::Store;
-pub use task::{Host, Task, failed_rows, look_up, scan};
+pub use task::{Changelog, Host, Logged, Task, failed_rows, look_up, scan};
 
 pub type Row = Vec<Value>;
 /// A row and the number of its copies that are inserted, or retracted if it is negative.

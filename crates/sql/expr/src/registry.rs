@@ -1,6 +1,6 @@
 //! The table of all functions, built-in and user-defined.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -63,7 +63,8 @@ const CATEGORIES: &[(&str, &str, &[Builtin])] = &[
 ];
 
 /// The built-in functions that come from standard SQL. ksqlDB leaves their names to its users.
-const STANDARD: [&str; 5] = ["DATE_TRUNC", "LENGTH", "LOWER", "NOW", "UPPER"];
+const STANDARD: [&str; 6] = [DISTINCT_COUNT, "DATE_TRUNC", "LENGTH", "LOWER", "NOW", "UPPER"];
+const DISTINCT_COUNT: &str = "COUNT_DISTINCT_EXACT";
 
 /// A function with all its variants.
 #[derive(Clone)]
@@ -150,7 +151,12 @@ impl Function {
 
 /// The functions that statements can call.
 #[derive(Clone)]
-pub struct Functions(BTreeMap<String, Function>);
+pub struct Functions {
+    by_name: BTreeMap<String, Function>,
+    /// The built-in functions whose names user-defined ones have taken.
+    hidden: BTreeMap<String, Function>,
+    missing: BTreeSet<String>,
+}
 
 impl Functions {
     pub fn builtin() -> Functions {
@@ -165,7 +171,8 @@ impl Functions {
                 body: body.clone(),
             })
         });
-        Functions(functions.map(|function| (function.name.clone(), function)).collect())
+        let by_name = functions.map(|function| (function.name.clone(), function)).collect();
+        Functions { by_name, hidden: BTreeMap::new(), missing: BTreeSet::new() }
     }
 
     /// Adds a user-defined function.
@@ -174,17 +181,47 @@ impl Functions {
     /// The name is taken.
     pub fn add(&mut self, function: Function) -> Result<(), Error> {
         if let Some(Function { name, path, .. }) =
-            self.0.get(&function.name).filter(|it| !it.is_standard())
+            self.by_name.get(&function.name).filter(|it| !it.is_standard())
         {
             return Err(Error::new(format!("The function {name} is already defined ({path})")));
         }
-        self.0.insert(function.name.clone(), function);
+        let hidden = self.by_name.insert(function.name.clone(), function);
+        self.hidden.extend(hidden.map(|it| (it.name.clone(), it)));
         Ok(())
+    }
+
+    /// The names of the user-defined functions.
+    pub fn external_names(&self) -> BTreeSet<String> {
+        self.iter().filter(|it| it.is_external()).map(|it| it.name.clone()).collect()
+    }
+
+    /// Returns the functions for a statement that was first planned with these user-defined ones, so
+    /// that no name changes between a user's function and a built-in one.
+    #[must_use]
+    pub fn as_of(&self, names: &BTreeSet<String>) -> Functions {
+        let (mut then, loaded) = (self.clone(), self.external_names());
+        for added in loaded.difference(names) {
+            then.by_name.remove(added);
+            then.by_name.extend(then.hidden.remove_entry(added));
+        }
+        for name in names.difference(&loaded) {
+            then.hidden.extend(then.by_name.remove_entry(name));
+            then.missing.insert(name.clone());
+        }
+        then
+    }
+
+    /// Whether a name of [`Self::as_of`] is no longer loaded.
+    pub fn is_missing(&self, name: &str) -> bool {
+        self.missing.contains(&name.to_uppercase())
     }
 
     /// Finds a function by its name in any letter case.
     pub fn get(&self, name: &str) -> Option<&Function> {
-        self.0.get(name).or_else(|| self.0.get(&name.to_uppercase()))
+        if name == sql_syntax::COUNT_DISTINCT_EXACT {
+            return self.hidden.get(DISTINCT_COUNT).or_else(|| self.by_name.get(DISTINCT_COUNT));
+        }
+        self.by_name.get(name).or_else(|| self.by_name.get(&name.to_uppercase()))
     }
 
     pub fn kind(&self, name: &str) -> Option<Kind> {
@@ -193,13 +230,13 @@ impl Functions {
 
     /// All functions, by name.
     pub fn iter(&self) -> impl Iterator<Item = &Function> {
-        self.0.values()
+        self.by_name.values()
     }
 
     /// The error for a name that is not a function's.
     pub fn unknown(&self, name: &str) -> Error {
         Error::new(format!("Can't find any functions with the name '{name}'."))
-            .suggest(name, self.0.keys().map(String::as_str))
+            .suggest(name, self.by_name.keys().map(String::as_str))
     }
 
     pub(crate) fn of_kind(&self, name: &str, kind: Kind) -> Result<&Function, Error> {

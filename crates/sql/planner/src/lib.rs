@@ -30,7 +30,7 @@ mod statement;
 pub mod table;
 mod undeclared;
 
-pub use catalog::{Applied, Catalog, Declaration, QueryDefinition};
+pub use catalog::{Applied, Catalog, Declaration, OwnedTopic, QueryDefinition, TopicOrigin};
 pub use command::{Command, CommandPlan, NewTopic, Registration};
 pub use error::{Error, RunError};
 pub use explain::Explanation;
@@ -42,7 +42,9 @@ pub use planner::{Host, Plan, Planner};
 pub use pull::{PullKey, PullPlan, ScanPosition};
 pub use query::PersistentQuery;
 pub use results::{Merger, ResultColumn, ResultRow};
-pub use run::{Hooks, ProcessingLog, RecordError, RecordErrorKind};
+pub use run::{
+    Comparison, Hooks, Ledger, ProcessingLog, ReadPosition, RecordError, RecordErrorKind,
+};
 pub use settings::{SETTINGS, Setting, Settings};
 pub use source::{Column, Role, Source, WindowInfo, WindowType};
 pub use sql_syntax::SourceKind;

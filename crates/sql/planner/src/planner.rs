@@ -75,8 +75,13 @@ impl<'a> Context<'a> {
                 options.set(setting.name, value)?;
             }
         }
-        let compiler =
-            Compiler::new(Arc::clone(&host.functions), Arc::clone(&host.context), options);
+        let functions = match command.and_then(|command| command.functions.as_ref()) {
+            Some(names) if *names != host.functions.external_names() => {
+                Arc::new(host.functions.as_of(names))
+            }
+            _ => Arc::clone(&host.functions),
+        };
+        let compiler = Compiler::new(functions, Arc::clone(&host.context), options);
         Ok(Context {
             catalog,
             settings,
@@ -171,6 +176,7 @@ impl Planner<'_> {
             settings: self.settings.stored(),
             facts: context.facts.into_used(),
             schema_ids: BTreeMap::new(),
+            functions: Some(self.host.functions.external_names()),
         };
         Plan::Command(CommandPlan {
             notices: outcome.notices,

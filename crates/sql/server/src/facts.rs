@@ -1,10 +1,12 @@
 //! Fetches what planning needs to know about topics and schemas, with the user's permissions.
 
+use std::collections::BTreeMap;
+
 use client_core::{Admin, Cluster, TOPIC_RESOURCE, check, partition_of_key};
 use schema_client::{RequestError, Schema, SchemaId};
 use sql::{Facts, Need, TopicFacts};
 use sql_format::RegistrySchema;
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, Uuid};
 
 use crate::error::{ApiError, Code, Result};
 use crate::queries::sample;
@@ -100,6 +102,18 @@ pub(crate) async fn layout(cluster: &Cluster, name: &str) -> Result<Option<(i32,
     let replicas = topic.partitions.first().map_or(1, |partition| partition.replica_nodes.len());
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Ok(Some((partitions, i16::try_from(replicas).unwrap_or(i16::MAX))))
+}
+
+/// Returns the IDs of the topics that exist.
+pub(crate) async fn topic_ids(cluster: &Cluster, names: &[Str]) -> Result<BTreeMap<String, Uuid>> {
+    let mut ids = BTreeMap::new();
+    for topic in cluster.metadata(Some(names)).await?.topics {
+        if topic.error_code != ErrorCode::UnknownTopicOrPartition.code() {
+            check(topic.error_code, None)?;
+            ids.insert(topic.name.unwrap_or_default().to_string(), topic.topic_id);
+        }
+    }
+    Ok(ids)
 }
 
 async fn topic(user: &User, name: &str) -> Result<Option<TopicFacts>> {

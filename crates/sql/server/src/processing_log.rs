@@ -1,6 +1,6 @@
 //! The processing log: errors of single records, as JSON in a topic.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use base64::Engine as _;
@@ -143,6 +143,8 @@ pub(crate) struct QueryLog {
     writer: Arc<LogWriter>,
     pub(crate) errors: Counter,
     pub(crate) late_records: Counter,
+    /// The rows that the tasks of a materialized view on this server leave out.
+    pub(crate) failed_rows: AtomicI64,
 }
 
 fn cut(text: &str) -> &str {
@@ -152,7 +154,13 @@ fn cut(text: &str) -> &str {
 impl QueryLog {
     pub(crate) fn new(writer: &Arc<LogWriter>, query_id: &str) -> Arc<Self> {
         let (query_id, writer) = (query_id.to_owned(), Arc::clone(writer));
-        Arc::new(Self { query_id, writer, errors: Counter::new(), late_records: Counter::new() })
+        Arc::new(Self {
+            query_id,
+            writer,
+            errors: Counter::new(),
+            late_records: Counter::new(),
+            failed_rows: AtomicI64::new(0),
+        })
     }
 
     /// Logs the error that stopped the query.
@@ -166,6 +174,10 @@ impl QueryLog {
 }
 
 impl ProcessingLog for QueryLog {
+    fn add_failed_rows(&self, count: i64) {
+        self.failed_rows.fetch_add(count, Ordering::Relaxed);
+    }
+
     fn log(&self, error: RecordError) {
         let is_late = error.kind == RecordErrorKind::Late;
         if is_late { &self.late_records } else { &self.errors }.add(1);

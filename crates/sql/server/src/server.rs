@@ -306,13 +306,13 @@ impl Server {
         }
     }
 
-    /// Tells the other servers of a tenant that they can trust this one's address, and migrates old commands.
+    /// Tells the other servers of a tenant that they can trust this one's address, and brings old commands up to date.
     async fn complete_command_topic(&self) -> Result<()> {
         if let Some(address) = self.peers.own().filter(|_| self.is_of_tenant) {
             self.commands.announce(&address_text(address)).await?;
         }
         self.commands.migrate().await;
-        Ok(())
+        Box::pin(self.record_origins()).await
     }
 
     /// Starts and stops persistent queries to match the catalog.

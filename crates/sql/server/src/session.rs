@@ -16,6 +16,7 @@ use crate::config::{self, PER_REQUEST, SETTINGS};
 use crate::error::{ApiError, Result};
 use crate::server::Server;
 use crate::standard::{Notices, Writes};
+use crate::tables::Pending;
 use crate::user::User;
 use crate::{compat, facts};
 
@@ -38,6 +39,8 @@ pub(crate) struct Session {
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) notices: Arc<Notices>,
     pub(crate) writes: Arc<Mutex<Writes>>,
+    /// In a transaction block of PostgreSQL's dialect, its records.
+    pub(crate) pending: Option<Arc<Mutex<Pending>>>,
     /// How long a view may take to catch up. No limit if the client hears notices meanwhile.
     pub(crate) wait_max: Option<Duration>,
 }
@@ -122,6 +125,7 @@ impl Session {
             variables: BTreeMap::new(),
             notices: Arc::default(),
             writes: Arc::clone(&user.writes),
+            pending: None,
             wait_max: Some(WAIT_MAX),
             user,
         }

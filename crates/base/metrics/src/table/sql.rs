@@ -23,6 +23,8 @@ metrics! {
     LAG: Gauge "ottla_sql_query_lag" in "records" ["query"];
     /// Records that a persistent query could not read, evaluate or write.
     RECORD_ERRORS: Counter "ottla_sql_query_record_errors_total" in "errors" ["query"];
+    /// Rows that a materialized view leaves out at present, because an expression fails on them.
+    FAILED_ROWS: Gauge "ottla_sql_view_failed_rows" in "rows" ["query"];
     /// Records that a persistent query dropped because they were late, once for each closed window.
     LATE_RECORDS: Counter "ottla_sql_query_late_records_total" in "records" ["query"];
     /// The lowest watermark of the tasks of a persistent query on this server, since the epoch.

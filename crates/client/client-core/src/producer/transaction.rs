@@ -157,6 +157,11 @@ impl Producer {
         })
     }
 
+    /// Returns the producer id and epoch with which it holds its transactional id, if it has taken one.
+    pub fn transactional_identity(&self) -> Option<(i64, i16)> {
+        self.transaction().ok()?.state().identity.map(|it| (it.id, it.epoch))
+    }
+
     /// Begins a transaction. It contains all records that are sent from now on.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //! failover can still leave each of those topics at another transaction, so the store has its own
 //! record of what was read and sent. Replayed input is skipped, and a gap stops the view.
 
+mod changelog;
 mod exchange;
 mod progress;
 mod results;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use sql_scalar::{Env, Error, Result};
 use sql_types::Value;
 
+pub use self::changelog::{Changelog, Logged};
 use self::exchange::Outbox;
 pub use self::progress::failed_rows;
 use self::progress::{Progress, inconsistent};
@@ -25,6 +27,8 @@ use crate::{Plan, Store, Upsert};
 const QUEUED_MAX: usize = 128;
 /// The most that is loaded to recompute one partition, session or group.
 const RECOMPUTED_BYTES_MAX: usize = 256 << 20;
+/// The most that one batch of input may produce. The host holds it in memory until the call returns.
+const PRODUCED_BYTES_MAX: u64 = 2 << 30;
 /// The size of exchanged records and of stored pieces, if records may be twice as large.
 const PIECE_BYTES: usize = 256 << 10;
 
@@ -137,10 +141,24 @@ impl Task {
         Ok(())
     }
 
-    fn run(&mut self, host: &mut dyn Host) -> Result<()> {
+    /// Runs the operators on the queued records.
+    pub fn run(&mut self, host: &mut dyn Host) -> Result<()> {
         self.queued = 0;
+        let mut produced = 0_u64;
         while self.graph.step(host)? {
             for (reader, changes) in std::mem::take(&mut self.graph.outputs) {
+                for (row, weight) in changes.iter().filter(|(_, weight)| *weight > 0) {
+                    let records = if reader.is_some() { 1 } else { weight.unsigned_abs() };
+                    produced = produced
+                        .saturating_add(records.saturating_mul(crate::row_bytes(row) as u64));
+                }
+                if produced > PRODUCED_BYTES_MAX {
+                    let message = format!(
+                        "one batch of input changes more than {} GiB of the view's rows",
+                        PRODUCED_BYTES_MAX >> 30
+                    );
+                    return Err(Error::new("53200", message));
+                }
                 match reader {
                     Some(reader) => self.pack(reader, &changes, host)?,
                     None => self.add_results(changes, host)?,

@@ -30,6 +30,7 @@ impl Analyzer<'_> {
             let (name, columns, origin) = match &item.relation {
                 syntax::Relation::Named { name, written } => {
                     let source = self.source(name, written, item.position)?;
+                    self.check_times(query, &source, item.position)?;
                     (name.clone(), source.row_columns(), Origin::Source(source))
                 }
                 syntax::Relation::Subquery(query) => {
@@ -53,6 +54,23 @@ impl Analyzer<'_> {
             origins.push(origin);
         }
         Ok((Scope::new(inputs, self.mode, query.window.is_some()), origins))
+    }
+
+    fn check_times(&self, query: &Query, source: &Source, position: Position) -> Result<()> {
+        let has_window = query.window.is_some() || query.joins.iter().any(|it| it.within.is_some());
+        if has_window
+            && self.context.command.is_none()
+            && source.kind == SourceKind::Stream
+            && self.context.catalog.has_batch_times(source)
+        {
+            reject!(
+                at position,
+                "{} is a materialized view whose rows have no timestamps of their own. For WINDOW or \
+                 WITHIN, declare a stream with the property TIMESTAMP on its topic.",
+                source.name
+            );
+        }
+        Ok(())
     }
 
     fn source(&self, name: &Name, written: &str, position: Position) -> Result<Arc<Source>> {

@@ -30,6 +30,9 @@ pub struct Declaration {
     pub(crate) key_name: Option<String>,
     /// Its statement created its topic, so DROP deletes that.
     pub(crate) owns_topic: bool,
+    /// Which topic of that name it is. Older servers did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<super::TopicOrigin>,
     /// The subjects that its statement created.
     pub(crate) subjects: Vec<String>,
 }
@@ -53,6 +56,9 @@ pub(crate) struct ViewQuery {
     pub(crate) columns: Vec<(String, String)>,
     /// See [`View::inputs`].
     pub(crate) inputs: Vec<(String, Vec<String>)>,
+    /// See [`View::revision`]. Older servers did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<u32>,
 }
 
 impl Declaration {
@@ -62,11 +68,11 @@ impl Declaration {
 
     /// Returns its query for a statement in the dialect `reader`.
     pub(crate) fn view(&self, reader: Dialect) -> Option<View> {
-        let ViewQuery { text, dialect, names, columns, inputs } = self.query.clone()?;
+        let ViewQuery { text, dialect, names, columns, inputs, revision } = self.query.clone()?;
         let dialect = Dialect::from(dialect);
         let folded = columns.iter().map(|(name, _)| to_dialect(name, reader));
         let columns = if dialect == reader { names } else { folded.collect() };
-        Some(View { text, dialect, columns, inputs })
+        Some(View { text, dialect, columns, inputs, revision: revision.unwrap_or(0) })
     }
 
     /// Returns it without the texts that its readers do not need.

@@ -3,6 +3,7 @@
 mod apply;
 mod declaration;
 mod definition;
+mod owned;
 mod relations;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ pub use self::apply::Applied;
 pub use self::declaration::Declaration;
 pub(crate) use self::declaration::{Kind, ViewQuery};
 pub use self::definition::QueryDefinition;
+pub use self::owned::{OwnedTopic, TopicOrigin};
 use crate::error::{Error, Result, reject, suggestion};
 use crate::names::{read_names, source_names};
 use crate::{Command, PersistentQuery, Source};

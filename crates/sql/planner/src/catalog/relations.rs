@@ -14,6 +14,12 @@ impl Catalog {
         self.0.declarations.get(name)
     }
 
+    /// Whether it is a materialized view with state, which gives one timestamp to a batch of changes.
+    pub(crate) fn has_batch_times(&self, source: &crate::Source) -> bool {
+        let query = self.creator(source).filter(|_| source.is_materialized_view());
+        query.is_some_and(|it| it.internal_topics("").iter().any(|it| it.ends_with("-repartition")))
+    }
+
     /// Returns a view that is not materialized.
     pub fn view(&self, name: &str) -> Option<&Arc<Declaration>> {
         self.declaration(name).filter(|it| it.kind == Kind::View)

@@ -6,7 +6,7 @@ mod source;
 pub(crate) mod stored_type;
 mod syntax;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use sql_syntax::{Position, Statement, parse_statement};
@@ -44,6 +44,9 @@ pub struct Command {
     pub(crate) facts: Facts,
     /// By subject, for the schemas that were registered for this command.
     pub(crate) schema_ids: BTreeMap<String, i32>,
+    /// The names of the user-defined functions when it was planned. Older servers did not store them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) functions: Option<BTreeSet<String>>,
     /// Servers of version 1 neither write nor read it.
     pub(crate) effect: Option<Effect>,
 }

@@ -27,6 +27,9 @@ pub struct Hooks {
 /// Called on the thread that processes the record, so it must not block.
 pub trait ProcessingLog: Send + Sync {
     fn log(&self, error: RecordError);
+
+    /// Changes the number of rows that the tasks of a materialized view leave out.
+    fn add_failed_rows(&self, _count: i64) {}
 }
 
 #[derive(Clone, Debug)]
@@ -114,6 +117,10 @@ impl Log {
 
     pub(crate) fn new(hooks: &Hooks) -> Self {
         Log(Some(Arc::clone(&hooks.log)))
+    }
+
+    pub(crate) fn add_failed_rows(&self, count: i64) {
+        self.0.iter().for_each(|log| log.add_failed_rows(count));
     }
 
     /// Logs the errors of evaluating expressions on a row, and clears them.

@@ -5,12 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use sql_algebra::Rel;
+use sql_scalar::code;
 use sql_syntax::{
     Emit, Expr, ExprKind, Query, Relation, SelectItem, SourceKind, Statement, Token, TokenKind,
     tokenize,
 };
 use sql_types::SqlType;
 
+use crate::error::{Result, fail};
 use crate::names::read_names;
 use crate::{Catalog, Source};
 
@@ -116,6 +119,38 @@ pub(super) fn created_kind(text: &str) -> Option<SourceKind> {
     [SourceKind::Stream, SourceKind::Table]
         .into_iter()
         .find(|it| token.is(crate::source::noun(*it)))
+}
+
+/// Rejects a join of streams in a continuous query that is written as one of ksqlDB's. There it has
+/// a window, while standard SQL would keep both streams forever.
+pub(super) fn check_bounded(statement: &sql_binder::Statement, text: &str) -> Result<()> {
+    use sql_binder::Statement as S;
+    let rel = match statement {
+        S::CreateMaterializedView(create) if created_kind(text).is_some() => &create.query.rel,
+        S::Subscribe(query) if !tokenize(text).take(1).any(|it| it.is("SUBSCRIBE")) => &query.rel,
+        _ => return Ok(()),
+    };
+    let mut joins = rel.operators().filter(|it| matches!(it, Rel::Join(_)));
+    if joins.any(|join| join.inputs().into_iter().all(is_stream)) {
+        fail!(
+            code::FEATURE_NOT_SUPPORTED,
+            "a join of streams without WITHIN keeps all of their rows forever. To accept that, use \
+             CREATE MATERIALIZED VIEW or SUBSCRIBE"
+        );
+    }
+    Ok(())
+}
+
+fn is_stream(rel: &Rel) -> bool {
+    let mut pending = vec![rel];
+    while let Some(rel) = pending.pop() {
+        match rel {
+            Rel::Scan(scan) if scan.relation.append_only => return true,
+            Rel::Aggregate { .. } | Rel::TopN { .. } => {}
+            _ => pending.extend(rel.inputs()),
+        }
+    }
+    false
 }
 
 /// Returns whether standard SQL lacks something of a table, or of a query of ksqlDB's on it.

@@ -20,6 +20,12 @@ pub(super) fn call(
     args: &[Scalar],
     dialect: Dialect,
 ) -> Result<Option<Scalar>> {
+    if dialect == Dialect::Ksql && compiler.functions().is_missing(name) {
+        return Err(Error::new(
+            code::UNDEFINED_FUNCTION,
+            compiler.functions().unknown(name).message,
+        ));
+    }
     let Some(function) = compiler.functions().get(name) else { return Ok(None) };
     let has_standard = sql_scalar::function_kind(&name.to_lowercase()).is_some();
     let is_used = match dialect {

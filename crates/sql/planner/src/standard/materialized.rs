@@ -145,6 +145,9 @@ fn sink(
     if written_as == Some(SourceKind::Stream) && key.is_some() {
         fail!(code::WRONG_OBJECT_TYPE, "the query produces a table"; "Use CREATE TABLE AS SELECT.");
     }
+    if written_as == Some(SourceKind::Table) && key.is_none() && context.command.is_none() {
+        fail!(code::WRONG_OBJECT_TYPE, "the query produces a stream"; "Use CREATE STREAM AS SELECT.");
+    }
     for (ksql, standard) in [("kafka_topic", "topic"), ("value_format", "format")] {
         if options.iter().all(|(name, _)| name != standard) {
             let value = take(&mut options, ksql);

@@ -136,6 +136,9 @@ fn bind(context: &Context<'_>, request: &Request<'_>) -> Result<Bound> {
     {
         fallback::name_columns(&mut query.names);
     }
+    if parsed.dialect() == Dialect::Ksql && context.command.is_none() {
+        fallback::check_bounded(&bound.statement, parsed.text())?;
+    }
     let scope = Scope::new(context, parsed.dialect(), own.take(), &bound.relations);
     Ok(Bound { statement: bound.statement, parameters: bound.parameters, scope })
 }

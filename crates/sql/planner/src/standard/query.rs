@@ -21,6 +21,8 @@ use crate::{Catalog, PullPlan, Setting, Settings, Source};
 pub struct Scope {
     catalog: Catalog,
     settings: Settings,
+    /// The statement has passed the checks of the server that first planned it.
+    is_stored: bool,
     pub(super) dialect: Dialect,
     pub(super) resolved: Resolved,
     /// The catalog's names of the relations in the statement's own text.
@@ -61,6 +63,7 @@ impl Scope {
         Scope {
             catalog: context.catalog.clone(),
             settings: context.settings.clone(),
+            is_stored: context.command.is_some(),
             dialect,
             resolved,
             named: named.iter().filter_map(|name| context.catalog.find(name, dialect)).collect(),
@@ -87,6 +90,14 @@ impl Scope {
                 code::FEATURE_NOT_SUPPORTED,
                 "FOR SYSTEM_TIME is not supported on {}, which has the property TIMESTAMP",
                 self.catalog.label(&source.name)
+            );
+        }
+        if needs_history && !self.is_stored && self.catalog.has_batch_times(&source) {
+            fail!(
+                code::FEATURE_NOT_SUPPORTED,
+                "FOR SYSTEM_TIME is not supported on {}, whose topic does not have every version",
+                self.catalog.label(&source.name);
+                "Join with the table that the view reads."
             );
         }
         Ok(source)

@@ -5,6 +5,7 @@ mod define;
 mod encode;
 mod existing;
 mod ksql;
+mod members;
 mod options;
 mod shape;
 mod topic;
@@ -15,6 +16,7 @@ pub use self::decode::{Decoded, Decoder, KeyDecoder, RecordRef};
 pub(crate) use self::define::{Defined, Definition, add_column, define};
 pub(crate) use self::encode::Encoder;
 pub use self::encode::WritePlan;
+pub use self::members::MemberCheck;
 pub use self::shape::{Attribute, Shape};
 pub(crate) use self::topic::topic;
 

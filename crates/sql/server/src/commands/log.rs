@@ -164,6 +164,19 @@ impl CommandLog {
         }
     }
 
+    /// Returns the ID of the topic, which this creates if need be. It is empty in headless mode.
+    pub(crate) async fn topic_id(&self) -> Result<String> {
+        let Some(topic) = &self.topic else { return Ok(String::new()) };
+        if !self.is_replayed() {
+            self.create(topic).await?;
+            self.follow(topic, &self.replay()).await?;
+        }
+        let ids =
+            crate::facts::topic_ids(topic.cluster(), std::slice::from_ref(topic.name())).await?;
+        let missing = || ApiError::new(Code::NotReady, "The command topic does not exist");
+        ids.values().next().map(ToString::to_string).ok_or_else(missing)
+    }
+
     /// The last command of each ID.
     pub(crate) fn statuses(&self) -> BTreeMap<String, Accepted> {
         self.state.history.lock().iter().map(|it| (it.id.clone(), it.clone())).collect()

@@ -1,5 +1,7 @@
 //! The server's counters, and its page for Prometheus.
 
+use std::sync::atomic::Ordering;
+
 use metrics::table::sql as table;
 use metrics::{Counter, Text};
 use web::Response;
@@ -68,6 +70,7 @@ pub(super) async fn page(session: &Session) -> Result<Response> {
         &table::RESTARTS,
         &table::WAITING,
         &table::KEY_WARNINGS,
+        &table::FAILED_ROWS,
     ];
     for (index, metric) in metrics.into_iter().enumerate() {
         let mut family = text.family(metric);
@@ -81,6 +84,7 @@ pub(super) async fn page(session: &Session) -> Result<Response> {
                 query.restarts.get(),
                 report.waiting.len() as u64,
                 report.warnings.len() as u64,
+                query.log.failed_rows.load(Ordering::Relaxed).unsigned_abs(),
             ];
             family.sample([&query.id], values[index]);
         }

@@ -48,6 +48,15 @@ impl PgError {
         ["08", "40003", "57", "58", "XX"].iter().any(|class| self.report.code.starts_with(class))
     }
 
+    /// A COMMIT that is cancelled may still take effect.
+    pub(super) fn of_commit(self) -> Self {
+        if self.report.code != sql_scalar::code::QUERY_CANCELED {
+            return self;
+        }
+        let message = format!("the transaction may or may not have been committed: {self}");
+        Self::new(sql_scalar::code::STATEMENT_COMPLETION_UNKNOWN, message)
+    }
+
     pub(super) fn response(&self) -> ErrorResponse {
         self.with_severity("ERROR")
     }

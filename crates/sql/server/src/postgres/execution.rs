@@ -16,6 +16,7 @@ use super::settings::READ_ONLY;
 use super::state::State;
 use super::{copy, ksql, show};
 use crate::standard::{self, Planned};
+use crate::tables;
 
 /// Runs the statement, or starts the query, at the first call.
 pub(super) async fn start(
@@ -42,9 +43,24 @@ pub(super) async fn start(
         fetch @ Work::Command(C::Fetch { is_move, .. }) => {
             (portal.work, portal.tag) = (fetch, if is_move { "MOVE " } else { "FETCH " }.into());
         }
+        Work::Command(C::Commit) => portal.tag = Box::pin(commit(client, state)).await?.into(),
         Work::Command(command) => portal.tag = state.apply(&command)?.into(),
     }
     client.send_notices()
+}
+
+/// Ends the transaction block, even if its rows cannot be written.
+async fn commit(client: &mut Client<'_>, state: &mut State) -> Result<&'static str> {
+    if let Some(block) = state.transaction.as_ref().filter(|it| !it.has_failed) {
+        let pending = std::mem::take(&mut *block.pending.lock());
+        let committing = tables::commit(&state.session, pending);
+        let result = client.wait(Box::pin(async { Ok(committing.await?) })).await;
+        if let Err(error) = result {
+            _ = state.apply(&C::Rollback);
+            return Err(error.of_commit());
+        }
+    }
+    state.apply(&C::Commit)
 }
 
 async fn start_standard(
@@ -111,6 +127,7 @@ async fn run(
 ) -> Result<()> {
     let (statement, mut copied) = (&planned.bound.statement, Vec::new());
     let is_change = standard::is_change(statement);
+    let is_pending = state.session.pending.is_some() && !sql::standard::is_command(statement);
     if is_change {
         check_writable(state, &portal.tag)?;
     }
@@ -123,7 +140,7 @@ async fn run(
         Ok(done) => done.count > 0 || done.accepted.is_some() || portal.tag == "TRUNCATE TABLE",
         Err(error) => error.leaves_outcome_open(),
     };
-    state.changes += u64::from(is_change && may_have_effect);
+    state.changes += u64::from(is_change && !is_pending && may_have_effect);
     let done = result?;
     if portal.tag.ends_with(' ') {
         portal.tag += &done.count.to_string();

@@ -26,7 +26,7 @@ pub(super) struct State {
     pub(super) identity: sql_system::Session,
     pub(super) settings: Settings,
     pub(super) transaction: Option<Transaction>,
-    /// The statements that have written something, which PostgreSQL could still roll back.
+    /// The statements that have taken effect at once, which PostgreSQL could still roll back.
     pub(super) changes: u64,
     pub(super) prepared: BTreeMap<String, Prepared>,
     pub(super) portals: BTreeMap<String, Box<Portal>>,
@@ -121,7 +121,7 @@ impl State {
 
     /// Ends a block, or the statements up to a Sync.
     pub(super) fn end_transaction(&mut self) {
-        (self.transaction, self.changes) = (None, 0);
+        (self.transaction, self.session.pending, self.changes) = (None, None, 0);
         self.settings.end_transaction();
         self.portals.retain(|_, portal| portal.is_held);
     }
@@ -199,7 +199,9 @@ impl State {
             (C::Begin(mode), _) => {
                 let new = Transaction::new(self.session.server.env.clock().wall_ms(), settings);
                 self.set_mode(*mode, false)?;
-                self.transaction.get_or_insert(new);
+                let pending = &self.transaction.get_or_insert(new).pending;
+                self.session.pending =
+                    (self.dialect == Dialect::Postgres).then(|| Arc::clone(pending));
                 "BEGIN"
             }
             (C::Commit, None | Some(Transaction { has_failed: false, .. })) => {

@@ -121,6 +121,7 @@ pub(super) async fn build(
     let state = if in_memory { LocalState::in_memory() } else { workers.state.clone() };
     let cluster = workers.cluster.clone();
     KafkaStreams::embedded(topology, config, Embedding { cluster, state, mode: Mode::Group })
+        .inspect(KafkaStreams::skip_small_checkpoints)
         .map_err(|error| error.to_string())
 }
 

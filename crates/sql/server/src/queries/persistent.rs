@@ -172,7 +172,7 @@ impl Running {
         status.application.clone().filter(|_| !status.has_failed)
     }
 
-    async fn supervise(&self, server: &Server) {
+    async fn supervise(&self, server: &Arc<Server>) {
         let mut desired = self.desired.subscribe();
         let mut backoff = server.config.backoff_initial;
         loop {
@@ -219,8 +219,8 @@ impl Running {
 
     async fn run_and_back_off(
         &self,
-        server: &Server,
-        query: (&PersistentQuery, &Origin),
+        server: &Arc<Server>,
+        query: (&Arc<PersistentQuery>, &Origin),
         backoff: &mut Duration,
     ) {
         let began = server.env.now();
@@ -254,18 +254,20 @@ impl Running {
     /// Runs the application until it fails.
     async fn run(
         &self,
-        server: &Server,
-        (query, origin): (&PersistentQuery, &Origin),
+        server: &Arc<Server>,
+        (query, origin): (&Arc<PersistentQuery>, &Origin),
     ) -> Result<(), String> {
-        let mut application = self.install(build(server, (query, origin), &self.log, false).await?);
+        let mut application =
+            self.install(build(server, (&**query, origin), &self.log, false).await?);
         // Only now, because terminating the query needs the application for its internal topics.
         self.author.check(server, query, origin)?;
         self.status.lock().unaligned_topics = query.unaligned_topics();
         let mut dependencies = Dependencies::new(server, query);
         dependencies.check().await?;
+        crate::tables::audit(server, query).await.map_err(|error| error.message)?;
         let in_memory = encrypted::needs_memory(server, query).await?;
         if in_memory {
-            application = self.install(build(server, (query, origin), &self.log, true).await?);
+            application = self.install(build(server, (&**query, origin), &self.log, true).await?);
         }
         self.status.lock().has_failed = false;
         let running = async {

@@ -125,7 +125,20 @@ impl Session {
     }
 
     async fn change_catalog(&self, planned: Box<Planned>) -> Result<Done> {
+        let catalog = &planned.snapshot.catalog;
+        let dropped = match &planned.bound.statement {
+            statement @ S::Drop(_) => catalog.named_by(statement),
+            _ => Vec::new(),
+        };
+        let dropped: Vec<_> =
+            dropped.iter().filter_map(|it| Some(catalog.source(it)?.topic.clone())).collect();
         let outcome = run_command(self, Definition::Standard(Box::new(planned.call))).await?;
+        if let Some(pending) = self.pending.as_ref().filter(|_| outcome.is_ok()) {
+            pending.lock().forget(&dropped);
+            let message =
+                "a definition takes effect at once, even if the transaction is not committed";
+            self.notices.push(Severity::Warning, message.to_owned());
+        }
         let accepted = outcome.map_err(|skipped| self.notices.push(Severity::Notice, skipped));
         Ok(Done { accepted: accepted.ok(), ..Done::default() })
     }

@@ -48,6 +48,7 @@ impl Session {
     /// Waits until a view reflects everything that was written before the call.
     pub(super) async fn refresh(&self, catalog: &Catalog, view: &Source) -> Result<()> {
         self.user.require(Operation::Read, &view.topic).await?;
+        self.check_committed(&catalog.upstream(view))?;
         let count = self.writes.lock().count;
         for query in catalog.upstream(view) {
             Box::pin(self.catch_up(&query)).await?;
@@ -64,6 +65,7 @@ impl Session {
     pub(super) async fn prepare_view(&self, view: &Source) -> Result<()> {
         let snapshot = self.server.commands.snapshot();
         let upstream = snapshot.catalog.upstream(view);
+        self.check_committed(&upstream)?;
         let is_own = |it: &QueryDefinition| it.sink.as_ref().is_some_and(|it| it.name == view.name);
         let (mut is_stopped, mut is_new) = (false, false);
         for query in &upstream {
@@ -89,6 +91,18 @@ impl Session {
                 }
                 result => result?,
             }
+        }
+        Ok(())
+    }
+
+    /// Fails if a view would lack the writes of the session's transaction block.
+    fn check_committed(&self, upstream: &[Arc<QueryDefinition>]) -> Result<()> {
+        let mut topics = upstream.iter().flat_map(|query| query.topics());
+        if self.pending.as_ref().is_some_and(|it| topics.any(|topic| it.lock().has(topic))) {
+            let message =
+                "a materialized view cannot reflect the uncommitted writes of this transaction";
+            let error = Error::new(code::ACTIVE_SQL_TRANSACTION, message);
+            return Err(error.with_hint("Commit first, or use autocommit.").into());
         }
         Ok(())
     }

@@ -19,6 +19,10 @@ use crate::queries::{Feed, PREFIX, Pull, Rows, RowsKind, Start, Subject, Transie
 use crate::session::Session;
 use crate::tables;
 
+/// A copy from an index may take one part in this many of a query's memory. A larger input is read
+/// from its topic.
+const COPY_PARTS: usize = 8;
+
 impl Session {
     /// Starts a query or a subscription. In ksqlDB's dialect its rows have ksqlDB's types.
     pub(crate) fn open(&self, planned: Box<Planned>) -> BoxFuture<'_, Result<Rows>> {
@@ -77,7 +81,6 @@ impl Session {
                     Box::pin(self.prepare_view(&input.source)).await?;
                 }
             }
-            let runner = Runner::new(self, &plan, dialect)?;
             let env = self.server.workers().await?.env.clone();
             let transients = &self.server.queries.transient;
             let scans = plan.inputs.iter().any(|it| it.pull.is_none() && it.keys.is_none());
@@ -87,6 +90,7 @@ impl Session {
                 transients.unlisted(listed)
             };
             let (mut readers, topics) = self.stored_inputs(&mut plan).await?;
+            let runner = Runner::new(self, &plan, dialect)?;
             if !topics.is_empty() {
                 readers.extend(self.topic_inputs(&env, &plan, topics).await?);
             }
@@ -111,8 +115,11 @@ impl Session {
                 let pull = Pull::new(&self.server.commands.snapshot(), subject, pull);
                 readers.push(Reader::Store(index, Box::new(pull)));
             } else if !(plan.is_subscription || input.needs_history)
-                && let Some(records) = Box::pin(tables::lookup(self, &input.source, keys)).await?
+                && let Some((records, bytes)) =
+                    Box::pin(tables::lookup(self, &input.source, keys, plan.bytes_max / COPY_PARTS))
+                        .await?
             {
+                plan.bytes_max -= bytes;
                 readers.push(Reader::Records(index, records));
             } else {
                 others.push(index);

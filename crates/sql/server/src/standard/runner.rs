@@ -1,12 +1,13 @@
 //! The task of an ad hoc query or a subscription. It feeds the operators a slice at a time, so that
 //! it can be cancelled and shares its thread, and it waits while a batch of rows is unread.
 
+use std::borrow::Borrow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use env::Instant;
 use sql::standard::QueryPlan;
-use sql::table::{Decoded, Decoder, to_ksql};
+use sql::table::{Decoded, Decoder, MemberCheck, to_ksql};
 use sql::{InputRecord, ResultRow, Source};
 use sql_binder::Dialect;
 use sql_dataflow::{Executor, Mode, Status, Upsert};
@@ -45,6 +46,9 @@ struct Input {
     index: usize,
     source: Arc<Source>,
     decoder: Decoder,
+    members: Option<MemberCheck>,
+    /// The records of the session's transaction block, which follow the committed ones.
+    pending: Vec<Arc<InputRecord>>,
 }
 
 pub(super) struct Runner {
@@ -74,7 +78,11 @@ impl Runner {
             let mut all = executor.inputs().iter().enumerate();
             let found = all.find(|(_, it)| it.scan.relation.id == input.id);
             let (index, read) = found.ok_or_else(|| Error::internal("an input has no scan"))?;
+            let pending = session.pending.as_ref().filter(|_| !plan.is_subscription);
+            let pending = pending.map(|it| it.lock().records(&input.source, input.keys.as_deref()));
             inputs.push(Input {
+                pending: pending.unwrap_or_default(),
+                members: MemberCheck::new(&input.source, &read.columns),
                 index,
                 source: Arc::clone(&input.source),
                 decoder: Decoder::new(&input.source, &read.columns, &schemas)?,
@@ -110,14 +118,7 @@ impl Runner {
                     vec![input]
                 }
                 Reader::Records(input, records) => {
-                    for slice in records.chunks(SLICE_RECORDS) {
-                        slice.iter().try_for_each(|record| self.push(input, record))?;
-                        self.work(&out).await?;
-                        if self.is_done {
-                            break;
-                        }
-                        tokio::task::yield_now().await;
-                    }
+                    self.push_all(input, &records, &out).await?;
                     vec![input]
                 }
                 Reader::Topics(inputs, mut feed) => {
@@ -125,7 +126,11 @@ impl Runner {
                     inputs
                 }
             };
-            ended.into_iter().for_each(|input| self.executor.end(self.inputs[input].index));
+            for input in ended {
+                let pending = std::mem::take(&mut self.inputs[input].pending);
+                self.push_all(input, &pending, &out).await?;
+                self.executor.end(self.inputs[input].index);
+            }
             self.work(&out).await?;
         }
         self.executor.finish();
@@ -163,8 +168,28 @@ impl Runner {
         }
     }
 
+    async fn push_all(
+        &mut self,
+        input: usize,
+        records: &[impl Borrow<InputRecord> + Sync],
+        out: &Batches,
+    ) -> Result<()> {
+        for slice in records.chunks(SLICE_RECORDS) {
+            if self.is_done {
+                break;
+            }
+            slice.iter().try_for_each(|record| self.push(input, record.borrow()))?;
+            self.work(out).await?;
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
     fn push(&mut self, input: usize, record: &InputRecord) -> Result<()> {
-        let Input { index, decoder, .. } = &self.inputs[input];
+        let Input { index, decoder, members, .. } = &self.inputs[input];
+        if let Some(warning) = members.as_ref().and_then(|it| it.warning(record.value.as_deref())) {
+            self.session.notices.push(Severity::Warning, warning);
+        }
         let decoded = decoder.decode_input(record).map_err(|error| unreadable(record, &error))?;
         let Some(Decoded { key, row }) = decoded else { return Ok(()) };
         let InputRecord { timestamp: time_ms, partition, offset, .. } = *record;

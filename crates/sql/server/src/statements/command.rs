@@ -7,12 +7,13 @@ use client_core::{Admin, NewTopic};
 use schema_client::NewSchema;
 use security::Operation;
 use serde_json::{Value as Json, json};
-use sql::{Catalog, CommandPlan, Facts, Plan, Registration};
+use sql::{Catalog, CommandPlan, Facts, Plan, Registration, TopicOrigin};
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
 use wire::{ErrorCode, Str};
 
 use super::entity;
+use super::owned::Created;
 use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
 use crate::error::{ApiError, Code, Result};
 use crate::queries::written_topics;
@@ -24,6 +25,8 @@ use crate::{facts, processing_log};
 
 /// How often a statement is planned again because another server's was first.
 const ATTEMPTS_MAX: u64 = 20;
+/// How long a statement waits for the command of another server that may have created its topic.
+const RIVAL_WAIT: Duration = Duration::from_secs(2);
 
 /// A statement that changes the catalog, in either language.
 pub(crate) enum Definition {
@@ -127,16 +130,13 @@ async fn declare_processing_log(session: &Session, first: &Definition) -> Result
 
 /// A statement of standard SQL that fails deletes its new topics, which would make the next one fail.
 async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
-    let mut created = Vec::new();
+    let mut created = Created::new();
     let outcome = Box::pin(append(session, definition, &mut created)).await;
-    if definition.ksql().is_none()
-        && !created.is_empty()
-        && let Ok(latest) = session.server.commands.latest().await
-    {
-        let used = latest.catalog.topics();
-        created.retain(|topic| !used.contains(topic));
-        if let Err(error) = delete(&session.server.own, &created, &[]).await {
-            tracing::warn!("a failed statement has left the topics {created:?}: {error}");
+    if definition.ksql().is_none() && !created.is_empty() {
+        let server = &session.server;
+        let deleting = async { delete(&server.own, &server.unused(created).await?, &[]).await };
+        if let Err(error) = Box::pin(deleting).await {
+            tracing::warn!("a failed statement has left its new topics: {error}");
         }
     }
     outcome
@@ -147,7 +147,7 @@ async fn commit(session: &Session, definition: &Definition) -> Result<Outcome> {
 async fn append(
     session: &Session,
     definition: &Definition,
-    created: &mut Vec<String>,
+    created: &mut Created,
 ) -> Result<Outcome> {
     let Session { server, user, .. } = session;
     let mut facts = facts::empty(user);
@@ -183,6 +183,9 @@ async fn append(
             continue;
         }
         create_topics(server, user, &plan, created).await?;
+        if !claim_topic(server, &mut plan, created, &mut facts).await? {
+            continue;
+        }
         for registration in &plan.register {
             plan.command.set_schema_id(&registration.subject, register(user, registration).await?);
         }
@@ -190,27 +193,65 @@ async fn append(
             let attempt = "Could not set the query's start offsets";
             server.fix_start(query).await.map_err(|error| error.context(attempt))?;
         }
-        let action = Action::statement(plan.command, &snapshot.catalog, &server.host);
+        let action = Action::statement(plan.command.clone(), &snapshot.catalog, &server.host);
         let mut entry = Entry::new(snapshot.version, server.env.random().u64(), &plan.id, action);
         entry.set_owner(owner);
         entry.hands_over = handed_over.map(|query| query.id.clone());
         entry.properties.clone_from(session.properties());
         let pending = std::mem::take(created);
         if let Some(accepted) = server.commands.append(&entry, snapshot.generation).await? {
-            plan.notices.into_iter().for_each(|it| session.notices.push(Severity::Notice, it));
-            server.reconcile();
-            server
-                .queries
-                .settled(accepted.query_id.as_deref(), server.config.command_timeout)
-                .await;
-            let attempt = "The source was dropped, but its topic or schemas were not deleted";
-            let deleted = delete(user, &plan.delete_topics, &plan.delete_subjects).await;
-            return deleted.map(|()| Ok(accepted)).map_err(|error| error.context(attempt));
+            return finish(session, definition, (&snapshot.catalog, plan), accepted).await.map(Ok);
         }
         *created = pending;
         server.env.sleep(Duration::from_millis(server.env.random().below(1 + 10 * attempt))).await;
     }
     Err(ApiError::new(Code::TooManyRequests, "Other servers keep changing the catalog; try again"))
+}
+
+/// Records the ID of a new relation's topic. Returns false if somebody else has just created it.
+async fn claim_topic(
+    server: &Server,
+    plan: &mut CommandPlan,
+    created: &Created,
+    facts: &mut Facts,
+) -> Result<bool> {
+    let is_new = |topic: &String| plan.create_topics.iter().any(|new| new.name == *topic);
+    let Some(topic) = plan.command.relation_topic().filter(is_new) else { return Ok(true) };
+    let Some(id) = created.get(&topic) else {
+        server.env.sleep(RIVAL_WAIT).await;
+        server.commands.latest().await?;
+        facts.topics.remove(&topic);
+        return Ok(false);
+    };
+    let command_topic_id = server.commands.topic_id().await?;
+    plan.command.set_origin(TopicOrigin {
+        command_topic_id,
+        id: Some(id.to_string()),
+        is_replaced: false,
+    });
+    Ok(true)
+}
+
+/// Waits for the queries of an accepted command, and deletes what it has dropped.
+async fn finish(
+    session: &Session,
+    definition: &Definition,
+    (before, mut plan): (&Catalog, CommandPlan),
+    accepted: Accepted,
+) -> Result<Accepted> {
+    let Session { server, user, .. } = session;
+    plan.notices.drain(..).for_each(|it| session.notices.push(Severity::Notice, it));
+    server.reconcile();
+    server.queries.settled(accepted.query_id.as_deref(), server.config.command_timeout).await;
+    let deleting = async {
+        // ksqlDB's DELETE TOPIC means the topic of that name, whoever has created it.
+        if definition.ksql().is_none() {
+            session.spare_namesakes(before, &mut plan).await?;
+        }
+        delete(user, &plan.delete_topics, &plan.delete_subjects).await
+    };
+    let attempt = "The source was dropped, but its topic or schemas were not deleted";
+    Box::pin(deleting).await.map(|()| accepted).map_err(|error| error.context(attempt))
 }
 
 fn check_limit(session: &Session, before: &Catalog, after: &Catalog) -> Result<()> {
@@ -285,7 +326,7 @@ async fn create_topics(
     server: &Server,
     user: &User,
     plan: &CommandPlan,
-    created: &mut Vec<String>,
+    created: &mut Created,
 ) -> Result<()> {
     let exists = |name: &&String| plan.create_topics.iter().all(|new| new.name != **name);
     let sources: Vec<_> = plan.reads.iter().filter(exists).map(|it| Str::copy_from(it)).collect();
@@ -302,7 +343,8 @@ async fn create_topics(
         };
         let name = new.name.clone();
         match Admin::new(&user.cluster).create_topics(vec![new]).await?.pop() {
-            Some((
+            None
+            | Some((
                 _,
                 Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }),
             )) => {}
@@ -311,7 +353,7 @@ async fn create_topics(
                     ApiError::from(error).context(&format!("Failed to create topic '{name}'"))
                 );
             }
-            _ => created.push(topic.name.clone()),
+            Some((_, Ok(id))) => _ = created.insert(topic.name.clone(), id),
         }
         // The next statement must find it.
         user.cluster.partitions(&name, false).await?;

@@ -6,6 +6,7 @@ mod command;
 mod connectors;
 mod describe;
 mod insert;
+mod owned;
 mod script;
 mod show;
 

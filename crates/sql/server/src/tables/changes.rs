@@ -1,6 +1,6 @@
 //! Decides which records a statement writes, and enforces the table's constraints. No I/O.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use client_core::{Header, ProducerRecord};
 use sql::table::{Decoder, Shape, WritePlan};
@@ -33,6 +33,8 @@ pub(super) struct Effect {
     pub(super) count: u64,
     pub(super) returned: Vec<Row>,
     pub(super) bytes: usize,
+    /// In a transaction block: the partitions and offsets of the rows that it found.
+    pub(super) versions: BTreeMap<Identity, (i32, i64)>,
 }
 
 pub(super) fn identity(shape: &Shape, row: &[Value]) -> Identity {

@@ -37,7 +37,7 @@ pub(super) struct Index {
     pub(super) has_null_keys: bool,
 }
 
-fn size(identity: &[u8], record: &InputRecord) -> usize {
+pub(super) fn size(identity: &[u8], record: &InputRecord) -> usize {
     let length = |bytes: Option<&Bytes>| bytes.map_or(0, Bytes::len);
     let headers =
         record.headers.iter().map(|it| size_of_val(it) + it.0.len() + length(it.1.as_ref()));
@@ -99,6 +99,12 @@ impl Index {
         self.bytes = self.records.iter().map(|(identity, record)| size(identity, record)).sum();
     }
 
+    /// Returns at least the memory that [`Self::select`] takes.
+    pub(super) fn bytes_of(&self, keys: Option<&[Identity]>) -> usize {
+        let Some(keys) = keys else { return self.bytes };
+        keys.iter().filter_map(|key| Some(size(key, self.records.get(key)?))).sum()
+    }
+
     /// Returns the records of these keys, or of all, without tombstones.
     pub(super) fn select(&self, keys: Option<&[Identity]>) -> Records {
         let named = keys.into_iter().flatten().filter_map(|key| self.records.get_key_value(key));
@@ -151,7 +157,10 @@ mod tests {
         let one = index.bytes;
         index.put(vec![1], record(0, 1, 100, Some("later")));
         index.put(vec![2], record(1, 0, 100, Some("other")));
-        assert_eq!(index.bytes, 2 * one);
+        assert_eq!(
+            (index.bytes_of(None), index.bytes_of(Some(&[vec![2], vec![3]]))),
+            (2 * one, one)
+        );
         index.expire([(0, 1), (1, 1)].into());
         index.shrink();
         assert_eq!((index.bytes, index.select(None)[&vec![1]].offset), (one - "later".len(), 1));

@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use wire::Uuid;
 use wire::offset_spec::{EARLIEST, LATEST};
 
-use super::index::{Content, Identity, Index, Records};
+use super::index::{Content, Identity, Index, Records, size};
 use super::log::{Log, Offsets, READ_BYTES_MAX};
 use crate::config::TABLE_INDEX_BYTES;
 use crate::error::Result;
@@ -103,20 +103,27 @@ impl Lookup {
         })
     }
 
-    /// For a query. Returns `None` where a scan of the topic is the better way.
+    /// For a query. Returns `None` where a scan of the topic is the better way. The copies
+    /// must fit `room`, and their bytes are returned too.
     pub(super) async fn records(
         &self,
         keys: Option<&[Identity]>,
-    ) -> Result<Option<Vec<InputRecord>>> {
+        room: usize,
+    ) -> Result<Option<(Vec<InputRecord>, usize)>> {
         let follower = self.catch_up().await?;
         let index = &follower.index;
         // A change event without a key, such as a truncation, can concern any row.
         let is_in_doubt = index.has_null_keys && (keys.is_none() || self.is_read_only);
-        if is_in_doubt || (keys.is_none() && index.content != Content::Records) {
+        if is_in_doubt
+            || index.bytes_of(keys) > room
+            || (keys.is_none() && index.content != Content::Records)
+        {
             return Ok(None);
         }
         let found = self.select(index, keys, Content::Records).await?;
-        Ok(found.map(|found| found.into_values().map(|record| *record).collect()))
+        let bytes = found.iter().flatten().map(|(key, record)| size(key, record)).sum();
+        let found = found.filter(|_| bytes <= room);
+        Ok(found.map(|found| (found.into_values().map(|record| *record).collect(), bytes)))
     }
 
     /// For a write. Returns the records of these keys or of all, with at least this content.
@@ -142,7 +149,8 @@ impl Lookup {
             );
             return Err(Error::new(code::OUT_OF_MEMORY, message).into());
         }
-        Ok(index.select(None))
+        index.records.retain(|_, record| record.value.is_some());
+        Ok(index.records)
     }
 
     async fn select(
@@ -165,7 +173,7 @@ impl Lookup {
         Ok((index.content != Content::Nothing).then_some(found))
     }
 
-    async fn ends(&self) -> Result<(Uuid, Offsets)> {
+    pub(super) async fn ends(&self) -> Result<(Uuid, Offsets)> {
         let (id, partitions) = self.log.describe().await?;
         Ok((id, self.log.offsets(partitions.collect(), LATEST, ReadCommitted).await?))
     }
@@ -213,7 +221,7 @@ impl Lookup {
     }
 
     /// A key that cannot be read is indexed by its bytes, so that a tombstone or TRUNCATE removes it.
-    fn identity(&self, record: &InputRecord) -> Result<Option<Identity>> {
+    pub(super) fn identity(&self, record: &InputRecord) -> Result<Option<Identity>> {
         match self.decoder.decode_input(record) {
             Err(sql_format::Error::Invalid(_)) => {
                 Ok(record.key.as_deref().map(|key| [UNREADABLE, key].concat()))

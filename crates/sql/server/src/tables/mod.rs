@@ -3,14 +3,18 @@
 //! A table is its topic. A statement takes the topic's transactional ID, reads, decides, and commits
 //! one transaction. The commit fails if another server took the ID meanwhile, and then the statement
 //! starts over, so the statements on one table are serializable.
+//! In a transaction block, its records are `pending` until the block's `commit`.
 //!
 //! The indexes and producers are shared, so they use the server's connections. Each entry point
 //! first asks the brokers what the user may do with the topic.
 
+mod audit;
 mod changes;
+mod commit;
 mod index;
 mod indexes;
 mod log;
+mod pending;
 mod statement;
 mod writer;
 
@@ -20,13 +24,14 @@ use client_core::{BoxFuture, Cluster};
 use security::Operation;
 use sql::standard::Scope;
 use sql::table::Shape;
-use sql::{InputRecord, Source};
+use sql::{InputRecord, PersistentQuery, Source};
 use sql_binder::{CopyFrom, Statement};
 use sql_scalar::Env;
 use sql_types::Value;
 use tokio::sync::oneshot;
 
 use self::indexes::{Indexes, Lookup};
+pub(crate) use self::pending::Pending;
 use self::statement::{Action, Write};
 use self::writer::Writers;
 use crate::error::{ApiError, Result};
@@ -83,6 +88,17 @@ async fn run(session: &Session, scope: &Scope, actions: Vec<Action>, env: &Env) 
     for action in actions {
         writes.push(Box::pin(Write::prepare(session, scope, action, env)).await?);
     }
+    if let Some(pending) = &session.pending {
+        let mut written = Written::default();
+        for write in writes {
+            // They are added here, so a cancelled statement cannot add them after a rollback.
+            let staging = Box::pin(async move { write.stage().await });
+            let (staged, effect) = on_workers(&session.server, staging).await?;
+            pending.lock().add(staged);
+            (written.count, written.rows) = (effect.count, effect.returned);
+        }
+        return Ok(written);
+    }
     let work = async move {
         let mut written = Written::default();
         for write in writes {
@@ -94,12 +110,36 @@ async fn run(session: &Session, scope: &Scope, actions: Vec<Action>, env: &Env) 
     on_workers(&session.server, Box::pin(work)).await
 }
 
-/// Returns the newest records of these keys, or of all. `None` tells the caller to scan the topic.
+/// Writes the records of a transaction block, all or none.
+pub(crate) async fn commit(session: &Session, pending: Pending) -> Result<()> {
+    if pending.tables.is_empty() {
+        return Ok(());
+    }
+    for topic in pending.tables.keys() {
+        session.user.require(Operation::Write, topic).await?;
+        session.writes.lock().note(topic);
+    }
+    let server = Arc::clone(&session.server);
+    on_workers(&session.server, Box::pin(async move { commit::run(&server, &pending).await })).await
+}
+
+/// Makes sure that the topics of a materialized view agree, before it runs.
+pub(crate) async fn audit(server: &Arc<Server>, query: &Arc<PersistentQuery>) -> Result<()> {
+    if query.exchange_depth().is_none() {
+        return Ok(());
+    }
+    let (own, query) = (Arc::clone(server), Arc::clone(query));
+    on_workers(server, Box::pin(async move { audit::run(&own, &query).await })).await
+}
+
+/// Returns the newest records of these keys, or of all, with their memory, which is at most
+/// `room`. `None` tells the caller to scan the topic.
 pub(crate) async fn lookup(
     session: &Session,
     source: &Arc<Source>,
     keys: Option<&[Row]>,
-) -> Result<Option<Vec<InputRecord>>> {
+    room: usize,
+) -> Result<Option<(Vec<InputRecord>, usize)>> {
     let shape = Shape::of(source);
     // A scan of any large topic should not evict the indexes of the tables that are written.
     if shape.key.is_none() || (keys.is_none() && source.read_only) {
@@ -109,8 +149,11 @@ pub(crate) async fn lookup(
     let keys: Option<Vec<_>> =
         keys.map(|keys| keys.iter().map(|key| shape.identity(key)).collect());
     let lookup = Lookup::new(&session.server, source).await?;
-    on_workers(&session.server, Box::pin(async move { lookup.records(keys.as_deref()).await }))
-        .await
+    on_workers(
+        &session.server,
+        Box::pin(async move { lookup.records(keys.as_deref(), room).await }),
+    )
+    .await
 }
 
 /// Runs `work` on the queries' threads, where a decoder may wait for a schema, until this is dropped.

@@ -1,33 +1,27 @@
 //! One statement's write to one table: its permissions, its reads, and its attempts to commit.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use client_core::{ProducerRecord, partition_of_key};
 use security::Operation;
 use sql::standard::Scope;
 use sql::table::WritePlan;
-use sql::{Planner, Source};
+use sql::{InputRecord, Planner, Source};
 use sql_binder::{CopyFrom, Insert, Modify, OnConflict, Table, Target};
 use sql_scalar::{Env, Error, code};
 
 use super::Row;
 use super::changes::{Changes, Effect, identity, tombstone};
-use super::index::{Content, Records};
+use super::commit::conflict;
+use super::index::{Content, Identity, Records, size};
 use super::indexes::Lookup;
-use super::writer::{Outcome, Writer, publish};
+use super::pending::{FIRST_OFFSET, Staged};
+use super::writer::{Attempts, Writer, publish};
 use crate::error::Result;
 use crate::facts;
-use crate::queries::writer_schemas;
+use crate::queries::{input_record, writer_schemas};
 use crate::session::Session;
 use crate::statements::register;
-
-/// How long a statement starts over while other servers write to its table.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The random pause before that is up to this many times the failed attempt, so that the other
-/// server can commit several statements.
-const BACKOFF_FACTOR: u64 = 8;
-const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
 pub(super) enum Action {
     Insert(Insert),
@@ -112,10 +106,70 @@ impl Write {
             Some(effect) if self.append(&effect.records).await? => effect,
             decided => Box::pin(self.transact(decided)).await?,
         };
+        self.count(&effect);
+        Ok((effect.count, effect.returned))
+    }
+
+    fn count(&self, effect: &Effect) {
         if matches!(self.action, Action::Insert(_) | Action::Copy(..)) {
             self.session.server.counters.rows_inserted.add(effect.count);
         }
-        Ok((effect.count, effect.returned))
+    }
+
+    /// Decides the records of a statement in a transaction block, and writes nothing.
+    pub(super) async fn stage(&self) -> Result<(Staged, Effect)> {
+        let (mut bytes, lookup) = (self.pending_bytes()?, &self.lookup);
+        let (topic_id, ends) = lookup.ends().await?;
+        let mut effect = Box::pin(self.decide()).await?;
+        let (topic, timestamp) =
+            (Arc::from(self.topic()), lookup.log.cluster.env().clock().wall_ms());
+        let (partitions, mut records) = (ends.len().max(1), Vec::new());
+        let any = (self.env.random() % partitions as u64) as i32;
+        for ProducerRecord { partition, key, value, headers, .. } in
+            std::mem::take(&mut effect.records)
+        {
+            let partition = partition.or_else(|| Some(partition_of_key(key.as_ref()?, partitions)));
+            let record =
+                client_core::Record { offset: FIRST_OFFSET, timestamp, key, value, headers };
+            let record: InputRecord = input_record(&topic, partition.unwrap_or(any), record);
+            let identity =
+                if lookup.shape.key.is_some() { lookup.identity(&record)? } else { None };
+            let base = identity.as_ref().and_then(|it| effect.versions.get(it)).copied();
+            // The statement's query may have read the row before this version of it.
+            if base
+                .is_some_and(|(at, offset)| offset < FIRST_OFFSET && Some(&offset) >= ends.get(&at))
+            {
+                return Err(conflict());
+            }
+            bytes += size(identity.as_deref().unwrap_or_default(), &record);
+            records.push((identity, base, record));
+        }
+        let message = "the transaction's rows exceed ksql.query.transient.state.max.bytes";
+        self.plan.charge(&mut bytes, &[]).map_err(|error| Error::new(error.code, message))?;
+        self.count(&effect);
+        Ok((Staged { source: Arc::clone(&self.source), topic_id, records }, effect))
+    }
+
+    /// Returns the memory of the block's earlier records, if this statement can add to them.
+    fn pending_bytes(&self) -> Result<usize> {
+        let Some(pending) = self.session.pending.as_ref().map(|it| it.lock()) else { return Ok(0) };
+        if pending.tables.get(self.topic()).is_some_and(|it| !it.has_keys_of(&self.source)) {
+            let what =
+                "writing to one topic through relations with different keys in a transaction";
+            return Err(Error::unsupported(what).into());
+        }
+        Ok(pending.bytes)
+    }
+
+    /// Returns the rows of these keys, or of all, as the session sees them, and an effect without records.
+    async fn find(&self, keys: Option<&[Identity]>, content: Content) -> Result<(Records, Effect)> {
+        let (mut found, mut effect) = (self.lookup.find(keys, content).await?, Effect::default());
+        if let Some(pending) = &self.session.pending {
+            pending.lock().overlay(self.topic(), keys, &mut found);
+            effect.versions =
+                found.iter().map(|(key, it)| (key.clone(), (it.partition, it.offset))).collect();
+        }
+        Ok((found, effect))
     }
 
     /// Writes a single record without a transaction. Returns false if it has not tried to.
@@ -142,32 +196,17 @@ impl Write {
     }
 
     async fn transact(&self, mut decided: Option<Effect>) -> Result<Effect> {
-        let env = self.lookup.log.cluster.env();
         let mut writer = Writer::lock(&self.session.server, &self.lookup.log, &self.source).await;
-        let (deadline, mut is_first) = (env.now() + RETRY_TIMEOUT, true);
+        let mut attempts = Attempts::new(&writer);
         loop {
-            writer.acquire().await?;
-            let began = env.now();
+            attempts.begin(&mut writer).await?;
             let mut effect = match decided.take() {
                 Some(effect) => effect,
                 None => self.decide().await?,
             };
-            if effect.records.is_empty() {
-                return Ok(effect);
-            }
-            writer = match writer.commit(std::mem::take(&mut effect.records)).await? {
-                Outcome::Committed => return Ok(effect),
-                // The first attempt may only have found that the ID was taken long ago.
-                Outcome::Fenced(writer) if is_first || env.now() < deadline => writer,
-                Outcome::Fenced(_) => {
-                    let message =
-                        "could not serialize access due to concurrent writes on other servers";
-                    return Err(Error::new(code::SERIALIZATION_FAILURE, message).into());
-                }
-            };
-            let factor = (1 + env.random().u64() % BACKOFF_FACTOR) as u32;
-            env.sleep((env.now().saturating_duration_since(began) * factor).min(BACKOFF_MAX)).await;
-            is_first = false;
+            let records = std::mem::take(&mut effect.records);
+            let Some(fenced) = attempts.commit(writer, records).await? else { return Ok(effect) };
+            writer = fenced;
         }
     }
 
@@ -193,16 +232,20 @@ impl Write {
                 (&copy.target, lines.iter().map(row).collect::<Result<Vec<Row>, Error>>()?, None)
             }
             Action::Truncate(_) => {
-                let all = lookup.find(None, Content::Keys).await?;
+                let (all, effect) = self.find(None, Content::Keys).await?;
                 let records = all.values().map(|old| tombstone(&lookup.log.topic, old)).collect();
-                return Ok(Effect { records, ..Effect::default() });
+                return Ok(Effect { records, ..effect });
             }
         };
         let reads_rows = matches!(on_conflict, Some(OnConflict::Update { .. }));
         let mut changes = self
             .changes(target, &rows, if reads_rows { Content::Records } else { Content::Keys })
             .await?;
+        let is_gone = |row: &Row| !changes.existing.contains_key(&identity(&lookup.shape, row));
         match self.action {
+            Action::Update(_) if session.pending.is_some() && rows.iter().any(is_gone) => {
+                return Err(conflict());
+            }
             Action::Update(_) => changes.update(rows)?,
             Action::Delete(_) => changes.delete(&rows)?,
             _ => changes.insert(
@@ -231,19 +274,11 @@ impl Write {
                     .map(|row| identity(shape, row)),
             );
         }
-        let existing = if keys.is_empty() {
-            Records::new()
+        let (existing, effect) = if keys.is_empty() {
+            Default::default()
         } else {
-            lookup.find(Some(&keys), content).await?
+            self.find(Some(&keys), content).await?
         };
-        Ok(Changes {
-            topic: &lookup.log.topic,
-            shape,
-            target,
-            plan,
-            env,
-            existing,
-            effect: Effect::default(),
-        })
+        Ok(Changes { topic: &lookup.log.topic, shape, target, plan, env, existing, effect })
     }
 }

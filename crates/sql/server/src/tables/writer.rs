@@ -1,10 +1,14 @@
 //! The transactional producer of a table's topic. All servers use the same transactional ID for it.
+//!
+//! A transaction on several topics has the ID of the first. Once its records are in the topics, it
+//! checks that it still has the IDs of the others: whoever takes one later waits for its end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Admin, Delivered, Isolation, Producer, ProducerConfig, ProducerRecord};
+use env::{Env, Instant};
 use sql::Source;
 use sql_scalar::{Error, code};
 use tokio::sync::{Mutex, OwnedMutexGuard, oneshot};
@@ -24,6 +28,15 @@ const TAKEOVER_WAIT: Duration = Duration::from_secs(5);
 const FIRST_WRITE_WAIT: Duration = Duration::from_millis(500);
 const TAKEOVER_POLL_MAX_MS: u64 = 20;
 const BATCH_BYTES: usize = 128 << 10;
+/// How long a write starts over while other servers write to its tables.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The random pause before that is up to this many times the failed attempt, so that the other
+/// server can commit several statements.
+const BACKOFF_FACTOR: u64 = 8;
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
+
+/// The offsets after a transaction's records, by topic.
+type Ends = BTreeMap<Str, Offsets>;
 
 /// A producer that has taken the ID and has seen all earlier transactions end, and its table.
 type Ready = Option<(Producer, Arc<Source>)>;
@@ -38,12 +51,59 @@ pub(super) struct Writer {
     log: Log,
     id: Str,
     source: Arc<Source>,
+    /// Of the other topics of its transaction.
+    others: Vec<Writer>,
 }
 
 pub(super) enum Outcome {
     Committed,
     /// Nothing was written, because another server has taken the ID.
     Fenced(Writer),
+}
+
+/// The attempts of one write.
+pub(super) struct Attempts {
+    env: Env,
+    /// Set after the first, which may only have found that an ID was taken long ago.
+    deadline: Option<Instant>,
+    began: Instant,
+}
+
+impl Attempts {
+    pub(super) fn new(writer: &Writer) -> Self {
+        let env = writer.log.cluster.env().clone();
+        Self { deadline: None, began: env.now(), env }
+    }
+
+    /// Reads must come after this.
+    pub(super) async fn begin(&mut self, writer: &mut Writer) -> Result<()> {
+        writer.acquire().await?;
+        for other in &mut writer.others {
+            other.acquire().await?;
+        }
+        self.began = self.env.now();
+        Ok(())
+    }
+
+    /// Returns the writer if another attempt is due.
+    pub(super) async fn commit(
+        &mut self,
+        writer: Writer,
+        records: Vec<ProducerRecord>,
+    ) -> Result<Option<Writer>> {
+        if records.is_empty() {
+            return Ok(None);
+        }
+        let Outcome::Fenced(writer) = writer.commit(records).await? else { return Ok(None) };
+        let (env, now) = (&self.env, self.env.now());
+        if now >= *self.deadline.get_or_insert(now + RETRY_TIMEOUT) {
+            let message = "could not serialize access due to concurrent writes on other servers";
+            return Err(Error::new(code::SERIALIZATION_FAILURE, message).into());
+        }
+        let factor = (1 + env.random().u64() % BACKOFF_FACTOR) as u32;
+        env.sleep((now.saturating_duration_since(self.began) * factor).min(BACKOFF_MAX)).await;
+        Ok(Some(writer))
+    }
 }
 
 impl Writer {
@@ -62,7 +122,19 @@ impl Writer {
             log: log.clone(),
             id: Str::copy_from(&id),
             source: Arc::clone(source),
+            others: Vec::new(),
         }
+    }
+
+    /// Adds a topic to its transaction.
+    pub(super) fn join(mut self, other: Self) -> Self {
+        self.others.push(other);
+        self
+    }
+
+    /// Makes it take the ID again.
+    pub(super) fn reset(&mut self) {
+        *self.ready = None;
     }
 
     /// Takes the ID, unless this server had it last as far as it knows. Reads must come after this.
@@ -125,11 +197,19 @@ impl Writer {
         caller: oneshot::Sender<()>,
     ) -> Result<Outcome> {
         let Some((producer, source)) = self.ready.take() else { return Ok(Outcome::Fenced(self)) };
+        // After a failure, the next statements on those topics must wait for the abort.
+        let held: Vec<_> = self.others.iter_mut().map(|it| it.ready.take()).collect();
         let ends = match send(&producer, records, &caller).await {
-            Ok(ends) => ends,
+            Ok(ends) if self.holds_others(&held).await => ends,
+            Ok(_) => {
+                _ = producer.abort_transaction().await;
+                return Ok(Outcome::Fenced(self));
+            }
             Err(error) => {
                 _ = producer.abort_transaction().await;
-                return if error.is_fenced() {
+                // The producer may remember the partitions of an older topic of the same name.
+                let is_outdated = matches!(error, client_core::Error::NoSuchPartition { .. });
+                return if error.is_fenced() || is_outdated {
                     Ok(Outcome::Fenced(self))
                 } else {
                     Err(error.into())
@@ -140,22 +220,42 @@ impl Writer {
             return self.resolve(ends, error).await;
         }
         // Otherwise the next statement must not read before it has waited again.
-        if publish(&self.log, ends).await {
+        let of = |log: &Log| ends.get(&log.topic).cloned().unwrap_or_default();
+        if publish(&self.log, of(&self.log)).await {
             *self.ready = Some((producer, source));
+        }
+        for (other, ready) in self.others.iter_mut().zip(held) {
+            if publish(&other.log, of(&other.log)).await {
+                *other.ready = ready;
+            }
         }
         Ok(Outcome::Committed)
     }
 
+    async fn holds_others(&self, held: &[Ready]) -> bool {
+        let admin = Admin::new(&self.log.cluster);
+        for (other, ready) in self.others.iter().zip(held) {
+            let own = ready.as_ref().and_then(|(producer, _)| producer.transactional_identity());
+            let described = admin.describe_transaction(&other.id).await;
+            if !described.is_ok_and(|(_, it)| own == Some((it.producer_id, it.producer_epoch))) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Asks the topic whether a failed commit took effect. Even a fenced request may be the retry
     /// of one that succeeded.
-    async fn resolve(self, ends: Offsets, error: client_core::Error) -> Result<Outcome> {
+    async fn resolve(self, mut ends: Ends, error: client_core::Error) -> Result<Outcome> {
+        let (topic, ends) = ends.pop_first().unwrap_or_default();
+        let log = self.others.iter().find(|it| it.log.topic == topic).unwrap_or(&self).log.clone();
         let last = ends.iter().map(|(partition, end)| (*partition, end - 1)).collect();
         let read = async {
             if !error.is_fenced() {
                 Admin::new(&self.log.cluster).fence_producer(&self.id).await?;
             }
-            self.log.await_stable(ends.clone()).await?;
-            self.log.read_at(last).await
+            log.await_stable(ends.clone()).await?;
+            log.read_at(last).await
         };
         match read.await {
             Ok(found) if !found.is_empty() => Ok(Outcome::Committed),
@@ -184,7 +284,7 @@ async fn send(
     producer: &Producer,
     records: Vec<ProducerRecord>,
     caller: &oneshot::Sender<()>,
-) -> Result<Offsets, client_core::Error> {
+) -> Result<Ends, client_core::Error> {
     producer.begin_transaction()?;
     let mut deliveries = Vec::with_capacity(records.len());
     for record in records {
@@ -193,11 +293,11 @@ async fn send(
         }
         deliveries.push(producer.send(record).await?);
     }
-    let (mut ends, mut failure) = (Offsets::new(), None);
+    let (mut ends, mut failure) = (Ends::new(), None);
     for delivery in deliveries {
         match delivery.settled().await.map_err(Arc::unwrap_or_clone) {
-            Ok(Delivered { partition, offset, .. }) => {
-                ends.extend(offset.map(|it| (partition, it + 1)))
+            Ok(Delivered { topic, partition, offset, .. }) => {
+                ends.entry(topic).or_default().extend(offset.map(|it| (partition, it + 1)));
             }
             // This only follows from another record's error.
             Err(error @ client_core::Error::Transaction(_)) => failure = Some(error),

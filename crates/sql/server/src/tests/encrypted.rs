@@ -10,12 +10,13 @@ fn the_topics_of_a_query_are_encrypted_like_its_source() {
         world.create("visits", 4, &[("encryption.key", "k")]).await;
         let api = world.start("a", &[]);
         let more = "CREATE TABLE lengths WITH (DEAD_LETTER_TOPIC='dead')
-            AS SELECT seconds, COUNT(*) AS n FROM visits GROUP BY seconds;";
+            AS SELECT seconds, COUNT(*) AS n FROM visits GROUP BY seconds;
+            CREATE MATERIALIZED VIEW longest AS SELECT max(seconds) FROM visits;";
         api.execute(&format!("{VISITS} {more}")).await;
         world.settle().await;
         let mut topics = world.topics().await;
         topics.retain(|it| !it.ends_with("command_topic") && !it.ends_with("processing_log"));
-        for part in ["TOTALS", "dead", "changelog", "repartition"] {
+        for part in ["TOTALS", "longest", "View-changelog", "dead", "changelog", "repartition"] {
             assert!(topics.iter().any(|topic| topic.ends_with(part)), "{topics:?}");
         }
         for topic in topics {

@@ -133,3 +133,88 @@ fn a_script_with_a_mistake_changes_nothing() {
         assert_eq!(world.topics().await, [""; 0]);
     });
 }
+
+#[test]
+fn two_servers_fill_the_topic_of_a_view_again_in_shares() {
+    simulate(async |world| {
+        let (api, _other) = (world.start("a", &[]), world.start("b", &[]));
+        api.execute(SALES).await;
+        api.execute(
+            "DROP MATERIALIZED VIEW best;
+             INSERT INTO sales SELECT n, n::text, 1 FROM generate_series(1, 100) AS n;
+             REFRESH MATERIALIZED VIEW totals;",
+        )
+        .await;
+        world.delete("totals").await;
+        world.sleep(30).await;
+        world.create("totals", 1, &[("cleanup.policy", "compact")]).await;
+        world.sleep(60).await;
+        api.execute("CREATE STREAM log (total BIGINT) WITH (KAFKA_TOPIC='totals', FORMAT='JSON');")
+            .await;
+        assert_eq!(api.rows("SELECT sum(total)::int FROM log;").await, json!([[100]]));
+        assert_eq!(api.state().await, "RUNNING");
+    });
+}
+
+#[test]
+fn a_topic_that_somebody_creates_during_create_table_is_never_deleted() {
+    simulate(async |world| {
+        let (api, admin) = (world.start("a", &[]), client_core::Admin::new(&world.cluster));
+        api.execute("CREATE VIEW one AS SELECT 1;").await;
+        let began = world.env.now();
+        api.execute("CREATE TABLE timed (id int PRIMARY KEY);").await;
+        let (took, mut foreign) = (world.env.now().saturating_duration_since(began), Vec::new());
+        for step in 0..60 {
+            let name = format!("t{step}");
+            let create = format!("CREATE TABLE {name} (id int PRIMARY KEY);");
+            let rival = async {
+                world.env.sleep(took * step / 50).await;
+                let topic =
+                    client_core::NewTopic { name: name.clone().into(), ..Default::default() };
+                admin.create_topics(vec![topic]).await.unwrap()[0].1.is_ok()
+            };
+            let ((status, _), is_foreign) =
+                tokio::join!(api.post("/ksql", json!({"ksql": create})), rival);
+            assert_ne!(status == 200, is_foreign, "{name}");
+            foreign.extend(is_foreign.then_some(name));
+        }
+        let topics = world.topics().await;
+        assert!((1..60).contains(&foreign.len()), "{foreign:?}");
+        assert!(foreign.iter().all(|it| topics.contains(it)));
+    });
+}
+
+#[test]
+fn a_failed_statement_deletes_only_its_own_empty_topics() {
+    simulate(async |world| {
+        let names = ["empty", "replaced", "written"].map(wire::Str::from);
+        for name in &names {
+            world.create(name, 2, &[]).await;
+        }
+        world.settle().await;
+        let created = crate::facts::topic_ids(&world.cluster, &names).await.unwrap();
+        world.delete("replaced").await;
+        world.create("replaced", 2, &[]).await;
+        let record = ProducerRecord { topic: "written".into(), ..Default::default() };
+        let producer = Producer::new(&world.cluster, ProducerConfig::default());
+        producer.send(record).await.unwrap().settled().await.unwrap();
+        assert_eq!(world.server(&world.env, &[]).0.unused(created).await.unwrap(), ["empty"]);
+    });
+}
+
+#[test]
+fn a_scan_copies_an_index_only_within_its_memory() {
+    simulate(async |world| {
+        let script =
+            format!("{SALES} INSERT INTO sales (id) SELECT n FROM generate_series(1, 100) AS n;");
+        world.start("a", &[]).execute(&script).await;
+        let server = world.server(&world.env, &[]).0;
+        let session = crate::session::Session::new(&server, std::sync::Arc::clone(&server.own));
+        let snapshot = server.commands.latest().await.unwrap();
+        let source = snapshot.catalog.source("SALES").unwrap();
+        let scan = async |room| crate::tables::lookup(&session, source, None, room).await.unwrap();
+        let (records, bytes) = scan(usize::MAX).await.unwrap();
+        assert_eq!(records.len(), 100);
+        assert!(scan(bytes - 1).await.is_none());
+    });
+}

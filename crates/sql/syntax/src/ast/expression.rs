@@ -5,8 +5,8 @@ use sql_types::{SqlType, Value};
 use super::Name;
 use crate::Position;
 
-/// The function that `COUNT(DISTINCT x)` calls.
-pub const COUNT_DISTINCT_EXACT: &str = "COUNT_DISTINCT_EXACT";
+/// The function that `COUNT(DISTINCT x)` calls. No user-defined function can hide this name.
+pub const COUNT_DISTINCT_EXACT: &str = "COUNT(DISTINCT)";
 
 /// An expression. Two are equal if they have the same shape, wherever they stand.
 #[derive(Clone, Debug)]

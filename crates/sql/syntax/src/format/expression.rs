@@ -22,6 +22,10 @@ impl Display for Expr {
             }
             ExprKind::Unit(unit) => unit.fmt(f),
             ExprKind::Interval(text) => put!(f, "INTERVAL ", quote_string(text)),
+            // Stored layouts of state have this text.
+            ExprKind::Call { name, arguments } if name == crate::COUNT_DISTINCT_EXACT => {
+                put!(f, "COUNT_DISTINCT_EXACT(", list(arguments), ")")
+            }
             ExprKind::Call { name, arguments } => {
                 let star = when(arguments.is_empty() && name == "COUNT", "*");
                 put!(f, Quoted(name), "(", star, list(arguments), ")")

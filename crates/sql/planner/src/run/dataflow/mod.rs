@@ -1,6 +1,8 @@
 //! Runs a materialized view as a topology: a processor and a store for each stage of its plan, and
 //! a repartition topic between two stages.
 
+mod comparison;
+mod ledger;
 mod source;
 mod stage;
 mod store;
@@ -14,6 +16,8 @@ use sql_types::Value;
 use streams_core::serdes::BytesSerde;
 use streams_core::{Produced, Repartitioned, StateStore, StoreBuilder, StreamsBuilder, Topology};
 
+pub use self::comparison::Comparison;
+pub use self::ledger::{Ledger, ReadPosition};
 use self::stage::Stage;
 use self::store::Entries;
 use super::{Hooks, Key, Row};

@@ -9,7 +9,7 @@ use streams_core::{
 use super::Dataflow;
 use crate::error::Result;
 use crate::run::{Hooks, Log};
-use crate::table::{Decoded, Decoder, RecordRef};
+use crate::table::{Decoded, Decoder, MemberCheck, RecordRef};
 
 #[derive(Clone)]
 pub(super) struct Arrival {
@@ -33,8 +33,14 @@ pub(super) fn streams(
     for (input, (source, read)) in view.sources.iter().zip(view.plan.inputs()).enumerate() {
         let decoder = Decoder::new(source, &read.columns, &hooks.schemas)?;
         let log = Log::new(hooks);
-        let options =
-            consumed(input).with_decoder(move |raw, at| decode(&decoder, input, raw, at, &log));
+        let members = MemberCheck::new(source, &read.columns);
+        let options = consumed(input).with_decoder(move |raw, at| {
+            if let Some(warning) = members.as_ref().and_then(|it| it.warning(raw.value.as_deref()))
+            {
+                log.processing("Source", &warning, &[]);
+            }
+            decode(&decoder, input, raw, at, &log)
+        });
         streams.push(builder.stream(&source.topic, options));
     }
     if streams.is_empty() {

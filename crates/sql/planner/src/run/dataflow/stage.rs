@@ -1,23 +1,27 @@
 //! The processor that runs one stage of a view.
 //!
-//! All that it writes has the time of the wall clock, so no retention or timestamp limit of a broker
-//! depends on the times of the input.
+//! A row of a view without state has the timestamp of its input record, and any other the latest
+//! timestamp of the input so far. Internal topics have the time of the wall clock, so that their
+//! retention does not depend on the input.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sql_dataflow::{Host, Store, Task};
+use sql_dataflow::{Host, Store, Task, Upsert};
 use sql_scalar::Result;
 use sql_types::Value;
 use streams_core::{
     BoxError, Error, ErrorKind, Headers, KeyValueStore, Processor, ProcessorContext, Record,
 };
 
-use super::Dataflow;
 use super::source::Arrival;
 use super::store::to_sql;
+use super::{Dataflow, Ledger, ReadPosition};
 use crate::run::binary::fatal;
 use crate::run::{Hooks, Log};
+
+/// By default, brokers reject a timestamp that is further ahead.
+const AHEAD_MAX_MS: i64 = 3_600_000;
 
 type Context<'a> = ProcessorContext<'a, Vec<u8>, Vec<u8>>;
 
@@ -33,21 +37,35 @@ pub(super) struct Stage {
     setup: Setup,
     /// Opened at the first record or commit, since it may have records to write.
     task: Option<Task>,
+    ledger: Ledger,
+    /// As last reported to the log.
+    failed_rows: i64,
+}
+
+impl Drop for Stage {
+    fn drop(&mut self) {
+        self.setup.log.add_failed_rows(-self.failed_rows);
+    }
 }
 
 impl Stage {
     pub(super) fn new(view: Arc<Dataflow>, number: usize, store: String, hooks: &Hooks) -> Self {
         let (log, record_bytes_max) = (Log::new(hooks), hooks.state_bytes_max);
-        Self { setup: Setup { view, number, store, log, record_bytes_max }, task: None }
+        Self {
+            setup: Setup { view, number, store, log, record_bytes_max },
+            task: None,
+            ledger: Ledger::default(),
+            failed_rows: 0,
+        }
     }
 
     /// No handler may skip an error of the task, which concerns a whole batch.
     fn run<T>(
         &mut self,
         cx: &mut Context<'_>,
-        call: impl FnOnce(&mut Task, &mut dyn Host) -> Result<T>,
+        call: impl FnOnce(&mut Task, &mut Runtime<'_, '_>) -> Result<T>,
     ) -> Result<T, BoxError> {
-        let mut host = Runtime { setup: &self.setup, cx, failure: None };
+        let mut host = Runtime { setup: &self.setup, ledger: &mut self.ledger, cx, failure: None };
         let result = match &mut self.task {
             Some(task) => call(task, &mut host),
             None => host.open().and_then(|task| call(self.task.insert(task), &mut host)),
@@ -59,8 +77,19 @@ impl Stage {
     }
 
     fn commit(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
-        let flushes = self.run(cx, Task::flush)?;
+        let flushes = self.run(cx, |task, host| task.flush(host))?;
         cx.raise_mark(flushes);
+        let before = std::mem::replace(&mut self.ledger.flushes, flushes);
+        if before == flushes {
+            return Ok(());
+        }
+        self.ledger.has_gap |= before + 1 != flushes;
+        let entry: Vec<_> = self.ledger.encode(true).collect();
+        self.run(cx, |_, host| host.put(Ledger::KEY, Some(&entry)))?;
+        if self.setup.number == self.setup.view.plan.depth() {
+            let count = self.run(cx, |_, host| sql_dataflow::failed_rows(host))?;
+            self.setup.log.add_failed_rows(count - std::mem::replace(&mut self.failed_rows, count));
+        }
         Ok(())
     }
 }
@@ -76,7 +105,7 @@ impl Processor<(), Arrival> for Stage {
     ) -> Result<(), BoxError> {
         let Some(Arrival { input, record, error }) = record.value else { return Ok(()) };
         let Some(message) = error else {
-            return self.run(cx, |task, host| task.push(input, record, host));
+            return self.run(cx, |task, host| host.push(task, input, record));
         };
         self.run(cx, |task, _| task.reject(input, &record))?;
         Err(Error::new(ErrorKind::Deserialization, message).into())
@@ -96,7 +125,10 @@ impl Processor<Vec<u8>, Vec<u8>> for Stage {
         record: Record<Vec<u8>, Vec<u8>>,
         cx: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        self.run(cx, |task, host| task.receive(&record.value.unwrap_or_default(), host))
+        self.run(cx, |task, host| {
+            host.ledger.merge(&Ledger::of_batch(&record.key.unwrap_or_default()));
+            task.receive(&record.value.unwrap_or_default(), host)
+        })
     }
 
     fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), BoxError> {
@@ -106,6 +138,7 @@ impl Processor<Vec<u8>, Vec<u8>> for Stage {
 
 struct Runtime<'a, 'b> {
     setup: &'a Setup,
+    ledger: &'a mut Ledger,
     cx: &'a mut Context<'b>,
     /// The original of the last error, whose kind decides whether the runtime retries.
     failure: Option<Error>,
@@ -114,9 +147,24 @@ struct Runtime<'a, 'b> {
 impl Runtime<'_, '_> {
     fn open(&mut self) -> Result<Task> {
         let Setup { view, number, record_bytes_max, .. } = self.setup;
+        *self.ledger = Ledger::decode(&self.get(Ledger::KEY)?.unwrap_or_default());
         let committed = Some(self.cx.raise_mark(-1)).filter(|mark| *mark >= 0);
         let id = (*number, self.cx.task_id().partition);
         Task::open(Arc::clone(&view.plan), id, view.env.clone(), *record_bytes_max, committed, self)
+    }
+
+    fn push(&mut self, task: &mut Task, input: usize, record: Upsert) -> Result<()> {
+        let position = ReadPosition { offset: record.offset, timestamp: record.time_ms };
+        self.ledger.advance((input, record.partition), position);
+        let time_ms = Some(record.time_ms).filter(|ms| *ms >= 0);
+        if self.setup.view.plan.depth() > 0 {
+            self.ledger.time_ms = self.ledger.time_ms.max(time_ms);
+        } else if self.ledger.time_ms != time_ms {
+            // The queued records have the old timestamp.
+            task.run(self)?;
+            self.ledger.time_ms = time_ms;
+        }
+        task.push(input, record, self)
     }
 
     fn with_store<T>(
@@ -127,8 +175,13 @@ impl Runtime<'_, '_> {
         result.map_err(|error| to_sql(self.failure.insert(error)))
     }
 
-    fn forward(&mut self, key: Option<Vec<u8>>, value: Option<Vec<u8>>) -> Result<()> {
-        let record = Record { key, value, timestamp: self.now_ms(), headers: Headers::default() };
+    fn forward(
+        &mut self,
+        key: Option<Vec<u8>>,
+        value: Option<Vec<u8>>,
+        timestamp: i64,
+    ) -> Result<()> {
+        let record = Record { key, value, timestamp, headers: Headers::default() };
         self.cx.forward(record).map_err(|error| to_sql(self.failure.insert(error)))
     }
 }
@@ -159,7 +212,10 @@ impl Host for Runtime<'_, '_> {
     }
 
     fn send(&mut self, partition: i32, batch: Vec<u8>) -> Result<()> {
-        self.forward(Some(partition.to_be_bytes().into()), Some(batch))
+        // The stamps of batches show any later stage that is ahead of the one before it.
+        let ledger = self.ledger.encode(self.setup.number == 0);
+        let key = partition.to_be_bytes().into_iter().chain(ledger).collect();
+        self.forward(Some(key), Some(batch), self.now_ms())
     }
 
     fn publish(&mut self, row: &[Value], is_deleted: bool) -> Result<Option<sql_scalar::Error>> {
@@ -175,7 +231,12 @@ impl Host for Runtime<'_, '_> {
                 format!("a row has {bytes} bytes, but a record of the view can hold {bytes_max}");
             return Ok(Some(sql_scalar::Error::new("54000", message)));
         }
-        self.forward(key, value).map(|()| None)
+        if let (None, Some(value)) = (&key, &value) {
+            self.ledger.digest = self.ledger.digest.wrapping_add(Ledger::hash(value));
+        }
+        let now = self.now_ms();
+        let timestamp = self.ledger.time_ms.filter(|ms| *ms <= now + AHEAD_MAX_MS).unwrap_or(now);
+        self.forward(key, value, timestamp).map(|()| None)
     }
 
     fn log(&mut self, message: &str) {

@@ -245,8 +245,14 @@ pub(super) async fn start(state: &mut State, text: &str, portal: &mut Portal) ->
 async fn change(state: &mut State, text: &str, tag: &mut String) -> Result<()> {
     check_writable(state, tag)?;
     let entity = execute(&mut state.session, text).await?.unwrap_or_default();
-    state.changes +=
-        u64::from(!entity.is_null() && tag != "REFRESH" && tag != "ASSERT" || tag == "INSERT");
+    if !entity.is_null() && tag != "REFRESH" && tag != "ASSERT" || tag == "INSERT" {
+        state.changes += 1;
+        if state.transaction.is_some() && state.changes == 1 {
+            let message =
+                "this statement takes effect at once, even if the transaction is not committed";
+            state.session.notices.push(Severity::Warning, message.to_owned());
+        }
+    }
     if tag == "INSERT" {
         *tag = format!("INSERT 0 {}", u8::from(entity.is_null()));
     }

@@ -1,0 +1,263 @@
+//! Checks a materialized view before it runs on copies of its topics, which a failover or a partial
+//! restore may have ended at different transactions.
+//!
+//! Its inputs must have all records that its state reflects, and its topic the rows of that state.
+//! A compacted topic is repaired. Anything else fails the view, which then commits no offset, so
+//! every later start finds the same.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use client_core::Isolation::ReadUncommitted;
+use client_core::{Admin, GroupOffset, ProducerRecord, TopicPartition};
+use sql::{Comparison, InputRecord, Ledger, PersistentQuery, Source};
+use system_topics::commit_metadata::for_copy;
+use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
+
+use super::log::{Log, Offsets, READ_BYTES_MAX};
+use super::writer::{Outcome, Writer};
+use crate::error::{ApiError, Result};
+use crate::facts;
+use crate::server::Server;
+
+/// The keys of a view are compared in shares that fit this memory.
+const SHARE_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { READ_BYTES_MAX };
+/// A share that does not fit is split into this many, up to [`SHARES_MAX`] in all.
+const SPLIT: i64 = 4;
+const SHARES_MAX: i64 = 1 << 12;
+
+/// A topic, up to the ends that it had when no transaction was open.
+struct Extent {
+    log: Log,
+    ends: Offsets,
+}
+
+impl Extent {
+    async fn new(server: &Server, topic: &str) -> Result<Self> {
+        let log = Log::new(server, topic).await?;
+        let mut extent = Self { log, ends: Offsets::new() };
+        // The marker of a transaction that was open comes after the first ends.
+        for _ in 0..2 {
+            extent.ends = extent.offsets(LATEST).await?;
+            extent.log.await_stable(extent.ends.clone()).await?;
+        }
+        Ok(extent)
+    }
+
+    /// A missing topic has no partitions.
+    async fn offsets(&self, spec: i64) -> Result<Offsets> {
+        match facts::layout(&self.log.cluster, &self.log.topic).await? {
+            Some((count, _)) => self.log.offsets((0..count).collect(), spec, ReadUncommitted).await,
+            None => Ok(Offsets::new()),
+        }
+    }
+
+    async fn has_grown(&self) -> Result<bool> {
+        Ok(self.offsets(LATEST).await? != self.ends)
+    }
+
+    /// Visits the committed records while `visit` returns true.
+    async fn read(&self, visit: &mut (dyn FnMut(&InputRecord) -> bool + Send)) -> Result<()> {
+        let ranges = self.ends.iter().map(|(at, end)| (*at, 0..*end)).collect();
+        let mut visit = |records: Vec<InputRecord>| {
+            Ok(if records.iter().all(&mut *visit) {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            })
+        };
+        self.log.read(ranges, &mut visit).await
+    }
+}
+
+fn inconsistent(reason: &str) -> ApiError {
+    ApiError::server(format!(
+        "the view cannot continue because {reason}, as can happen after an unplanned failover or a \
+         partial restore. Drop the materialized view and create it again"
+    ))
+}
+
+struct Audit<'a> {
+    server: &'a Server,
+    query: &'a PersistentQuery,
+    view: &'a Arc<Source>,
+    committed: BTreeMap<TopicPartition, GroupOffset>,
+    /// The view's topic is not the one that it created, nor a copy of that.
+    is_replaced: bool,
+    topic: Extent,
+    /// Of the last stage.
+    changelog: Extent,
+}
+
+pub(super) async fn run(server: &Server, query: &PersistentQuery) -> Result<()> {
+    let Some(view) = &query.sink else { return Ok(()) };
+    let (cluster, group) =
+        (&server.own.cluster, Str::copy_from(&server.config.group_of(&query.id)));
+    let admin = Admin::new(cluster);
+    loop {
+        let committed = cluster.retrying(|| admin.group_offsets(&group, None)).await?;
+        // Only metadata that a task has committed in this cluster would be changed by a copy.
+        let has_run_here = committed.values().any(|it| for_copy(&it.metadata) != *it.metadata);
+        let snapshot = server.commands.snapshot();
+        let origins = server.origins(&snapshot.catalog, &|name| name == view.topic).await?;
+        let is_replaced = origins.iter().any(|(_, origin)| origin.is_replaced);
+        if has_run_here && !is_replaced {
+            return Ok(());
+        }
+        let changelog = Extent::new(server, &format!("{group}-View-changelog")).await?;
+        let topic = Extent::new(server, &view.topic).await?;
+        // As for a new view.
+        let is_empty = |it: &Extent| it.ends.values().all(|end| *end == 0);
+        if is_empty(&changelog) && is_empty(&topic) {
+            return Ok(());
+        }
+        tracing::info!("query {} compares its topic and its inputs with its state", query.id);
+        let mut audit = Audit { server, query, view, committed, is_replaced, topic, changelog };
+        match Box::pin(audit.check(&group)).await {
+            // Another server has passed the audit, and runs the view.
+            _ if audit.changelog.has_grown().await? => return Ok(()),
+            // Another server is repairing it.
+            Ok(false) => {}
+            result => return result.map(drop),
+        }
+    }
+}
+
+impl Audit<'_> {
+    /// Returns false if it has to start over.
+    async fn check(&mut self, group: &str) -> Result<bool> {
+        let (mut read, mut digests) = (Ledger::default(), BTreeMap::new());
+        for name in self.query.internal_topics(group) {
+            let (is_exchange, is_last) =
+                (name.ends_with("-repartition"), name == *self.changelog.log.topic);
+            let mut visit = |record: &InputRecord| {
+                let ledger = match (record.key.as_deref(), &record.value) {
+                    (Some(key), _) if is_exchange => Some(Ledger::of_batch(key)),
+                    (Some(Ledger::KEY), Some(value)) => Some(Ledger::decode(value)),
+                    _ => None,
+                };
+                ledger.iter().for_each(|it| read.merge(it));
+                if is_last {
+                    digests.insert(
+                        record.partition,
+                        ledger.filter(|it| !it.has_gap).map(|it| it.digest),
+                    );
+                }
+                true
+            };
+            Extent::new(self.server, &name).await?.read(&mut visit).await?;
+        }
+        self.check_inputs(&read).await?;
+        if self.query.store().is_none() {
+            let digest = digests.values().try_fold(0_i64, |sum, it| Some(sum.wrapping_add((*it)?)));
+            return self.check_appended(digest).await.map(|()| true);
+        }
+        if !self.committed.is_empty() && self.changelog.ends.is_empty() {
+            return Err(inconsistent("its changelog is missing"));
+        }
+        self.compare().await
+    }
+
+    /// No topic ends before the committed offsets, but the state can be ahead of those.
+    async fn check_inputs(&self, read: &Ledger) -> Result<()> {
+        for (&(input, partition), last) in &read.positions {
+            let Some(source) = self.query.sources.get(input) else { continue };
+            let log = Log::new(self.server, &source.topic).await?;
+            let committed = self.committed.get(&(log.topic.clone(), partition));
+            let first = log.offsets(vec![partition], EARLIEST, ReadUncommitted).await?;
+            let end = log.offsets(vec![partition], LATEST, ReadUncommitted).await?;
+            let is_kept = Some(&last.offset) < end.get(&partition)
+                && (committed.is_some_and(|it| last.offset < it.offset)
+                    || Some(&last.offset) < first.get(&partition)
+                    || log
+                        .read_at(vec![(partition, last.offset)])
+                        .await?
+                        .pop()
+                        .is_some_and(|it| it.timestamp == last.timestamp));
+            if !is_kept {
+                let topic = &source.topic;
+                return Err(inconsistent(&format!(
+                    "partition {partition} of topic {topic} has lost records that were already processed"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_appended(&self, expected: Option<i64>) -> Result<()> {
+        let mut digest = 0_i64;
+        let mut visit = |record: &InputRecord| {
+            digest = digest.wrapping_add(record.value.as_deref().map_or(0, Ledger::hash));
+            true
+        };
+        self.topic.read(&mut visit).await?;
+        if expected.is_none() || self.topic.offsets(EARLIEST).await?.values().any(|it| *it > 0) {
+            let message = "The view's topic cannot be compared with its state, because records have \
+                expired or an older release wrote them. After an unplanned failover, it may lack or \
+                repeat the last rows before that";
+            tracing::warn!("query {}: {message}", self.query.id);
+            self.server.queries.get(&self.query.id).inspect(|it| it.log.failed(message));
+        } else if expected != Some(digest) {
+            return Err(inconsistent("its topic has other rows than its state has written"));
+        }
+        Ok(())
+    }
+
+    async fn compare(&mut self) -> Result<bool> {
+        let mut shares = vec![(0, 1)];
+        while let Some((share, count)) = shares.pop()
+            && let Some(mut comparison) = Comparison::new(self.query, (share, count))
+        {
+            let mut fits = true;
+            for (extent, is_topic) in [(&self.changelog, false), (&self.topic, true)] {
+                let mut visit = |record: &InputRecord| {
+                    if is_topic {
+                        comparison.add_written(record)
+                    } else {
+                        comparison.add_stored(record)
+                    }
+                    fits &= comparison.bytes <= SHARE_BYTES_MAX || count >= SHARES_MAX;
+                    fits
+                };
+                extent.read(&mut visit).await?;
+            }
+            if !fits {
+                shares.extend((0..SPLIT).map(|part| (share + part * count, count * SPLIT)));
+            } else if !self.repair(comparison).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Writes under the topic's transactional ID, so that a slower server cannot write old rows later.
+    async fn repair(&mut self, comparison: Comparison) -> Result<bool> {
+        let repairs = comparison.repairs().map_err(ApiError::server)?;
+        if repairs.is_empty() {
+            return Ok(true);
+        }
+        if self.is_replaced && repairs.iter().any(|(_, value)| value.is_none()) {
+            return Err(inconsistent("its topic was replaced by one with other keys"));
+        }
+        let records: Vec<_> = (repairs.into_iter())
+            .map(|(key, value)| ProducerRecord {
+                topic: self.topic.log.topic.clone(),
+                key: Some(key.into()),
+                value: value.map(Into::into),
+                ..ProducerRecord::default()
+            })
+            .collect();
+        let mut writer = Writer::lock(self.server, &self.topic.log, self.view).await;
+        writer.reset();
+        writer.acquire().await?;
+        if self.topic.has_grown().await? || self.changelog.has_grown().await? {
+            return Ok(false);
+        }
+        tracing::warn!("query {} repairs {} keys of its topic", self.query.id, records.len());
+        let is_committed = matches!(writer.commit(records).await?, Outcome::Committed);
+        self.topic = Extent::new(self.server, &self.view.topic).await?;
+        Ok(is_committed)
+    }
+}
