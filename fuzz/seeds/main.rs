@@ -4,6 +4,7 @@ mod amqp;
 mod config;
 mod connectors;
 mod group;
+mod iceberg;
 mod log;
 mod quorum;
 mod records;
@@ -25,6 +26,7 @@ fn main() -> std::io::Result<()> {
     self::config::write_corpus()?;
     self::connectors::write_corpus()?;
     self::group::write_corpus()?;
+    self::iceberg::write_corpus()?;
     self::log::write_corpus()?;
     self::quorum::write_corpus()?;
     self::records::write_corpus()?;

@@ -39,11 +39,6 @@ fn is_time(transform: &Transform) -> bool {
 }
 
 impl PartitionBy {
-    /// The names of the source columns.
-    pub fn columns(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(_, column)| column.as_str())
-    }
-
     /// Returns the spec of a new table.
     pub fn bind(&self, schema: &Schema) -> Result<PartitionSpec, Error> {
         self.evolve(schema, &[], NO_PARTITION_ID)

@@ -140,7 +140,11 @@ impl World {
 }
 
 /// In the first two days, the writer crashes before a commit every six hours.
-fn week(interval_minutes: i64) {
+/// `OTTLA_COMMIT_MINUTES=1` runs it at the default commit interval, which takes 40 seconds.
+#[test]
+fn a_week_of_commits_leaves_few_files_and_no_orphan() {
+    let interval_minutes: i64 =
+        std::env::var("OTTLA_COMMIT_MINUTES").map_or(60, |it| it.parse().unwrap());
     simulate(async |world| {
         world.retention_ms = 15 * interval_minutes * 60_000;
         for minute in (0..7 * DAY_MINUTES).step_by(interval_minutes as usize) {
@@ -160,17 +164,6 @@ fn week(interval_minutes: i64) {
         world.assert_rows(0..7 * DAY_MINUTES).await;
         assert_eq!(world.orphans().await, 0);
     });
-}
-
-#[test]
-fn a_week_of_hourly_commits_leaves_few_files_and_no_orphan() {
-    week(60);
-}
-
-#[test]
-#[ignore = "takes minutes in a debug build"]
-fn a_week_of_one_commit_a_minute_leaves_few_files_and_no_orphan() {
-    week(1);
 }
 
 #[test]
