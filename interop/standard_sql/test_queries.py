@@ -1,6 +1,7 @@
 """The statements in queries/ get PostgreSQL's rows, column names, types and errors."""
 
 import pathlib
+import random
 import re
 
 import pytest
@@ -98,3 +99,50 @@ def test_the_deepest_plans_run_or_are_rejected(sql):
             ctes = "".join(f", c{number + 1} as ({step.format(number)})" for number in range(depth))
             codes.add(answer(sql, f"with c0 as (select id from t limit 1){ctes} table c{depth}")[0])
         assert codes == {None, b"54001"}, step
+
+
+def test_large_constants_count_toward_the_size_of_a_statement(sql):
+    for constant in "'" + "x" * 50_000 + "'", "1e100000":
+        ctes = "".join(f", c{number + 1} as (table c{number} union all table c{number})" for number in range(8))
+        statement = f"with c0 as (select {','.join([constant] * 20)}){ctes} select count(*) from c8"
+        assert answer(sql, statement)[0] == b"54001"
+
+
+def test_range_frames_are_maintained_from_their_neighbors(sql, oracle):
+    frames = [
+        "g range 3 preceding",
+        "g desc range between 2 preceding and 4 following",
+        "g nulls first range between 5 preceding and 2 preceding",
+        "g range between 1 following and 3 following",
+        "ts range between '1 month' preceding and current row",
+        "ts::timestamptz desc range between current row and '14 days' following",
+    ]
+    query = "select id, " + ", ".join(f"sum(id) over (order by {it}) s{at}" for at, it in enumerate(frames)) + " from t"
+    for connection in sql, oracle:
+        connection.execute("set time zone 'Europe/Berlin'")
+    sql.execute(f"create materialized view v as {query}")
+    assert "recomputes" not in str(sql.execute("explain view v").fetchall())
+    chance = random.Random(1)
+    for size in [40] + [1, 2, 6] * 4:
+        keys = [(id, chance.choice([*range(50), *["null::int"] * 5])) for id in chance.sample(range(60), size)]
+        rows = ",".join(f"({id}, {key}, date '2024-01-01' + 7 * {key})" for id, key in keys)
+        deleted = ",".join(str(id) for id, _ in keys)
+        for connection in sql, oracle:
+            connection.execute(f"delete from t where id in ({deleted})")
+            connection.execute(f"insert into t (id, g, ts) values {rows}")
+        assert answer(sql, "table v") == answer(sql, query) == answer(oracle, query)
+
+
+def test_what_would_differ_from_postgresql_is_rejected(sql):
+    for statement in [
+        "select generate_series(1, generate_series(1, 3)), generate_series(1, 2)",
+        "select distinct on (g) g, unnest(a) from t order by g",
+        "select count(u.g) from t left join u on random() < 0.5",
+    ]:
+        assert answer(sql, statement)[0] == b"0A000", statement
+
+
+def test_a_new_view_is_stored_with_the_current_rules(sql, oracle):
+    query = "select 1 k, count(*) from t group by rollup(k)"
+    sql.execute(f"create materialized view v as {query}")
+    assert answer(sql, "table v") == answer(oracle, query)

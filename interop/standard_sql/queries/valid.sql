@@ -192,3 +192,19 @@ create view wv (key) as select *, 1 one from w order by k desc;
 alter table w add column z int;
 select * from wv limit 3;
 drop table if exists w, nothing cascade;
+-- Each copy of a row has its own result of a volatile function.
+select count(distinct r) from (select gen_random_uuid() r from generate_series(1, 10) a, generate_series(1, 10) b) x;
+select count(distinct random()) from t, u;
+select count(*) between 1 and 399 from generate_series(1, 20) a, generate_series(1, 20) b where random() < 0.5;
+-- Lists that are long enough for a binary search.
+select id, g in (9, 8, 7, 6, 5, 4, 3, 1, 1), g not in (9, null, 7, 6, 5, 4, 3, 1, 0) from t;
+select id, n = any(array[9, 8, 7, 6, 5, 4, 1.5, 0, -4]), s <> all('{z,y,x,w,v,u,t,b,null}') from t;
+select id, s::char(3) in ('z', 'y', 'x', 'w', 'v', 'u', 't', 'a ', 'q'), g <> all('{9,8,7,6,5,4,3,0,1}') from t;
+-- A constant is null in the grouping sets without it.
+select 'x' k, 'x' other, g, count(*) from t group by cube(1, g);
+-- Positions follow the order of a subquery, and all rows stay peers.
+select id, row_number() over (), lag(id) over (), rank() over (), sum(id) over (), sum(id) over (rows 1 preceding)
+  from (select * from t order by id desc) x;
+-- CASE guards only its own use of a subquery.
+select id, case when id > 9 then (select 6 / (t.id + 8) from u where u.id = 1) end,
+  (select 6 / (t.id + 8) from u where u.id = 1) in (select g - 1 from u) from t;

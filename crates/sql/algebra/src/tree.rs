@@ -118,6 +118,7 @@ impl Rel {
 
     /// Folds the constants of all operators.
     pub fn fold(&mut self, env: &Env, up_to: Volatility) {
+        let computed = &mut 0;
         let mut pending = vec![self];
         while let Some(rel) = pending.pop() {
             let is_temporal = matches!(rel, Self::TemporalJoin { .. });
@@ -125,9 +126,9 @@ impl Rel {
                 match &mut scalar.kind {
                     // A false conjunct must not take the join's key with it.
                     Kind::And(parts) if is_temporal => {
-                        parts.iter_mut().for_each(|it| it.fold(env, up_to))
+                        parts.iter_mut().for_each(|it| it.fold_counting(env, up_to, computed))
                     }
-                    _ => scalar.fold(env, up_to),
+                    _ => scalar.fold_counting(env, up_to, computed),
                 }
             }
             pending.extend(rel.inputs_mut());

@@ -6,12 +6,15 @@ use sql_types::Value;
 use sqlparser::ast::Ident;
 
 use crate::limits::{
-    BIND_DEPTH_MAX, OPERATOR_SIZE, SIZE_MAX, SYNTAX_DEPTH_MAX, too_deep, too_many,
+    BIND_DEPTH_MAX, NODE_BYTES, OPERATOR_SIZE, SIZE_MAX, SYNTAX_DEPTH_MAX, too_deep, too_many,
 };
 use crate::plan::Slots;
 use crate::query::Cte;
 use crate::scope::Scopes;
 use crate::{Bound, Dialect, Name, Parsed, Resolver, View, syntax};
+
+/// The [`View::revision`] of new statements.
+const REVISION: u32 = 1;
 
 /// What `$1`, `$2` and so on stand for.
 #[derive(Clone, Copy)]
@@ -98,6 +101,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) resolver: &'a dyn Resolver,
     pub(crate) env: &'a Env,
     pub(crate) dialect: Dialect,
+    /// See [`View::revision`].
+    pub(crate) revision: u32,
     pub(crate) positions: &'a [usize],
     pub(crate) values: &'a [(Type, Value)],
     pub(crate) inferred: Vec<Parameter>,
@@ -119,6 +124,7 @@ impl<'a> Binder<'a> {
             resolver,
             env,
             dialect,
+            revision: REVISION,
             positions: &[],
             values: &[],
             inferred: vec![],
@@ -147,6 +153,7 @@ impl<'a> Binder<'a> {
         let depth = SYNTAX_DEPTH_MAX - SYNTAX_DEPTH_MAX * self.budget.depth / BIND_DEPTH_MAX;
         let mut inner = Binder::new(self.resolver, self.env, view.dialect);
         (inner.pinned, inner.budget) = (&view.inputs[..], self.budget);
+        inner.revision = view.revision;
         inner.budget.spend(view.text.len() / 16)?;
         let tree = syntax::parse_query(&view.text, view.dialect, depth);
         let mut query = tree.and_then(|tree| inner.query(&tree)).map_err(without_position)?;
@@ -187,7 +194,9 @@ impl Budget {
 
     pub(crate) fn spend_on(&mut self, scalar: &Scalar) -> Result<()> {
         let mut size = 0;
-        scalar.walk(&mut |_| size += 1);
+        scalar.walk(&mut |it| {
+            size += 1 + it.as_constant().map_or(0, Value::memory_bytes) / NODE_BYTES
+        });
         self.spend(size)
     }
 

@@ -83,6 +83,9 @@ pub struct View {
     /// Each relation in `text`, with the columns that it had then. The view does not see columns
     /// that were added later, so `*` keeps its meaning and no name becomes ambiguous.
     pub inputs: Vec<(String, Vec<String>)>,
+    /// The rules by which it is bound. A correction that changes plans applies only from a new
+    /// revision on, so stored views keep the layout of their state.
+    pub revision: u32,
 }
 
 /// The definition of a column.

@@ -98,6 +98,17 @@ impl Slots {
         self.0.get(slot)?.deferred.as_deref()
     }
 
+    /// How deeply the set-returning calls nest that the plan has yet to compute for an expression.
+    pub(crate) fn set_depth(&self, scalar: &Scalar, plan: &Plan) -> usize {
+        let depth = |slot| match self.deferred(slot) {
+            Some(Deferred::Set(call)) if !plan.slots.contains(&slot) => {
+                1 + call.args.iter().map(|it| self.set_depth(it, plan)).max().unwrap_or(0)
+            }
+            _ => 0,
+        };
+        slots_of(scalar).into_iter().map(depth).max().unwrap_or(0)
+    }
+
     /// The slots that an expression reads, also through its subqueries and set-returning calls.
     pub(crate) fn read_by(&self, scalar: &Scalar) -> Vec<usize> {
         let mut slots = slots_of(scalar);
@@ -240,6 +251,19 @@ impl Binder<'_> {
         self.add_windows(plan, &missing)?;
         self.add_set_calls(plan, &missing)?;
         let width = plan.slots.len();
+        // The optimizer guards a subquery for its one reader, so the test of `IN` needs its own copy.
+        let shares_subquery = |slot: &usize| match self.slots.deferred(*slot) {
+            Some(Deferred::Subquery(_, ApplyKind::Any(test))) => self
+                .slots
+                .read_by(test)
+                .iter()
+                .any(|it| missing.contains(it) && !plan.slots.contains(it)),
+            _ => false,
+        };
+        if self.revision >= 1 && missing.iter().any(shares_subquery) {
+            missing.reverse();
+        }
+
         missing.into_iter().try_for_each(|slot| self.add_subquery(plan, slot))?;
         scalars.into_iter().for_each(|it| locate(it, &plan.slots));
         // The optimizer expects that only the next operator reads the result of a subquery.
@@ -315,6 +339,12 @@ impl Binder<'_> {
         }
         if calls.is_empty() {
             return Ok(());
+        }
+        let depth = |slot: usize| self.slots.set_depth(&Scalar::column(slot, Type::Unknown), plan);
+        if self.revision >= 1 && calls.iter().any(|it| depth(it.0) != depth(calls[0].0)) {
+            return Err(Error::unsupported(
+                "a set-returning call beside one that is nested more deeply",
+            ));
         }
         self.place(plan, calls.iter_mut().flat_map(|it| &mut it.1.args).collect())?;
         if calls.iter().any(|it| plan.slots.contains(&it.0)) {

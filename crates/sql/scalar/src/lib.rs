@@ -49,6 +49,6 @@ pub use table::{
     Call, Closure, Function, FunctionKind, Rows, Volatility, function_kind, reference,
 };
 pub use text::{parse_ident, quote_ident};
-pub use tree::{Comparison, DEPTH_MAX, Kind, Parameter, Scalar};
+pub use tree::{Comparison, DEPTH_MAX, Kind, Parameter, Scalar, ValueSet};
 pub use types::{Field, Type};
 pub use wire::{from_binary, from_text, to_text, write_binary, write_text};

@@ -193,3 +193,28 @@ fn the_deepest_expression_fits_the_stack() {
     assert_eq!(sum.eval(&[], &Env::default()), Ok(Value::Integer(DEPTH_MAX as i32)));
     assert!(sum.to_string().ends_with("+ 1) + 1)"));
 }
+
+#[test]
+fn folding_indexes_constant_lists() {
+    let (value, items) =
+        (Scalar::column(0, Type::Int4), Vec::from_iter((0..20).rev().map(Scalar::int4)));
+    let all = quantified("<>", value.clone(), array(items.clone(), None).unwrap(), true);
+    for mut test in [in_list(value, items).unwrap(), all.unwrap()] {
+        test.fold(&Env::default(), Volatility::Immutable);
+        assert!(matches!(
+            test.kind,
+            Kind::InList { set: Some(_), .. } | Kind::Quantified { set: Some(_), .. }
+        ));
+    }
+}
+
+#[test]
+fn the_expressions_of_a_plan_share_a_limit_on_folding() {
+    let large = call("repeat", vec![Scalar::text("x"), Scalar::int4(1_000_000)]).unwrap();
+    let mut computed = 0;
+    let folded = std::iter::repeat_n(large, 100).filter_map(|mut it| {
+        it.fold_counting(&Env::default(), Volatility::Immutable, &mut computed);
+        it.as_constant().map(|_| ())
+    });
+    assert_eq!(folded.count(), 68);
+}

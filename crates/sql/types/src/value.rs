@@ -56,6 +56,7 @@ impl Value {
         let content = match self {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),
+            Value::Decimal(number) => number.unscaled().bits() as usize / 64 * 8,
             Value::Array(items) | Value::Struct(items) => {
                 items.iter().map(Value::memory_bytes).sum()
             }

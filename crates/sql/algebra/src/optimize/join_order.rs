@@ -122,7 +122,10 @@ impl Product {
             let is_variable = |it: &Scalar| !columns_of(it).is_empty();
             let conditions = extract(&mut self.predicates, &|it| {
                 let may_be_key = oriented(it, &is_variable, &is_variable).is_some();
-                reads_only(it, &joined) && (is_last || may_be_key || pushdown.can_move(it))
+                // A join tests its condition once for all copies of a pair.
+                !is_volatile(it)
+                    && reads_only(it, &joined)
+                    && (is_last || may_be_key || pushdown.can_move(it))
             });
             let mut join =
                 Join { kind: JoinKind::Inner, left, right, keys: Vec::new(), residual: None };

@@ -52,7 +52,7 @@ fn candidates(predicate: &Scalar, column: usize) -> Option<Vec<Scalar>> {
             let each: Option<Vec<_>> = parts.iter().map(|part| candidates(part, column)).collect();
             Some(each?.concat())
         }
-        Kind::InList { value, list } if is_column(value) && list.iter().all(is_constant) => {
+        Kind::InList { value, list, .. } if is_column(value) && list.iter().all(is_constant) => {
             Some(list.clone())
         }
         _ => oriented(predicate, &is_column, &is_constant).map(|(_, it, _)| vec![it.clone()]),

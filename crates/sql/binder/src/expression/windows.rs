@@ -23,6 +23,18 @@ pub(crate) struct WindowDefinition {
     frame: Option<Frame>,
 }
 
+/// Whether a call depends on positions and not on peers, so that it can follow a subquery's order.
+fn counts_rows(call: &WindowCall) -> bool {
+    use WindowFunction as F;
+    match call.function {
+        F::Ranking(Ranking::RowNumber) | F::Ntile(_) | F::Shift(_) => true,
+        F::Ranking(_) | F::PercentRank | F::CumeDist => false,
+        _ => {
+            [&call.frame.start, &call.frame.end].iter().any(|it| matches!(it, FrameBound::Rows(_)))
+        }
+    }
+}
+
 impl Binder<'_> {
     pub(crate) fn define_windows(&mut self, windows: &[NamedWindowDefinition]) -> Result<()> {
         for NamedWindowDefinition(ident, window) in windows {
@@ -178,21 +190,31 @@ impl Binder<'_> {
     /// Adds one operator for the calls that share their partitioning and order.
     pub(crate) fn add_windows(&mut self, plan: &mut Plan, slots: &[usize]) -> Result<()> {
         for first in slots {
-            let Some(Deferred::Window(partition, order, _)) = self.slots.deferred(*first) else {
+            let Some(Deferred::Window(partition, order, call)) = self.slots.deferred(*first) else {
                 continue;
             };
             if plan.slots.contains(first) {
                 continue;
             }
+            let inherits = |call: &WindowCall| {
+                self.revision >= 1
+                    && partition.is_empty()
+                    && order.is_empty()
+                    && !plan.order.is_empty()
+                    && counts_rows(call)
+            };
+            let is_inherited = inherits(call);
             let (mut added, mut calls) = (Vec::new(), Vec::new());
             for slot in slots {
                 if let Some(Deferred::Window(keys, sort, call)) = self.slots.deferred(*slot)
                     && (keys, sort) == (partition, order)
+                    && inherits(call) == is_inherited
                 {
                     added.push(*slot);
                     calls.push(WindowCall::clone(call));
                 }
             }
+            let order = if is_inherited { &plan.order } else { order };
             let (mut partition, mut order) = (partition.clone(), order.clone());
             let mut scalars: Vec<_> = partition.iter_mut().collect();
             scalars.extend(order.iter_mut().map(|it| &mut it.value));

@@ -26,6 +26,13 @@ fn check_count(sets: usize) -> Result<()> {
     }
 }
 
+fn has_sets(expr: &Expr) -> bool {
+    match bare(expr) {
+        Expr::Function(call) => Invocation::of(call).is_ok_and(|it| among(it.name, "rollup cube")),
+        _ => matches!(prefixed(expr), Some(("sets", _))),
+    }
+}
+
 fn product(left: &[Vec<usize>], right: &[Vec<usize>]) -> Result<Sets> {
     check_count(left.len() * right.len())?;
     let mut sets = Vec::new();
@@ -53,7 +60,12 @@ impl Binder<'_> {
     ) -> Result<()> {
         self.scopes.enter(GROUP_BY);
         let mut keys = Vec::new();
+        output.constant_keys = (self.revision >= 1 && exprs.iter().any(has_sets)).then(Vec::new);
         let mut sets = self.combined_sets(exprs, output, &mut keys)?;
+        let (slots, constants): (Vec<_>, Vec<_>) =
+            output.constant_keys.take().into_iter().flatten().unzip();
+        plan.rel = plan.take().extend(constants);
+        plan.slots.extend(slots);
         let mut deferred =
             self.scopes.top().deferred.iter().filter_map(|it| self.slots.deferred(*it));
         if exprs.is_empty() && having.is_none() && !deferred.any(Deferred::is_aggregate) {
@@ -119,7 +131,7 @@ impl Binder<'_> {
         let is_input = unqualified(&self.scopes.top().items).any(|it| it.name == name);
         let selected = if is_input { None } else { self.selected(output, expr, "GROUP BY")? };
         let key = match selected {
-            Some(index) => output.key(index).and_then(|_| self.budget.copy(&output.values[index])),
+            Some(index) => self.selected_key(output, index),
             None => resolved(self.expr(expr)?),
         }?;
         for slot in self.slots.read_by(&key).into_iter().map(|it| &self.slots.0[it]) {
@@ -134,6 +146,18 @@ impl Binder<'_> {
             keys.push(key);
             keys.len() - 1
         }))
+    }
+
+    /// A constant becomes a column, which is null in the grouping sets without it.
+    fn selected_key(&mut self, output: &mut Output, index: usize) -> Result<Scalar> {
+        let (ty, value) = (output.key(index)?.ty, &mut output.values[index]);
+        if let Some(constants) = &mut output.constant_keys
+            && value.as_constant().is_some()
+        {
+            let slot = self.new_slot()?;
+            constants.push((slot, std::mem::replace(value, Scalar::column(slot, ty))));
+        }
+        self.budget.copy(value)
     }
 
     /// Grouping by a table's key makes its other columns available.

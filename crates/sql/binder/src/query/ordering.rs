@@ -17,6 +17,8 @@ pub(super) struct Output {
     /// The select list, and then what only the keys need.
     pub(super) values: Vec<Scalar>,
     order: Vec<SortKey>,
+    /// With grouping sets: the selected constants that are keys, and the slots that replace them.
+    pub(super) constant_keys: Option<Vec<(usize, Scalar)>>,
     is_distinct: bool,
     distinct_on: Vec<Scalar>,
 }
@@ -24,7 +26,14 @@ pub(super) struct Output {
 impl Output {
     pub(super) fn new(columns: Vec<Named>) -> Self {
         let (names, values) = columns.into_iter().map(|it| (it.name, it.value)).unzip();
-        Self { names, values, order: vec![], is_distinct: false, distinct_on: vec![] }
+        Self {
+            names,
+            values,
+            order: vec![],
+            constant_keys: None,
+            is_distinct: false,
+            distinct_on: vec![],
+        }
     }
 
     pub(super) fn first_unselected_key(&self) -> Option<usize> {
@@ -177,15 +186,26 @@ impl Binder<'_> {
     }
 
     /// Computes the output, and leaves the query's scope.
-    pub(super) fn finish(&mut self, mut plan: Plan, mut output: Output) -> Result<Query> {
+    pub(super) fn finish(&mut self, plan: Plan, mut output: Output) -> Result<Query> {
+        if self.revision >= 1 && !output.distinct_on.is_empty() && !output.order.is_empty() {
+            // Unless a key needs them, PostgreSQL expands sets after it has chosen the rows.
+            let expands = |value: &Scalar| self.slots.set_depth(value, &plan) > 0;
+            let keys = output.order.iter().map(|it| &it.value).chain(&output.distinct_on);
+            if output.values.iter().any(expands)
+                && !keys.filter_map(Scalar::as_column).any(|it| expands(&output.values[it]))
+            {
+                let error = unsupported(0, "a set-returning function after DISTINCT ON");
+                return Err(error.with_hint("Move DISTINCT ON into a subquery."));
+            }
+        }
         if output.order.is_empty() && !output.is_distinct {
-            for key in std::mem::take(&mut plan.order) {
+            for key in plan.order.clone() {
                 let index = output.find_or_add(key.value);
                 let value = output.key(index)?;
                 output.order.push(SortKey { value, ..key });
             }
         }
-        let Output { names, values, order, is_distinct, distinct_on: partition } = output;
+        let Output { names, values, order, is_distinct, distinct_on: partition, .. } = output;
         let mut rel = self.project(plan, values)?;
         self.scopes.pop();
         if is_distinct {

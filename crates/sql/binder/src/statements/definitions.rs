@@ -36,6 +36,7 @@ impl Binder<'_> {
         let view = View {
             text: definition.text.clone(),
             dialect: self.dialect,
+            revision: self.revision,
             columns: query.names.clone(),
             inputs: self.inputs.iter().map(|it| (it.0.to_string(), it.1.clone())).collect(),
         };

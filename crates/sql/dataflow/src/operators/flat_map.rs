@@ -1,11 +1,14 @@
 //! Set-returning functions and hopping windows.
 
 use sql_algebra::SetCall;
-use sql_scalar::{Env, Error, Result, Rows};
+use sql_scalar::{Error, Result, Rows};
 use sql_types::Value;
 
 use super::{Context, Operator};
 use crate::{Change, Row};
+
+/// The most rows of one call in a view, whose tasks cannot be cancelled.
+const SERIES_ROWS_MAX: usize = 10_000_000;
 
 /// The remaining results of one call.
 enum Results {
@@ -14,10 +17,22 @@ enum Results {
 }
 
 impl Results {
-    fn of(call: &SetCall, row: &[Value], env: &Env) -> Result<Self> {
+    fn of(call: &SetCall, row: &[Value], cx: &Context<'_>) -> Result<Self> {
+        let env = cx.env;
         match call {
             SetCall::Function(call) => {
-                Ok(Self::Function { rows: call.eval(row, env)?.fuse(), width: call.columns.len() })
+                let rows = call.eval(row, env)?;
+                // A series is counted first, so that a row that fails has no effect.
+                if cx.is_view()
+                    && rows.size_hint().1.is_none()
+                    && call.eval(row, env)?.nth(SERIES_ROWS_MAX).is_some()
+                {
+                    let message = format!(
+                        "a series in a materialized view can have at most {SERIES_ROWS_MAX} rows"
+                    );
+                    return Err(Error::new("54000", message));
+                }
+                Ok(Self::Function { rows: rows.fuse(), width: call.columns.len() })
             }
             &SetCall::Hop { ref time, slide, size } => {
                 let starts = match time.eval(row, env)? {
@@ -80,7 +95,7 @@ impl Operator for FlatMap {
     fn push(&mut self, _: usize, row: Row, weight: i64, cx: &mut Context<'_>) -> Result<()> {
         self.results.clear();
         for call in &self.calls {
-            self.results.push(Results::of(call, &row, cx.env)?);
+            self.results.push(Results::of(call, &row, cx)?);
         }
         (self.current, self.emitted) = (Some((row, weight)), 0);
         Ok(())

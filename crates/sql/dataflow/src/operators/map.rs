@@ -1,15 +1,37 @@
 //! The operators that look at one row at a time.
 
-use sql_scalar::{Result, Scalar};
+use sql_scalar::{Error, Result, Scalar};
 use sql_types::Value;
 
 use super::{Context, Operator};
-use crate::Row;
+use crate::{Change, Row};
+
+/// Each value has a limit too, but a row can have over a thousand.
+const ROW_BYTES_MAX: usize = 256 << 20;
 
 /// Passes on the rows of all its sides.
 pub(crate) struct Pass;
 
 impl Operator for Pass {}
+
+/// Emits each copy of a row on its own, so that each gets its own result of a volatile function.
+#[derive(Default)]
+pub(crate) struct Separate(Change);
+
+impl Operator for Separate {
+    fn push(&mut self, _: usize, row: Row, weight: i64, _: &mut Context<'_>) -> Result<()> {
+        self.0 = (row, weight);
+        Ok(())
+    }
+
+    fn resume(&mut self, cx: &mut Context<'_>) -> Result<bool> {
+        let (row, weight) = &mut self.0;
+        let sign = weight.signum();
+        *weight -= sign;
+        cx.emit(if *weight == 0 { std::mem::take(row) } else { row.clone() }, sign);
+        Ok(*weight != 0)
+    }
+}
 
 pub(crate) struct Filter(pub(crate) Scalar);
 
@@ -37,8 +59,15 @@ impl Project {
 fn evaluate(columns: &[Scalar], row: &[Value], mut out: Row, cx: &Context<'_>) -> Result<Row> {
     out.clear();
     out.reserve_exact(columns.len());
+    let mut bytes = 0;
     for column in columns {
-        out.push(column.eval(row, cx.env)?);
+        let value = column.eval(row, cx.env)?;
+        bytes += value.memory_bytes();
+        if bytes > ROW_BYTES_MAX {
+            let message = format!("row exceeds the maximum size of {} MiB", ROW_BYTES_MAX >> 20);
+            return Err(Error::new("54000", message));
+        }
+        out.push(value);
     }
     Ok(out)
 }

@@ -83,6 +83,10 @@ impl Context<'_> {
         self.work >= SLICE
     }
 
+    fn is_view(&self) -> bool {
+        self.state.books.value_bytes_max.is_some()
+    }
+
     fn emit(&mut self, row: Row, weight: i64) {
         if weight != 0 {
             self.work += 1 + (row_bytes(&row) >> 10);
@@ -108,7 +112,7 @@ impl Context<'_> {
     }
 
     fn check_sort_key(&self, key: &[u8]) -> Result<()> {
-        if key.len() > SORT_KEY_BYTES_MAX && self.state.books.value_bytes_max.is_some() {
+        if key.len() > SORT_KEY_BYTES_MAX && self.is_view() {
             let message =
                 format!("a materialized view cannot sort by more than {SORT_KEY_BYTES_MAX} bytes");
             return Err(Error::new("54000", message));

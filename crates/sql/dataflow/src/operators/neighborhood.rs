@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use sql_scalar::{Datum, Result};
+use sql_scalar::{Datum, Env, Result};
 
-use super::window::Reach;
+use super::window::{Over, Reach};
 use super::{Context, check_memory};
 use crate::state::{Cursor, add_copies, pop_number};
 use crate::{Change, Row, row_bytes};
@@ -26,17 +26,20 @@ impl Item {
 
 struct Loader<'a> {
     prefix: &'a [u8],
-    reach: Reach,
+    over: &'a Over,
+    env: &'a Env,
     items: Vec<Item>,
     bytes: usize,
     /// The unchanged rows since the last change, and the time of the last row.
     distance: i64,
     time: i64,
+    /// For [`Reach::Range`]: the sort key of the last change.
+    changed: Option<i64>,
 }
 
 impl Loader<'_> {
     fn read(&self, cursor: &mut Cursor, cx: &mut Context<'_>) -> Result<Option<Item>> {
-        if matches!(self.reach, Reach::Rows(rows) if self.distance >= rows) {
+        if matches!(self.over.reach, Reach::Rows(rows) if self.distance >= rows) {
             return Ok(None);
         }
         Ok(cursor.next(&mut cx.state)?.map(|(key, mut row)| Item {
@@ -46,8 +49,19 @@ impl Loader<'_> {
         }))
     }
 
+    /// Returns the sort key for [`Reach::Range`], unless it is null. It was computed before, without an error.
+    fn range_key(&self, row: &Row) -> Option<i64> {
+        let Reach::Range(_) = self.over.reach else { return None };
+        let value = self.over.order[0].value.eval_ref(row, self.env).ok()?;
+        (!value.is_null()).then(|| value.int())
+    }
+
     fn reaches(&self, row: &Row) -> bool {
-        match self.reach {
+        match self.over.reach {
+            Reach::Range(width) => match (self.range_key(row), self.changed) {
+                (Some(key), Some(changed)) => key.abs_diff(changed) <= width,
+                (key, changed) => key == changed,
+            },
             Reach::Partition => true,
             Reach::Rows(rows) => self.distance < rows,
             Reach::Gap(gap) => {
@@ -60,7 +74,10 @@ impl Loader<'_> {
         let [old, new] = item.copies;
         self.distance = if old == new { self.distance + old } else { 0 };
         self.time = item.time();
-        if let Reach::Rows(rows) = self.reach {
+        if old != new {
+            self.changed = self.range_key(&item.row);
+        }
+        if let Reach::Rows(rows) = self.over.reach {
             // Copies that only see each other have the same results before and after.
             let spare = (old.min(new) - rows).max(0);
             item.copies = [old - spare, new - spare];
@@ -76,13 +93,23 @@ impl Loader<'_> {
 /// Applies the first of the sorted changes and those near it, and returns their neighborhood.
 pub(super) fn load(
     prefix: &[u8],
-    reach: Reach,
+    over: &Over,
     changes: &mut VecDeque<(Vec<u8>, Change)>,
     cx: &mut Context<'_>,
 ) -> Result<Vec<Item>> {
     let Some((first, (row, _))) = changes.front() else { return Ok(Vec::new()) };
     let time = row.last().map_or(0, Datum::int);
-    let mut loader = Loader { prefix, reach, items: Vec::new(), bytes: 0, distance: 0, time };
+    let mut loader = Loader {
+        prefix,
+        over,
+        env: cx.env,
+        items: Vec::new(),
+        bytes: 0,
+        distance: 0,
+        time,
+        changed: None,
+    };
+    loader.changed = loader.range_key(row);
     let (mut earlier, mut later) = (Cursor::before(prefix, first), Cursor::starting(prefix, first));
     while let Some(item) = loader.read(&mut earlier, cx)?.filter(|item| loader.reaches(&item.row)) {
         loader.add(item, cx)?;

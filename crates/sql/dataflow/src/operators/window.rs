@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use sql_algebra::{FrameBound, SortKey, WindowCall, WindowFunction};
-use sql_scalar::{Result, Scalar};
+use sql_scalar::{Datum, Kind, Result, Scalar, Type, Volatility};
 use sql_types::Value;
 
 use super::flat_map::time_out_of_range;
@@ -23,11 +23,13 @@ pub(crate) enum Reach {
     Rows(i64),
     /// Those up to a gap of more than this many microseconds: its session.
     Gap(i64),
+    /// Those whose sort key, an integer or a timestamp, differs by at most this.
+    Range(u64),
     Partition,
 }
 
 impl Reach {
-    pub(crate) fn of(calls: &[WindowCall]) -> Self {
+    pub(crate) fn of(order: &[SortKey], calls: &[WindowCall]) -> Self {
         use WindowFunction as F;
         let (mut first, mut last) = (0, 0);
         for call in calls {
@@ -38,12 +40,48 @@ impl Reach {
                     FrameBound::Rows(start),
                     FrameBound::Rows(end),
                 ) => (*start, *end),
-                _ => return Self::Partition,
+                _ => return range(order, calls).map_or(Self::Partition, Self::Range),
             };
             (first, last) = (start.min(first), end.max(last));
         }
         Self::Rows(last.saturating_sub(first).max(1))
     }
+}
+
+/// Returns how far all frames together extend, if each is a bounded `RANGE`.
+fn range(order: &[SortKey], calls: &[WindowCall]) -> Option<u64> {
+    use WindowFunction as F;
+    let [SortKey { value: key, .. }] = order else { return None };
+    if !matches!(key.ty, Type::Int8 | Type::Timestamp(_) | Type::Timestamptz(_))
+        || key.volatility() == Volatility::Volatile
+    {
+        return None;
+    }
+    let (mut before, mut after) = (0, 0);
+    for WindowCall { function, frame, .. } in calls {
+        if !matches!(function, F::FirstValue | F::LastValue | F::NthValue(_) | F::Aggregate(_)) {
+            return None;
+        }
+        before = distance(key, &frame.start)?.max(before);
+        after = distance(key, &frame.end)?.max(after);
+    }
+    before.checked_add(after)
+}
+
+/// Returns the most by which a bound can differ from the sort key.
+fn distance(key: &Scalar, bound: &FrameBound) -> Option<u64> {
+    const DAY_MICROS: u64 = 86_400_000_000;
+    let FrameBound::Value(Scalar { kind: Kind::Call { function, args }, .. }) = bound else {
+        return (*bound == FrameBound::Groups(0)).then_some(0);
+    };
+    let ("+" | "-", [from, offset]) = (function.name(), &args[..]) else { return None };
+    let offset = offset.as_constant().filter(|_| from == key)?;
+    let size = |value: &Value| value.int().unsigned_abs();
+    let [months, days, micros] = offset.items() else { return Some(size(offset)) };
+    let days = 31 * size(months) + size(days);
+    // Calendar days keep the local time, and a zone's offset may change in between.
+    let days = if days > 0 && matches!(key.ty, Type::Timestamptz(_)) { days + 2 } else { days };
+    days.checked_mul(DAY_MICROS)?.checked_add(size(micros))
 }
 
 #[derive(Clone)]
@@ -132,7 +170,7 @@ impl Operator for Window {
             (self.prefix, self.changes) =
                 (cx.key(0, &group, &[]), changes.into_changes().collect());
         } else {
-            self.items = neighborhood::load(&self.prefix, self.over.reach, &mut self.changes, cx)?;
+            self.items = neighborhood::load(&self.prefix, &self.over, &mut self.changes, cx)?;
             let pass = |(version, weight)| (Frames::new(&self.over, &self.items, version), weight);
             self.passes.extend([(1, 1), (0, -1)].map(pass));
         }

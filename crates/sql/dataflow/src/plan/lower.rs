@@ -11,7 +11,7 @@ use crate::operators::accumulator::{Accumulator, Method};
 use crate::operators::aggregate::{Aggregate, Phase};
 use crate::operators::flat_map::FlatMap;
 use crate::operators::join::{Condition, Join, Layout};
-use crate::operators::map::{Filter, Project, Values};
+use crate::operators::map::{Filter, Project, Separate, Values};
 use crate::operators::temporal::TemporalJoin;
 use crate::operators::upsert::Upserts;
 
@@ -35,6 +35,11 @@ impl<'a> Builder<'a> {
             for input in rel.inputs() {
                 inputs.push(self.lower(input)?);
             }
+        }
+        if let [input] = &mut inputs[..]
+            && rel.scalars().iter().any(|it| it.volatility() == Volatility::Volatile)
+        {
+            *input = self.add(Spec::default(), &[&*input], || Box::<Separate>::default());
         }
         let flow = self.operator(rel, inputs)?;
         self.remember(rel, &flow);
@@ -84,6 +89,13 @@ impl<'a> Builder<'a> {
             Rel::Project { columns, .. } => self.project("Project", first, columns.clone()),
             Rel::FlatMap { calls, ordinality, .. } => {
                 self.flat_map(first, calls.clone(), *ordinality)
+            }
+            Rel::Join(join)
+                if join.residual.iter().any(|it| it.volatility() == Volatility::Volatile) =>
+            {
+                return Err(Error::unsupported(
+                    "a volatile function in the condition of an outer join",
+                ));
             }
             Rel::Join(join) => self.join(join, None, &inputs),
             Rel::TemporalJoin { join, time } => self.join(join, Some(time.clone()), &inputs),

@@ -115,11 +115,12 @@ impl Builder<'_> {
             format!("{}({})", function_name(&call.function), flow.list("", &call.args))
         };
         let (names, width) = (calls.iter().map(name).collect(), flow.names.len());
+        let reach = Reach::of(order, calls);
         let (partition, order) = (partition.to_vec(), order.to_vec());
         self.over(
             "Window",
             flow,
-            Over { partition, order, calls: calls.to_vec(), reach: Reach::of(calls), width },
+            Over { partition, order, calls: calls.to_vec(), reach, width },
             names,
         )
     }
@@ -145,7 +146,9 @@ impl Builder<'_> {
         let mut flow = self.partition(flow, Route::Key(over.partition.clone()));
         let state = match over.reach {
             _ if self.plan.is_once => "all rows",
-            Reach::Rows(_) => "its input rows in order; a change reads its neighbors",
+            Reach::Rows(_) | Reach::Range(_) => {
+                "its input rows in order; a change reads its neighbors"
+            }
             Reach::Gap(_) => "its input rows in order; a change recomputes its session",
             Reach::Partition => "its input rows in order; a change recomputes its partition",
         };

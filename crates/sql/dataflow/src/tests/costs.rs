@@ -1,6 +1,6 @@
 //! What a change costs in store accesses, state and records.
 
-use sql_algebra::{Frame, JoinKind, Ranking, Rel, TopN, WindowCall, WindowFunction};
+use sql_algebra::{Frame, FrameBound, JoinKind, Ranking, Rel, TopN, WindowCall, WindowFunction};
 use sql_scalar::{Scalar, Type};
 use sql_types::Value;
 
@@ -56,6 +56,19 @@ fn plans(size: i64) -> Vec<Rel> {
             calls: vec![shift(-1), shift(2)],
         },
         Rel::Session { input: Box::new(scan(0)), partition: Vec::new(), time: column(2), gap: 6 },
+        Rel::Window {
+            input: Box::new(scan(0)),
+            partition: Vec::new(),
+            order: vec![ascending(2)],
+            calls: vec![WindowCall {
+                function: WindowFunction::FirstValue,
+                frame: Frame {
+                    start: FrameBound::Value(binary(column(2), "-", Scalar::int8(25))),
+                    end: FrameBound::Groups(0),
+                },
+                ..shift(0)
+            }],
+        },
         Rel::Join(join(JoinKind::Full, scan(0), scan(1), [2, 2])),
         Rel::Join(join(JoinKind::Semi, scan(0), scan(1), [1, 1])),
         Rel::Join(join(JoinKind::Anti, scan(0), scan(1), [1, 1])),

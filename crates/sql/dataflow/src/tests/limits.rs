@@ -47,6 +47,26 @@ fn endless_work_comes_in_slices() {
 }
 
 #[test]
+fn a_view_leaves_out_an_endless_series() {
+    let mut cluster = Cluster::new(&count(series(i64::MAX)), 1, RECORD_BYTES_MAX);
+    cluster.settle().unwrap();
+    assert_eq!((cluster.rows(), cluster.failed_rows()), (vec![vec![Value::Bigint(0)]], 1));
+}
+
+#[test]
+fn huge_rows_and_fan_outs_are_errors() {
+    // The copies share their memory.
+    let text = Scalar::text(&"x".repeat(500_000));
+    let mut cluster = Cluster::new(&series(5_000).project(vec![text.clone()]), 1, RECORD_BYTES_MAX);
+    assert_eq!(cluster.settle().unwrap_err().code, "53200");
+    let wide = series(1).project(vec![text]).select(&[0; 600]);
+    assert_eq!(
+        executor(&wide, Mode::Once, usize::MAX).collect().err().map(|it| it.code),
+        Some("54000")
+    );
+}
+
+#[test]
 fn a_limit_ends_the_query_before_its_input() {
     let rel = Rel::scan(relation(STREAM)).top(TopN::rows(Vec::new(), 0, Some(1)));
     let (mut executor, mut out) = (executor(&rel, Mode::Once, 1 << 20), Vec::new());

@@ -110,6 +110,15 @@ pub(super) fn value(raw: &str, ty: &Type, convention: Convention) -> Result<Valu
 }
 
 fn number(raw: &str, ty: &Type, is_debezium: bool) -> Result<Value> {
+    let common = match ty {
+        Type::Int8 => raw.parse().ok().map(Value::Bigint),
+        Type::Int4 => raw.parse().ok().map(Value::Integer),
+        Type::Float8 => raw.parse().ok().filter(|it: &f64| it.is_normal()).map(Value::Double),
+        _ => None,
+    };
+    if let Some(value) = common {
+        return Ok(value);
+    }
     match ty {
         Type::Int2 | Type::Int4 | Type::Int8 | Type::Bytea => {}
         Type::Interval if is_debezium => {}

@@ -25,7 +25,7 @@ pub(super) fn object(
         if out.len() > start {
             out.push(b',');
         }
-        put(out, field.name.as_str());
+        string(out, &field.name);
         out.push(b':');
         match member {
             Value::String(json) if is_embedded => out.extend(json.as_bytes()),
@@ -57,8 +57,8 @@ pub(super) fn value(
             }
             out.extend(json.as_bytes());
         }
-        (Value::String(text), _) => put(out, text.as_str()),
-        (Value::Bytes(bytes), _) => put(out, &BASE64.encode(bytes)),
+        (Value::String(text), _) => string(out, text),
+        (Value::Bytes(bytes), _) => string(out, &BASE64.encode(bytes)),
         (Value::Array(items), Type::Array(ty)) => {
             out.push(b'[');
             for (index, item) in items.iter().enumerate() {
@@ -68,7 +68,18 @@ pub(super) fn value(
             out.push(b']');
         }
         (Value::Struct(values), Type::Record(fields)) => object(out, values, fields, convention)?,
-        _ => put(out, &text::show(given, ty)),
+        _ => string(out, &text::show(given, ty)),
     }
     Ok(())
+}
+
+/// Most strings need no escape. Without an early exit, the test reads many bytes at a time.
+fn string(out: &mut Vec<u8>, text: &str) {
+    if text.bytes().fold(false, |found, byte| found | matches!(byte, ..b' ' | b'"' | b'\\')) {
+        return put(out, text);
+    }
+    out.reserve(text.len() + 3);
+    out.push(b'"');
+    out.extend_from_slice(text.as_bytes());
+    out.push(b'"');
 }

@@ -115,6 +115,7 @@ pub(super) fn from_integer(number: i64, unit: Unit, ty: &Type) -> Result<Value> 
     let value = match ty {
         Type::Int8 => Some(Value::Bigint(number)),
         Type::Int4 => number.try_into().ok().map(Value::Integer),
+        Type::Int2 => i16::try_from(number).ok().map(|it| Value::Integer(it.into())),
         Type::Numeric(None) => Some(Value::decimal(Decimal::new(number, 0))),
         Type::Date => match number {
             INFINITY_DAYS => Some(Value::Date(i32::MAX)),

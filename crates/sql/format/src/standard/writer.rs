@@ -61,7 +61,8 @@ impl RowWriter {
     /// The format or the schema cannot hold a value.
     pub fn write(&self, row: &[Value]) -> Result<Vec<u8>> {
         let Codec { form, convention, .. } = self.codec;
-        let mut out = Vec::with_capacity(self.fields.len() * 32);
+        let texts = row.iter().take(self.fields.len()).filter_map(Value::as_str).map(str::len);
+        let mut out = Vec::with_capacity(self.fields.len() * 32 + texts.sum::<usize>());
         out.extend(&self.prefix);
         let only = row.first().zip(self.fields.first().map(|field| &field.ty));
         match (form, &self.payload, only) {

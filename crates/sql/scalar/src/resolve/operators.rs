@@ -130,7 +130,8 @@ pub fn in_list(value: Scalar, mut list: Vec<Scalar>) -> Result<Scalar> {
 }
 
 fn member(value: Scalar, list: Vec<Scalar>) -> Result<Scalar> {
-    Scalar::predicate(Kind::InList { value: Box::new(value.uncast().clone()), list }).checked()
+    Scalar::predicate(Kind::InList { value: Box::new(value.uncast().clone()), list, set: None })
+        .checked()
 }
 
 /// `value op ANY (array)`, or `value op ALL (array)`.
@@ -155,5 +156,5 @@ pub fn quantified(symbol: &str, value: Scalar, array: Scalar, all: bool) -> Resu
         return member(value, list.collect());
     }
     let [value, array, test] = [value, array, test].map(Box::new);
-    Scalar::predicate(Kind::Quantified { value, array, test, all }).checked()
+    Scalar::predicate(Kind::Quantified { value, array, test, all, set: None }).checked()
 }

@@ -7,6 +7,7 @@ mod identifiers;
 mod like;
 mod number_template;
 mod regex;
+mod regex_budget;
 mod regex_functions;
 mod regex_syntax;
 mod strings;

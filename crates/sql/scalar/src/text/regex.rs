@@ -9,8 +9,9 @@ use regex_automata::nfa::thompson::pikevm::PikeVM;
 use regex_automata::util::captures::Captures;
 use regex_automata::{Anchored, Input, MatchKind, meta};
 
+use super::regex_budget::Budget;
 use super::regex_syntax::{Translation, invalid};
-use crate::{Error, Result, code};
+use crate::Result;
 
 const PATTERN_BYTES_MAX: usize = 32 << 10;
 const COMPILED_BYTES_MAX: usize = 16 << 20;
@@ -18,8 +19,6 @@ const COMPILED_BYTES_MAX: usize = 16 << 20;
 const SLOTS_MAX: usize = 1 << 20;
 const CACHED_MAX: usize = 32;
 const CACHED_BYTES_MAX: usize = 2 * COMPILED_BYTES_MAX;
-/// A search cannot be cancelled, and at worst reads the rest of the text for every match.
-const SEARCHED_BYTES_MAX: u64 = 1 << 32;
 
 /// The last compiled expressions, since most queries use the same few for every row.
 static CACHE: Mutex<VecDeque<Arc<Regex>>> = Mutex::new(VecDeque::new());
@@ -32,6 +31,8 @@ pub(super) struct Regex {
     /// Finds where it ends, and its groups.
     extent: PikeVM,
     is_greedy: bool,
+    /// The most steps that a search takes for one byte.
+    width: usize,
 }
 
 impl Regex {
@@ -58,7 +59,7 @@ impl Regex {
         if pattern.len() + flags.len() > PATTERN_BYTES_MAX {
             return Err(too_complex());
         }
-        let Translation { text, is_greedy, .. } = Translation::new(pattern, flags)?;
+        let Translation { text, is_greedy, atoms, .. } = Translation::new(pattern, flags)?;
         let config =
             meta::Config::new().nfa_size_limit(Some(COMPILED_BYTES_MAX)).onepass(false).dfa(false);
         let leftmost = meta::Builder::new().configure(config).build(&text).map_err(|error| {
@@ -76,14 +77,19 @@ impl Regex {
         Ok(Regex {
             pattern: pattern.into(),
             flags: flags.into(),
+            // Each step copies the groups.
+            width: atoms.saturating_mul(1 + leftmost.captures_len() / 16),
             leftmost,
             extent,
             is_greedy: is_greedy != Some(false),
         })
     }
 
-    pub(super) fn is_match(&self, text: &str) -> bool {
-        self.leftmost.is_match(text)
+    pub(super) fn is_match(&self, text: &str) -> Result<bool> {
+        let (mut budget, input) = (Budget::new(self.width), Input::new(text).earliest(true));
+        Ok(budget
+            .test(self.extent.get_nfa(), &input)?
+            .unwrap_or_else(|| self.leftmost.is_match(text)))
     }
 
     /// Returns the matches from a byte offset on. An empty match may directly follow another match.
@@ -92,17 +98,19 @@ impl Regex {
         text: &str,
         mut from: usize,
     ) -> impl Iterator<Item = Result<(Range<usize>, Captures)>> {
-        let (mut cache, mut searched) = (None, 0);
+        let (mut cache, mut budget) = (None, Budget::new(self.width));
         std::iter::from_fn(move || {
-            searched += text.get(from..)?.len() as u64;
-            if searched > SEARCHED_BYTES_MAX {
-                from = usize::MAX;
-                let message = "regular expression has too many matches for a text of this length";
-                return Some(Err(Error::new(code::PROGRAM_LIMIT_EXCEEDED, message)));
+            text.get(from..)?;
+            let rest = Input::new(text).range(std::mem::replace(&mut from, usize::MAX)..);
+            if let Err(error) = budget.charge(self.extent.get_nfa(), &rest) {
+                return Some(Err(error));
             }
-            let start = self.leftmost.find(Input::new(text).range(from..))?.start();
+            let start = self.leftmost.find(rest)?.start();
             let input =
                 Input::new(text).range(start..).anchored(Anchored::Yes).earliest(!self.is_greedy);
+            if let Err(error) = budget.charge(self.extent.get_nfa(), &input) {
+                return Some(Err(error));
+            }
             let mut groups = self.extent.create_captures();
             self.extent.search(
                 cache.get_or_insert_with(|| self.extent.create_cache()),

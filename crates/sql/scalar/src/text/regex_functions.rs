@@ -25,7 +25,7 @@ pub(super) const FUNCTIONS: &[Builtin] = &[
         "regexp_like",
         &["(text, regex text, flags text?) -> bool"],
         "Whether there is a match.",
-        Strict(|a, _| Ok(Value::Boolean(single(a, 2)?.is_match(a[0].text())))),
+        Strict(|a, _| Ok(Value::Boolean(single(a, 2)?.is_match(a[0].text())?))),
     ),
     (
         "substring",
@@ -54,7 +54,7 @@ pub(super) const FUNCTIONS: &[Builtin] = &[
     (
         "regexp_count",
         &["(text, regex text, start int4?, flags text?) -> int4"],
-        "The number of matches. In all functions, the matches times the text's bytes may reach 2^32.",
+        "The number of matches.",
         Strict(|a, _| {
             let start = start(a)?;
             count(
@@ -85,7 +85,7 @@ pub(super) const FUNCTIONS: &[Builtin] = &[
 ];
 
 fn test(args: &[Value], flags: &str, wanted: bool) -> Result<Value> {
-    Ok(Value::Boolean(Regex::cached(args[1].text(), flags)?.is_match(args[0].text()) == wanted))
+    Ok(Value::Boolean(Regex::cached(args[1].text(), flags)?.is_match(args[0].text())? == wanted))
 }
 
 /// Returns the expression, and how many matches the flags at `args[index]` ask for.
@@ -163,7 +163,9 @@ fn nth_match(args: &[Value], _: &Call<'_>) -> Result<Value> {
 fn replace(args: &[Value], _: &Call<'_>) -> Result<Value> {
     let (text, (regex, limit)) = (args[0].text(), compile(args, 3)?);
     let (mut out, mut copied) = (String::new(), 0);
-    for found in regex.matches(text, 0).take(limit) {
+    for (index, found) in regex.matches(text, 0).take(limit).enumerate() {
+        // References to empty groups take time, but add nothing to the result.
+        check_size(index * args[2].text().len())?;
         let (range, groups) = found?;
         out += &text[copied..range.start];
         copied = range.end;
@@ -191,6 +193,7 @@ fn split(args: &[Value]) -> Result<Vec<Value>> {
         let (range, _) = found?;
         if range.start < text.len() && range.end > from {
             parts.push(Value::string(&text[from..range.start]));
+            check_size(size_of_val(&parts[..]))?;
             from = range.end;
         }
     }

@@ -16,6 +16,8 @@ pub(super) struct Translation<'a> {
     /// The first quantifier or alternation decides whether the whole match is the longest or the
     /// shortest.
     pub is_greedy: Option<bool>,
+    /// The atoms after expanding counted repetitions: the most that a search tries at one position.
+    pub atoms: usize,
     ignores_case: bool,
     /// Whether `.` and `[^x]` do not match a newline.
     stops_at_newline: bool,
@@ -53,6 +55,7 @@ impl<'a> Translation<'a> {
         }
         if this.is_literal {
             this.text.extend(this.rest.chars().map(literal));
+            this.atoms = this.rest.len();
         } else {
             this.is_greedy = this.alternation(0)?;
         }
@@ -105,7 +108,8 @@ impl<'a> Translation<'a> {
             if self.quantifier()?.is_some() {
                 return Err(invalid("quantifier operand invalid"));
             }
-            let mut inner = None;
+            let (mut inner, before) = (None, self.atoms);
+            self.atoms = before.saturating_add(1);
             let atom = match self.take() {
                 None if depth == 0 => return Ok(is_greedy),
                 Some(')') if depth > 0 => return Ok(is_greedy),
@@ -138,6 +142,10 @@ impl<'a> Translation<'a> {
             let is_exact = |text: &str| text.starts_with('{') && !text.contains(',');
             let quantifier = self.quantifier()?;
             self.text += quantifier.unwrap_or("");
+            let counts =
+                quantifier.unwrap_or("").split(['{', ',', '}']).filter_map(|it| it.parse().ok());
+            let repeated = (self.atoms - before).saturating_mul(counts.fold(1, usize::max));
+            self.atoms = before.saturating_add(repeated);
             let own =
                 quantifier.filter(|text| !is_exact(text)).map(|text| !text[1..].ends_with('?'));
             is_greedy = is_greedy.or(own).or(inner);

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use smallvec::SmallVec;
 
 use crate::{
-    Call, Comparison, Datum, Env, Error, Function, Kind, Result, Scalar, Value, check_size,
-    compare, datum,
+    Call, Comparison, Datum, Env, Error, Function, Kind, Result, Scalar, Value, ValueSet,
+    check_size, compare, datum,
 };
 
 /// `None` is SQL's unknown.
@@ -102,13 +102,21 @@ impl Input<'_> {
             Kind::Or(terms) => connect(false, terms.iter().map(|term| self.truth(term))),
             Kind::Not(inner) => Ok(self.truth(inner)?.map(|holds| !holds)),
             Kind::IsNull(inner) => Ok(Some(inner.eval_ref(self.row, self.env)?.is_null())),
-            Kind::InList { value, list } => {
+            Kind::InList { value, set: Some(set), .. } => self.search(value, set, false),
+            Kind::Quantified { value, set: Some(set), all, .. } => self.search(value, set, *all),
+            Kind::InList { value, list, set: None } => {
                 let value = value.eval_ref(self.row, self.env)?;
                 connect(false, list.iter().map(|item| self.compare(Comparison::Eq, &value, item)))
             }
-            Kind::Quantified { value, array, test, all } => self.quantify(value, array, test, *all),
+            Kind::Quantified { value, array, test, all, set: None } => {
+                self.quantify(value, array, test, *all)
+            }
             _ => self.value(scalar).map(|value| (!value.is_null()).then(|| value.bool())),
         }
+    }
+
+    fn search(&self, value: &Scalar, set: &ValueSet, is_negated: bool) -> Truth {
+        Ok(set.contains(&*value.eval_ref(self.row, self.env)?).map(|found| found != is_negated))
     }
 
     fn compare(&self, op: Comparison, left: &Value, right: &Scalar) -> Truth {

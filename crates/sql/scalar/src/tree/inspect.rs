@@ -22,7 +22,7 @@ macro_rules! children {
             | Kind::Quantified { value: a, array: b, .. } => {
                 vec![&$($mutable)? **a, &$($mutable)? **b]
             }
-            Kind::InList { value, list } => {
+            Kind::InList { value, list, .. } => {
                 std::iter::once(&$($mutable)? **value).chain(list).collect()
             }
             Kind::Case { operand, branches, otherwise } => {

@@ -3,11 +3,13 @@
 mod eval;
 mod fold;
 mod inspect;
+mod set;
 mod show;
 
 use std::cmp::Ordering;
 use std::sync::{Arc, OnceLock};
 
+pub use self::set::ValueSet;
 use crate::{Function, Result, Type, Value, numeric};
 
 /// The depth of the deepest expression.
@@ -55,6 +57,8 @@ pub enum Kind {
     InList {
         value: Box<Scalar>,
         list: Vec<Scalar>,
+        /// The same values, once folding has found them to be constant.
+        set: Option<ValueSet>,
     },
     /// `ANY` or `ALL`. `test` is not a child: its row is the value and one element.
     Quantified {
@@ -62,6 +66,8 @@ pub enum Kind {
         array: Box<Scalar>,
         test: Box<Scalar>,
         all: bool,
+        /// The elements of a constant array, for `= ANY` and `<> ALL`.
+        set: Option<ValueSet>,
     },
     /// A cast of each element. `element` is not a child: its row is one element.
     MapArray {
