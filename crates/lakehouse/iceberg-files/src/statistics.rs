@@ -34,8 +34,10 @@ fn of_column(field: &Field, chunks: &[&ColumnChunkMetaData], nan_count: u64) -> 
     }
     column.value_count = Some(chunks.iter().map(|chunk| chunk.num_values().unsigned_abs()).sum());
     column.null_count = chunks.iter().map(|chunk| chunk.statistics()?.null_count_opt()).sum();
-    column.nan_count = matches!(field.ty, Type::Float | Type::Double).then_some(nan_count);
-    // A bound must not be NaN, but SQL engines order NaN above all numbers.
+    // SQL engines order NaN above all numbers. For `x > 5`, Iceberg for Java would still skip a file
+    // whose count shows only NaNs, or whose bounds, which must not be NaN, are lower.
+    let is_float = matches!(field.ty, Type::Float | Type::Double);
+    column.nan_count = (is_float && column.value_count != Some(nan_count)).then_some(nan_count);
     if nan_count == 0 {
         let bounds = |side: fn(&Statistics) -> Option<&[u8]>| {
             let all = chunks.iter().filter_map(|chunk| chunk.statistics());

@@ -68,6 +68,8 @@ fn a_nan_removes_the_bounds_of_its_file_and_its_row_group() {
     let footer = ParquetMetaDataReader::new().parse_and_finish(&file).unwrap();
     let max = |group| footer.row_group(group).column(0).statistics().unwrap().max_bytes_opt();
     assert_eq!((max(0), max(1)), (None, Some(&2_f64.to_le_bytes()[..])));
+    let (_, only_nan) = write(&layout(&[field(1, Type::Double)]), &rows[1..2], 1);
+    assert_eq!(only_nan.columns[0].nan_count, None);
 }
 
 #[test]
