@@ -102,7 +102,7 @@ SUMMARY: list[tuple[str, str, str]] = [
 ]
 
 # Rows that are rates, where more is better. All others are costs.
-RATE = re.compile(r"(records/s|messages/s|messages per CPU s|: per s|records per (broker CPU )?s)( †)?$")
+RATE = re.compile(r"(records/s|messages/s|(messages|records|MiB) per CPU s|: per s|records per (broker CPU )?s)( †)?$")
 
 # A section that `bench` does not measure: it is edited in the page, and kept.
 SIMULATED = "Large clusters (simulated)"
