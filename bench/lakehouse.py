@@ -124,9 +124,8 @@ def until_committed(lake: Lake, count: int, meanwhile: Callable[[], object] = la
 
 
 def check(lake: Lake, count: int, source: str = f"lake.{TABLE}") -> None:
-    # Both only make the scan of thousands of files faster.
+    # Compaction would compete with the scan.
     lake.alter("orders", {"iceberg.maintenance.enable": "false"})
-    lake.duckdb.connection.execute("SET threads = 8")
     found = lake.duckdb.sql(f"SELECT count(*) AS n, count(DISTINCT id) AS ids FROM {source}").to_pylist()
     expect(found == [{"n": count, "ids": count}], f"{source} has {found}, not {count}")
 
