@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use iceberg::{Field, Properties, Type};
+use iceberg::{Field, Properties, Schema, Type};
 
 const COLUMNS: &str = "ottla.columns";
 const KEY: &str = "ottla.key.columns";
@@ -97,9 +97,24 @@ impl Columns {
         self.ids.entry(parent).or_default()
     }
 
-    /// The names and field IDs of the value's top-level fields.
-    pub(crate) fn value_fields(&self) -> impl Iterator<Item = (&str, i32)> {
-        let (all, prefix) = (self.ids.get(&TOP).into_iter().flatten(), Role::Field.of(""));
+    /// The field ID of a part of the key that another program has dropped, at any depth.
+    pub(crate) fn dropped_key(&self, schema: &Schema) -> Option<i32> {
+        let mut pending = self.key.clone();
+        while let Some(id) = pending.pop() {
+            let Some(field) = schema.field(id) else { return Some(id) };
+            let children: Vec<i32> = field.ty.children().iter().map(|child| child.id).collect();
+            let mut filled = self.ids.get(&id).into_iter().flat_map(BTreeMap::values);
+            if let Some(dropped) = filled.find(|id| !children.contains(id)) {
+                return Some(*dropped);
+            }
+            pending.extend(children);
+        }
+        None
+    }
+
+    /// The names and field IDs of the top-level fields of the value or the key.
+    pub(crate) fn top_fields(&self, role: Role) -> impl Iterator<Item = (&str, i32)> {
+        let (all, prefix) = (self.ids.get(&TOP).into_iter().flatten(), role.of(""));
         all.filter_map(move |(identity, id)| Some((identity.strip_prefix(&prefix)?, *id)))
     }
 
@@ -141,7 +156,7 @@ impl Columns {
     fn shared(&self, fields: &[Field], name: &str, ty: &Type) -> Option<usize> {
         let id = self.get(TOP, &Role::Key.of(name))?;
         let is_free = self.get(TOP, &Role::Unshared.of(&id.to_string())).is_none()
-            && self.value_fields().all(|(_, other)| other != id);
+            && self.top_fields(Role::Field).all(|(_, other)| other != id);
         let fits = |own: &Type| own == ty || own.widens_to(ty) || ty.widens_to(own);
         position(fields, id).filter(|at| is_free && fits(&fields[*at].ty))
     }

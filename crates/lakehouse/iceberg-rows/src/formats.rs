@@ -88,12 +88,13 @@ impl Formats {
     }
 }
 
-/// With `any_subject`, a schema under another subject name strategy counts too.
+/// With `any_subject`, a schema under another subject name strategy counts too. `any_object`
+/// accepts plain JSON objects, but not a `123`, which may be a string.
 fn sniff(
     decoder: &mut Decoder,
     record: &Record<'_>,
     any_subject: bool,
-    any_json: bool,
+    any_object: bool,
 ) -> Result<Format, Unmapped> {
     if decoder.has_subject()? {
         return Ok(Format::Registry);
@@ -106,7 +107,8 @@ fn sniff(
     }
     Ok(match decoder.decode(Format::Json, record) {
         Ok(Decoded::Typed(..)) => Format::Json,
-        Ok(json) if any_json || debezium::operation(&json).is_some() => Format::Json,
+        Ok(Decoded::Schemaless(json)) if any_object && json.as_object().is_some() => Format::Json,
+        Ok(json) if debezium::operation(&json).is_some() => Format::Json,
         _ => Format::Bytes,
     })
 }

@@ -1,6 +1,7 @@
 //! JSON without a schema: a column for each top-level field, typed by its first value.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use connector::{Kind, Schema, Value};
 use iceberg::{Field, Type};
@@ -28,7 +29,7 @@ struct Column {
 
 impl JsonColumns {
     pub(crate) fn new(columns: &Columns, fields: &[Field]) -> Self {
-        let all = columns.value_fields().map(|(name, id)| {
+        let all = columns.top_fields(Role::Field).map(|(name, id)| {
             let is_json = columns.get(TOP, &Role::Json.of(name)) == Some(id);
             let column = |at: usize| Column { at, ty: fields[at].ty.clone(), is_json };
             (name.to_owned(), position(fields, id).map(column))
@@ -49,7 +50,8 @@ impl JsonColumns {
 
     pub(crate) fn evolve(&self, json: &Json, columns: &mut Columns, fields: &mut Vec<Field>) {
         // Another program may have added a dropped column again.
-        let dropped = columns.value_fields().filter(|(_, id)| position(fields, *id).is_none());
+        let dropped =
+            columns.top_fields(Role::Field).filter(|(_, id)| position(fields, *id).is_none());
         let dropped: Vec<_> = dropped.map(|(name, id)| (name.to_owned(), id)).collect();
         for (name, id) in dropped {
             columns.place((TOP, fields), (Role::Field, &name), Some(id), None);
@@ -116,6 +118,9 @@ fn cell(json: &Json, ty: &Type) -> Value {
         (JsonValue::Bool(value), Type::Boolean) => Value::Boolean(*value),
         (JsonValue::Text(text), Type::String) => Value::text(text.as_str()),
         (JsonValue::Number(Number::Int(number)), Type::Long) => Value::Int64(*number),
+        (JsonValue::Number(Number::Int(number)), Type::Int) => {
+            i32::try_from(*number).map_or(Value::Null, Value::Int32)
+        }
         (JsonValue::Number(Number::Big(_)), _) => Value::Null,
         (JsonValue::Number(Number::Int(number)), _) if number.unsigned_abs() > EXACT_MAX => {
             Value::Null
@@ -127,8 +132,44 @@ fn cell(json: &Json, ty: &Type) -> Value {
     }
 }
 
+/// Reads keys with the types of the key columns, which a `null` or a `2` does not tell.
+pub(crate) struct JsonKey {
+    schema: Arc<Schema>,
+    types: Vec<Type>,
+}
+
+impl JsonKey {
+    /// `None` unless the key has fields, all with types of JSON.
+    pub(crate) fn new(columns: &Columns, fields: &[Field]) -> Option<Self> {
+        let (mut named, mut types) = (Vec::new(), Vec::new());
+        for (name, id) in columns.top_fields(Role::Key) {
+            let ty = &fields[position(fields, id)?].ty;
+            let kind = match ty {
+                Type::Boolean => Kind::Boolean,
+                Type::Long => Kind::Int64,
+                Type::Double => Kind::Float64,
+                Type::String => Kind::String,
+                _ => return None,
+            };
+            named.push((name, Schema::new(kind)));
+            types.push(ty.clone());
+        }
+        (!types.is_empty()).then(|| JsonKey { schema: Schema::of_fields(named).into(), types })
+    }
+
+    /// `None` if the key has other fields, or values that do not fit.
+    pub(crate) fn read(&self, json: &Json) -> Option<(Arc<Schema>, Value)> {
+        let object = json.as_object().filter(|it| it.len() == self.types.len())?;
+        let values = self.schema.fields().iter().zip(&self.types).map(|(field, ty)| {
+            let json = object.get(&*field.name)?;
+            Some(cell(json, ty)).filter(|it| !it.is_null() || json.value == JsonValue::Null)
+        });
+        Some((Arc::clone(&self.schema), Value::Struct(values.collect::<Option<_>>()?)))
+    }
+}
+
 /// Gives the key of an upsert table a schema, if it is an object with fields.
-pub(crate) fn typed_key(json: &Json) -> Option<(Schema, Value)> {
+pub(crate) fn infer_key(json: &Json) -> Option<(Arc<Schema>, Value)> {
     let object = json.as_object().filter(|it| (1..=FIELDS_MAX).contains(&it.len()))?;
     let fields = object.iter().map(|(name, json)| {
         let (kind, value) = match type_of(json).map(|(ty, kind)| (kind, cell(json, &ty))) {
@@ -139,5 +180,5 @@ pub(crate) fn typed_key(json: &Json) -> Option<(Schema, Value)> {
         ((name.as_str(), Schema::new(kind)), value)
     });
     let (fields, values): (Vec<_>, Vec<_>) = fields.unzip();
-    Some((Schema::of_fields(fields), Value::Struct(values)))
+    Some((Schema::of_fields(fields).into(), Value::Struct(values)))
 }

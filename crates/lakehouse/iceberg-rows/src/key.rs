@@ -4,7 +4,7 @@ use connector::Value;
 use schema::protobuf::binary::{write_number, zigzag};
 
 /// Encodes the values of the key columns. Equal keys have equal bytes, also after a column was
-/// widened or a struct has gained a field.
+/// widened or a union has gained a branch.
 pub fn encode_key<'a>(values: impl IntoIterator<Item = &'a Value>) -> Vec<u8> {
     let mut out = Vec::with_capacity(16);
     for value in values {

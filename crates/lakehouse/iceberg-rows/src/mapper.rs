@@ -8,10 +8,10 @@ use convert::{SchemaRequest, SchemaResponse};
 use iceberg::{Field, Properties, Schema, Type};
 use schema::framing::Part;
 
-use crate::columns::{Columns, KAFKA, Role, TOP, position};
+use crate::columns::{Columns, KAFKA, Role, TOP};
 use crate::decode::{Decoded, Decoder, SCHEMAS_MAX};
 use crate::formats::Formats;
-use crate::json::{JsonColumns, typed_key};
+use crate::json::{JsonColumns, JsonKey, infer_key};
 use crate::row::{Content, Rejected, RowPlan};
 use crate::{Change, Evolution, Format, Options, Record, Unmapped, debezium};
 
@@ -30,6 +30,7 @@ struct Table {
     formats: Option<Formats>,
     columns: Columns,
     json: JsonColumns,
+    json_key: Option<JsonKey>,
     plans: Vec<RowPlan>,
 }
 
@@ -61,15 +62,22 @@ impl Mapper {
                 "column {name} is required, but a record may lack it; make it optional"
             ));
         }
-        if let Some(id) = columns.key.iter().find(|id| position(&schema.fields, **id).is_none()) {
+        if let Some(id) = columns.dropped_key(schema) {
             return Err(format!(
                 "the key column with the field ID {id} was dropped; run `ottla table rebuild`"
             ));
         }
         let old = &self.table;
         if !old.exists || (&old.schema, old.formats, &old.columns) != (schema, formats, &columns) {
-            let (json, schema) = (JsonColumns::new(&columns, &schema.fields), schema.clone());
-            self.table = Table { exists: true, schema, formats, columns, json, plans: Vec::new() };
+            self.table = Table {
+                exists: true,
+                schema: schema.clone(),
+                formats,
+                json: JsonColumns::new(&columns, &schema.fields),
+                json_key: JsonKey::new(&columns, &schema.fields),
+                columns,
+                plans: Vec::new(),
+            };
         }
         Ok(())
     }
@@ -133,10 +141,9 @@ impl Mapper {
             return Ok(Change::Skip);
         }
         let key = self.keys.decode(formats.key, record)?;
-        let is_event = operation.is_some();
-        let is_key_inferred = matches!(key, Decoded::Schemaless(_)) && !is_event;
+        let is_key_inferred = matches!(key, Decoded::Schemaless(_)) && operation.is_none();
         let key = self.typed(key, formats)?;
-        self.table.change(record, Content { key, is_key_inferred, value, is_event }, formats)
+        self.table.change(record, Content { key, is_key_inferred, value }, formats)
     }
 
     fn typed(
@@ -152,10 +159,10 @@ impl Mapper {
                 )));
             }
             Decoded::Typed(schema, key, None) => Some((schema, key)),
-            Decoded::Schemaless(json) => Some(match formats.is_upsert.then(|| typed_key(&json)) {
-                Some(Some((schema, key))) => (schema.into(), key),
-                _ => (Arc::clone(string), Value::text(json.to_string())),
-            }),
+            Decoded::Schemaless(json) => (self.table.json_key.as_ref())
+                .and_then(|key| key.read(&json))
+                .or_else(|| formats.is_upsert.then_some(&json).and_then(infer_key))
+                .or_else(|| Some((Arc::clone(string), Value::text(json.to_string())))),
             Decoded::Null if formats.is_upsert => {
                 return Err(Unmapped::Bad(
                     "the key is null, and an upsert table needs one".to_owned(),
@@ -193,8 +200,14 @@ impl Table {
         let has_new_fields = matches!(&content.value,
             Decoded::Schemaless(json) if self.json.new_fields(json).next().is_some());
         let find = |same| self.plans.iter().position(|plan| plan.is_for(content, same));
-        if !has_new_fields && let Some(at) = find(Arc::ptr_eq).or_else(|| find(|a, b| a == b)) {
-            return Ok(at);
+        if !has_new_fields {
+            if let Some(at) = find(Arc::ptr_eq) {
+                return Ok(at);
+            }
+            if let Some(at) = find(|a, b| Arc::ptr_eq(a, b) || a == b) {
+                self.plans[at].adopt(content);
+                return Ok(at);
+            }
         }
         let (mut schema, mut columns) = (self.schema.clone(), self.columns.clone());
         let plan =

@@ -20,6 +20,8 @@ struct Planner<'a> {
     /// The names of the columns around the one that is being planned.
     path: Vec<String>,
     count: usize,
+    /// Whether the path starts at a key column of an upsert table.
+    is_key: bool,
 }
 
 /// Plans the fields of a struct as top-level columns. The error says why the table has to stop.
@@ -30,7 +32,7 @@ pub(crate) fn plan(
     source: &Schema,
 ) -> Result<Slots, String> {
     let count = fields.iter().map(count).sum();
-    Planner { columns, path: Vec::new(), count }.fields(TOP, fields, role, source)
+    Planner { columns, path: Vec::new(), count, is_key: false }.fields(TOP, fields, role, source)
 }
 
 fn count(field: &Field) -> usize {
@@ -82,6 +84,9 @@ impl Planner<'_> {
     }
 
     fn column(&mut self, column: &mut Field, source: &Arc<Schema>) -> Result<Plan, String> {
+        if self.path.is_empty() {
+            self.is_key = self.columns.key.contains(&column.id);
+        }
         self.path.push(column.name.clone());
         if self.path.len() > MAX_DEPTH || self.count > COLUMNS_MAX {
             return Err(format!(
@@ -128,7 +133,15 @@ impl Planner<'_> {
                 Plan::Map(self.column(keys, key)?.into(), self.column(values, value)?.into())
             }
             (Kind::Struct(_), Type::Struct(fields)) => {
-                Plan::Struct(self.fields(column.id, fields, Role::Field, source)?, fields.len())
+                let before = fields.len();
+                let slots = self.fields(column.id, fields, Role::Field, source)?;
+                // One key would have a null under one schema and a default under the other.
+                let has_changed = before > 0 && [slots.len(), fields.len()] != [before; 2];
+                if self.is_key && has_changed && !is_union(source) {
+                    let name = self.path.join(".");
+                    return Err(format!("key column {name} cannot gain or lose fields"));
+                }
+                Plan::Struct(slots, fields.len())
             }
             (Kind::Array(_), ty) => return Err(self.incompatible(ty, "list")),
             (Kind::Map(..), ty) => return Err(self.incompatible(ty, "map")),
@@ -142,6 +155,11 @@ impl Planner<'_> {
             self.path.join(".")
         )
     }
+}
+
+fn is_union(source: &Schema) -> bool {
+    let name = source.name.as_deref().and_then(|it| it.strip_prefix("io.confluent.connect."));
+    name.is_some_and(|name| matches!(name.split('.').nth(1), Some("Union" | "OneOf")))
 }
 
 const RANKS: usize = 3;

@@ -20,8 +20,6 @@ pub(crate) struct Content {
     /// Whether only the record is to blame for a key that does not fit the key columns.
     pub(crate) is_key_inferred: bool,
     pub(crate) value: Decoded,
-    /// Whether the value is the row of a change event.
-    pub(crate) is_event: bool,
 }
 
 impl Content {
@@ -115,6 +113,11 @@ impl RowPlan {
             })
     }
 
+    /// Takes a record's equal schemas, so that the next record finds this plan by their addresses.
+    pub(crate) fn adopt(&mut self, content: &Content) {
+        self.schemas = content.schemas().map(Option::<&_>::cloned);
+    }
+
     pub(crate) fn change(
         &self,
         record: &Record<'_>,
@@ -123,14 +126,16 @@ impl RowPlan {
     ) -> Result<Change, Rejected> {
         let (mut row, mut unavailable) = (nulls(self.width), Vec::new());
         let is_delete = matches!(content.value, Decoded::Null);
+        // Debezium's placeholders remain when a transform removes the envelope.
+        let is_upsert = !self.key.is_empty();
         let rest = match content.value {
             Decoded::Null => None,
             Decoded::Schemaless(value) => {
-                json.fill(value, &mut row, content.is_event.then_some(&mut unavailable))
+                json.fill(value, &mut row, is_upsert.then_some(&mut unavailable))
             }
             Decoded::Typed(_, value, rest) => {
                 let mut values = fields_of(value);
-                if content.is_event {
+                if is_upsert {
                     for (slot, value) in
                         self.value.iter().zip(&mut values).filter(|it| is_unavailable(it.1))
                     {
@@ -146,14 +151,14 @@ impl RowPlan {
             row[at] = Value::text(rest);
         }
         let key = content.key.map(|(_, key)| key);
-        if let Some(key) = key.as_ref().filter(|_| !self.key.is_empty()) {
+        if let Some(key) = key.as_ref().filter(|_| is_upsert) {
             self.fill_key(key.clone(), &mut row)?;
         }
         if let Some(slot) = &self.kafka {
             row[slot.at] = kafka::value(record, key);
             slot.convert(&mut row[slot.at])?;
         }
-        if self.key.is_empty() {
+        if !is_upsert {
             return Ok(Change::Append(row));
         }
         unavailable.retain(|at| !self.key_columns.contains(at));

@@ -238,6 +238,58 @@ fn a_key_survives_widening_and_reordering_but_no_new_field() {
 }
 
 #[test]
+fn a_record_inside_a_key_keeps_its_fields_but_a_union_may_grow() {
+    let mut lake = Lake::new(Format::Registry, Mode::Upsert);
+    let value = lake.avro(&[("v", INT)], &[2]);
+    let [first, longer, shorter, branched] = [
+        "int32 a = 1; oneof o { int32 b = 2; }",
+        "int32 a = 1; oneof o { int32 b = 2; } int32 c = 3;",
+        "oneof o { int32 b = 2; }",
+        "int32 a = 1; oneof o { int32 b = 2; int32 c = 3; }",
+    ]
+    .map(|fields| {
+        let text = format!("syntax = 'proto3'; message K {{ I i = 1; }} message I {{ {fields} }}");
+        lake.framed(SchemaType::Protobuf, &text, &[0, 10, 2, 16, 7])
+    });
+    let Ok(Change::Upsert { key, .. }) = lake.map(&first, &value) else { panic!("no row") };
+    for other in [longer, shorter] {
+        starts(lake.show(&other, b""), "Stop(key column i cannot gain or lose fields");
+    }
+    assert_eq!(lake.map(&branched, b""), Ok(Change::Delete { key }));
+    let Type::Struct(fields) = &mut lake.schema.fields[0].ty else { panic!("no struct") };
+    fields.pop();
+    starts(lake.show(&first, &value), "Stop(the key column with the field ID");
+}
+
+#[test]
+fn json_takes_the_types_of_existing_columns() {
+    let mut lake = Lake::new(Format::Json, Mode::Upsert);
+    assert_eq!(lake.show(br#"{"x":1.5,"n":1}"#, b"{}"), "x=Float64(1.5) n=1");
+    assert_eq!(lake.show(br#"{"x":2,"n":null}"#, b"{}"), "x=Float64(2.0)");
+    assert_eq!(lake.map(br#"{"x":2,"n":1}"#, b""), lake.map(br#"{"n":1,"x":2.0}"#, b""));
+    lake.schema.fields.push(Field::optional(500, "small", Type::Int));
+    assert_eq!(lake.show(br#"{"x":null,"n":1}"#, br#"{"small":3}"#), "n=1 small=3");
+}
+
+#[test]
+fn a_placeholder_is_unavailable_also_without_an_envelope() {
+    let (key, value) = (br#"{"id":1}"#, br#"{"large":"__debezium_unavailable_value"}"#);
+    let change = Lake::new(Format::Json, Mode::Upsert).map(key, value);
+    assert!(matches!(change, Ok(Change::Upsert { unavailable, .. }) if unavailable == [1]));
+    starts(Lake::new(Format::Json, Mode::Append).show(key, value), "large=__debezium");
+}
+
+#[test]
+fn a_null_or_numeric_first_key_does_not_make_later_keys_json() {
+    let event = br#"{"op":"c","source":{},"after":{"id":1}}"#;
+    for first in ["", "123"] {
+        let mut lake = Lake::default();
+        assert!(lake.map(first.as_bytes(), event).is_ok());
+        assert!(lake.map(b"abc", event).is_ok());
+    }
+}
+
+#[test]
 fn a_value_that_contradicts_its_key_gets_a_column_of_its_own() {
     let mut lake = Lake::new(Format::Json, Mode::Upsert);
     assert_eq!(lake.show(br#"{"id":1}"#, br#"{"id":1}"#), "id=1");
