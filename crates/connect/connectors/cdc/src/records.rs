@@ -33,6 +33,8 @@ pub(crate) struct Recorder {
     operations: [Value; 5],
     transaction: Option<Transaction>,
     schemas: Schemas,
+    /// The timestamp of the last change, and whether that was a truncation.
+    last: (i64, bool),
 }
 
 /// Schemas of records that are no changes.
@@ -60,6 +62,7 @@ impl Recorder {
             operations,
             transaction: None,
             schemas: Schemas::new(),
+            last: (0, false),
         }
     }
 
@@ -93,6 +96,9 @@ impl Recorder {
             Operation::Update if skips_unchanged && before == after => return,
             _ => {}
         }
+        if !skipped.truncates {
+            self.advance_timestamp(operation == Operation::Truncate);
+        }
         if !changes_key {
             let key = if operation == Operation::Delete { old_key } else { new_key };
             let value = self.envelope(table, operation, (before, after), source, transaction);
@@ -115,6 +121,14 @@ impl Recorder {
             let value = self.envelope(table, Operation::Create, (None, after), source, transaction);
             out.push(self.record(table, new_key, value, old));
         }
+    }
+
+    /// A truncation goes to one partition, so only its timestamp orders it among the changes in
+    /// the others. It therefore shares its millisecond with no change of a row.
+    fn advance_timestamp(&mut self, is_truncate: bool) {
+        let (last, was_truncate) = self.last;
+        let earliest = last + i64::from(is_truncate != was_truncate);
+        self.last = (self.env.clock().wall_ms().max(earliest), is_truncate);
     }
 
     fn envelope(
@@ -173,7 +187,7 @@ impl Recorder {
             key: key.unwrap_or(Data::NULL),
             value,
             headers: first.into_iter().chain(self.options.headers.iter().cloned()).collect(),
-            timestamp: None,
+            timestamp: (!self.options.skipped.truncates).then_some(self.last.0),
         }
     }
 
@@ -378,6 +392,16 @@ mod tests {
         assert_eq!(change(PLAIN, Operation::Update, same, same), ["1 u"]);
         let skips = [PLAIN[0], ("skip.messages.without.change", "true")];
         assert_eq!(change(&skips, Operation::Update, same, same), [""; 0]);
+    }
+
+    #[test]
+    fn timestamps_order_a_truncate_among_the_changes_around_it() {
+        let ((mut recorder, table), mut out) =
+            (recorder(&[("skipped.operations", "none")]), Vec::new());
+        for operation in [Operation::Create, Operation::Truncate, Operation::Create] {
+            recorder.change(&table, operation, (None, None), Value::Null, "", &mut out);
+        }
+        assert!(out.len() == 3 && out.is_sorted_by(|a, b| a.timestamp < b.timestamp));
     }
 
     #[test]
