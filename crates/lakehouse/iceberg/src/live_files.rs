@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{Content, Entry, Manifest, Partition, Value};
+use crate::{Content, Entry, Manifest, Partition};
 
 /// The manifests of one snapshot. Consecutive snapshots share most of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,16 +40,6 @@ impl LiveFiles {
             scope.push(entry);
         }
         index
-    }
-
-    /// An estimate of the bytes in memory.
-    pub fn memory(&self) -> usize {
-        let size = |Entry { file, .. }: &Entry| {
-            let paths = file.path.len() + file.referenced_data_file.as_deref().map_or(0, str::len);
-            let lists = file.partition.0.len() * size_of::<Value>() + file.split_offsets.len() * 8;
-            size_of::<Entry>() + paths + lists
-        };
-        self.entries().map(size).sum()
     }
 }
 

@@ -121,9 +121,18 @@ pub(crate) fn stored(metadata: &TableMetadata) -> Result<Option<&str>, Error> {
     let Some(oldest) = oldest.filter(|it| it.parent_snapshot_id.is_some()) else {
         return Ok(metadata.properties.get(START).map(String::as_str));
     };
-    // Expiry has cut the chain. A tag that is newer than the cut was rolled back.
-    let tagged = metadata.snapshot_of(TAG).filter(|it| it.sequence_number < oldest.sequence_number);
+    // Expiry has cut the chain.
+    let tagged = metadata.snapshot_of(TAG).filter(|tag| may_descend(metadata, oldest, tag));
     tagged.map(offsets).ok_or_else(lost)
+}
+
+/// Whether the expired parent of `oldest` can be newer than the tag. If not, the tag was rolled back.
+fn may_descend(metadata: &TableMetadata, oldest: &Snapshot, tag: &Snapshot) -> bool {
+    let between = tag.sequence_number.saturating_add(1)..oldest.sequence_number;
+    let kept = metadata.snapshots.iter().filter(|it| between.contains(&it.sequence_number)).count();
+    let mut before = metadata.ancestors(Some(tag.snapshot_id)).map(|it| it.parent_snapshot_id);
+    between.end.saturating_sub(between.start) > kept as i64
+        && before.all(|id| id != oldest.parent_snapshot_id)
 }
 
 fn lost() -> Error {
@@ -135,7 +144,34 @@ fn lost() -> Error {
 
 #[cfg(test)]
 mod tests {
+    use iceberg::{Field, MAIN, PartitionSpec, RefKind, Schema, SnapshotRef, Type};
+
     use super::*;
+
+    #[test]
+    fn a_tag_that_was_rolled_back_is_not_trusted() {
+        let snapshot = |id, parent| Snapshot {
+            snapshot_id: id,
+            sequence_number: id,
+            parent_snapshot_id: Some(parent),
+            ..Snapshot::default()
+        };
+        let (schema, spec) =
+            (Schema::new(vec![Field::optional(1, "n", Type::Long)]), PartitionSpec::default());
+        let mut table =
+            TableMetadata::new("id".into(), "s3://t".into(), schema, spec, [].into(), 0).unwrap();
+        let tag = Snapshot { summary: [(OFFSETS.into(), "tag".into())].into(), ..snapshot(3, 2) };
+        table.refs.insert(TAG.into(), SnapshotRef::new(RefKind::Tag, 3));
+        for (id, parent, is_known) in [(4, 3, true), (5, 4, true), (4, 1, false), (5, 2, false)] {
+            table.snapshots = vec![tag.clone().into(), snapshot(id, parent).into()];
+            table.refs.insert(MAIN.into(), SnapshotRef::new(RefKind::Branch, id));
+            assert_eq!(
+                stored(&table),
+                if is_known { Ok(Some("tag")) } else { Err(lost()) },
+                "{id}, {parent}"
+            );
+        }
+    }
 
     #[test]
     fn the_stored_form_is_stable() {

@@ -30,7 +30,7 @@ pub struct Shared {
     pub(crate) files: Arc<Budget>,
     pub(crate) keys: Arc<KeyStore>,
     /// Held by the table that uses [`Shared::maintenance_bytes`].
-    pub(crate) maintenance: tokio::sync::Mutex<()>,
+    pub(crate) maintenance: Arc<tokio::sync::Mutex<()>>,
     memory_bytes: usize,
 }
 
@@ -55,7 +55,7 @@ impl Shared {
             changes: Budget::new(memory_bytes / 4),
             files: Budget::new(memory_bytes / 4),
             keys: KeyStore::new(env, state_dir, memory_bytes / 16 * 3),
-            maintenance: tokio::sync::Mutex::default(),
+            maintenance: Arc::default(),
             memory_bytes,
         })
     }

@@ -35,6 +35,7 @@ impl Lake {
 }
 
 /// A table that this cluster writes, as it was last loaded or committed.
+#[derive(Clone)]
 pub(crate) struct Table {
     pub(crate) lake: Lake,
     pub(crate) name: TableName,

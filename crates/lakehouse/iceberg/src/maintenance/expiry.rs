@@ -24,6 +24,8 @@ const BATCH: usize = 200;
 pub struct Expiry {
     pub commit: Commit,
     pub snapshots: Vec<Arc<Snapshot>>,
+    /// Why some of them expire before their retention, and what the user can do.
+    pub early: Option<String>,
 }
 
 impl Expiry {
@@ -40,6 +42,7 @@ impl Expiry {
         let overflow =
             table.snapshots.len().checked_sub(capacity).map_or(0, |it| it + capacity / 10);
         let (mut snapshots, mut is_due, mut kept) = (Vec::new(), false, None);
+        let mut is_early = false;
         for (index, snapshot) in table.snapshots.iter().enumerate() {
             // A query can begin on a snapshot until the next one is committed.
             let last_used = table.snapshots.get(index + 1).unwrap_or(snapshot).timestamp_ms;
@@ -55,6 +58,7 @@ impl Expiry {
             {
                 is_due |= index < overflow
                     || age.saturating_sub(retention_ms) >= (retention_ms / 10).min(HOUR_MS);
+                is_early |= age < retention_ms;
                 snapshots.push(Arc::clone(snapshot));
             }
         }
@@ -69,7 +73,18 @@ impl Expiry {
         let remove =
             |it: &Arc<Snapshot>| Update::RemoveSnapshots { snapshot_ids: vec![it.snapshot_id] };
         commit.updates.extend(snapshots.iter().map(remove));
-        Some(Expiry { commit, snapshots })
+        Some(Expiry { commit, snapshots, early: is_early.then(|| why_early(overflow > 0)) })
+    }
+}
+
+fn why_early(is_too_large: bool) -> String {
+    let advice = "raise iceberg.commit.interval.ms or lower the retention";
+    if is_too_large {
+        format!("their list has reached {} MiB; {advice}", MAX_BYTES >> 20)
+    } else {
+        format!(
+            "there are over {MAX_SNAPSHOTS}; {advice}, or set it to more than a day to keep them"
+        )
     }
 }
 

@@ -27,8 +27,6 @@ pub struct RewriteInput {
 pub struct Rewrite {
     /// Each group has files of one partition, oldest first, and becomes one file.
     pub groups: Vec<Vec<RewriteInput>>,
-    /// Begins with the removal of the delete files that apply to no data file.
-    pub changes: FileChanges,
 }
 
 impl RewriteInput {
@@ -76,14 +74,9 @@ impl Rewrite {
         // Imported files may lack field IDs and partition columns, which a copy would lose.
         let has_imports = table.properties.contains_key("schema.name-mapping.default");
         let index = live.deletes();
-        let mut dangling: BTreeSet<_> =
-            live.delete_files().map(|it| Arc::clone(&it.file.path)).collect();
         let mut partitions = BTreeMap::<_, Vec<_>>::new();
         for data in live.data_files() {
             let (file, deletes) = (&data.file, index.of(data));
-            for delete in &deletes {
-                dangling.remove(&delete.file.path);
-            }
             if is_readable(data)
                 && deletes.iter().copied().all(is_readable)
                 && !skipped.contains(&file.path)
@@ -114,9 +107,19 @@ impl Rewrite {
                 groups.push(group.iter().map(Candidate::input).collect());
             }
         }
-        let rewrite_of = Some(table.current_snapshot()?.sequence_number);
-        let changes = FileChanges { removed: dangling, rewrite_of, ..FileChanges::default() };
-        (files > 0 || !changes.removed.is_empty()).then_some(Rewrite { groups, changes })
+        (files > 0 || !Self::changes(table, live).removed.is_empty()).then_some(Rewrite { groups })
+    }
+
+    /// Begins a rewrite's snapshot with the removal of the delete files that apply to no data file.
+    pub fn changes(table: &TableMetadata, live: &LiveFiles) -> FileChanges {
+        let index = live.deletes();
+        let mut removed: BTreeSet<_> =
+            live.delete_files().map(|it| Arc::clone(&it.file.path)).collect();
+        for delete in live.data_files().flat_map(|data| index.of(data)) {
+            removed.remove(&delete.file.path);
+        }
+        let rewrite_of = table.current_snapshot().map(|it| it.sequence_number);
+        FileChanges { removed, rewrite_of, ..FileChanges::default() }
     }
 }
 

@@ -111,9 +111,6 @@ fn update(table: &mut TableMetadata, update: &Update) -> Result<(), Error> {
             table.snapshot_log.drain(..gap.map_or(0, |index| index + 1));
         }
         Update::SetProperties { updates } => table.properties.extend(updates.clone()),
-        Update::RemoveProperties { removals } => {
-            table.properties.retain(|name, _| !removals.contains(name))
-        }
     }
     Ok(())
 }

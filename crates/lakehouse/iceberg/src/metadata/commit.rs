@@ -66,9 +66,6 @@ pub enum Update {
     SetProperties {
         updates: Properties,
     },
-    RemoveProperties {
-        removals: Vec<String>,
-    },
 }
 
 /// Updates that a catalog applies together, if all requirements hold.
@@ -160,20 +157,12 @@ impl Commit {
 
     /// Sets those of the properties that differ from the table's.
     pub fn set_properties(&mut self, base: &TableMetadata, mut updates: Properties) {
-        let pending = |it: &Update| {
-            matches!(it, Update::SetProperties { .. } | Update::RemoveProperties { .. })
-        };
+        let pending = |it: &Update| matches!(it, Update::SetProperties { .. });
         if !self.updates.iter().any(pending) {
             updates.retain(|name, value| base.properties.get(name) != Some(value));
         }
         if !updates.is_empty() {
             self.updates.push(Update::SetProperties { updates });
-        }
-    }
-
-    pub fn remove_properties(&mut self, removals: Vec<String>) {
-        if !removals.is_empty() {
-            self.updates.push(Update::RemoveProperties { removals });
         }
     }
 

@@ -83,7 +83,8 @@ fn deleted_rows_cause_a_rewrite_unless_there_are_equality_deletes() {
     table.change(&[&equality], &[]).unwrap();
     assert!(rewrite(&table).is_none());
     table.change(&[], &[&data]).unwrap();
-    assert_eq!(rewrite(&table).unwrap().changes.removed, [equality.path].into());
+    assert!(rewrite(&table).is_some());
+    assert_eq!(Rewrite::changes(&table.metadata, &table.live).removed, [equality.path].into());
 }
 
 /// Adds a file of an earlier snapshot again, which only other programs do.
@@ -144,10 +145,12 @@ fn the_number_and_size_of_snapshots_are_bounded() {
         [expired(24, HOUR_MS), expired(24, 4_000_000), expired(25, 4_000_000)],
         [None, Some(200), None]
     );
+    let early = |retention_ms| Expiry::plan(&table, retention_ms, 4_000_000).unwrap().early;
+    assert!(early(24 * HOUR_MS).unwrap().contains("over 3000") && early(HOUR_MS).is_none());
     Arc::make_mut(&mut table.snapshots[3999])
         .summary
         .insert("offsets".to_owned(), "0".repeat(9000));
-    assert!(Expiry::plan(&table, i64::MAX, 0).is_some());
+    assert!(Expiry::plan(&table, i64::MAX, 0).unwrap().early.unwrap().contains("32 MiB"));
     table.properties.insert("gc.enabled".to_owned(), "false".to_owned());
     assert!(Expiry::plan(&table, 0, i64::MAX).is_none());
 }

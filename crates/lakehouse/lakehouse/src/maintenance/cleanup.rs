@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::future::try_join_all;
 use iceberg::maintenance::{Expiry, Sweep, is_obsolete_metadata};
 
-use super::{CONCURRENT_REQUESTS, DAY_MS, now_ms};
+use super::{CONCURRENT_REQUESTS, DAY_MS, Turn, now_ms};
 use crate::error::Error;
 use crate::table::Table;
 
@@ -26,12 +26,8 @@ pub(super) struct Cleanup {
 
 impl Cleanup {
     /// Returns whether there may be more to do.
-    pub(super) async fn step(
-        &mut self,
-        table: &mut Table,
-        retention_ms: i64,
-    ) -> Result<bool, Error> {
-        let has_more = self.advance(table, retention_ms).await;
+    pub(super) async fn step(&mut self, table: &mut Table, turn: &Turn<'_>) -> Result<bool, Error> {
+        let has_more = self.advance(table, turn).await;
         let logged =
             table.metadata.metadata_log.iter().map(|it| it.metadata_file.clone()).collect();
         let before = std::mem::replace(&mut self.metadata_files, logged);
@@ -42,7 +38,7 @@ impl Cleanup {
         has_more
     }
 
-    async fn advance(&mut self, table: &mut Table, retention_ms: i64) -> Result<bool, Error> {
+    async fn advance(&mut self, table: &mut Table, turn: &Turn<'_>) -> Result<bool, Error> {
         let now_ms = now_ms(table);
         let mut sweep = if let Some(sweep) = self.sweep.take() {
             sweep
@@ -52,11 +48,17 @@ impl Cleanup {
             // Another writer may have committed some of them.
             table.refresh().await?;
             Sweep::of_orphans(&table.metadata, &table.files, &listed, now_ms)
-        } else if let Some(expiry) = Expiry::plan(&table.metadata, retention_ms, now_ms) {
+        } else if let Some(expiry) = Expiry::plan(&table.metadata, turn.retention_ms, now_ms) {
             let result = table.commit(&expiry.commit).await;
             // Whatever the response was, only the catalog's metadata tells what has expired.
             if expiry.snapshots.iter().all(|it| table.metadata.snapshot(it.snapshot_id).is_some()) {
                 return result.map(|()| false);
+            }
+            if let Some(reason) = &expiry.early {
+                (turn.warn)(&format!(
+                    "snapshots of {} expire before iceberg.snapshot.retention.ms: {reason}",
+                    table.name
+                ));
             }
             Sweep::after_expiry(&table.metadata, &table.files, &expiry.snapshots)
         } else {

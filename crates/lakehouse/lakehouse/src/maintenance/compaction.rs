@@ -1,154 +1,165 @@
 //! Rewrites small files, and files with many deleted rows.
+//!
+//! A task of its own copies them, so the table may change before the copies are committed. The commit
+//! then deletes each copied row that the table no longer has in its old place.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use bytes::Bytes;
-use futures_util::future::join_all;
+use env::Task;
+use futures_util::future::try_join_all;
 use iceberg::maintenance::{Rewrite, RewriteInput};
-use iceberg::{Commit, DataFile};
-use iceberg_files::{Copied, Layout, Reader};
+use iceberg::{Commit, Entry, FileChanges, FileKind};
+use iceberg_files::Positions;
 
-use super::{CONCURRENT_REQUESTS, DAY_MS, now_ms};
+use super::merge::{Failure, Merged, Source, merge_groups};
+use super::{CONCURRENT_REQUESTS, DAY_MS, Turn, now_ms};
 use crate::error::Error;
-use crate::output::OpenFile;
 use crate::table::Table;
 
-/// No further file is begun after this time, because the table's records are waiting.
-const TURN: Duration = Duration::from_secs(5);
 /// The pause after a failure. Each attempt may leave files behind for days.
 const BACKOFF_MS: i64 = 300_000;
-/// Whatever the budget is, a row group of this size is read. Ottla's own have about 8 MiB.
-const ROW_GROUP_BYTES: usize = 16 << 20;
 
 #[derive(Default)]
 pub(super) struct Compaction {
-    /// Files that could not be copied. They must not hold up the others.
-    skipped: BTreeSet<Arc<str>>,
+    copying: Option<Task<Result<Vec<Merged>, Failure>>>,
+    /// Files that could not be copied, and when. They must not hold up the others.
+    skipped: BTreeMap<Arc<str>, i64>,
     failed_ms: Option<i64>,
 }
 
-impl Compaction {
-    /// Commits one rewrite. Returns whether there was one to do.
-    pub(super) async fn step(
-        &mut self,
-        table: &mut Table,
-        memory_bytes: usize,
-    ) -> Result<bool, Error> {
-        match self.failed_ms.map(|failed_ms| now_ms(table) - failed_ms) {
-            Some(0..BACKOFF_MS) => return Ok(false),
-            Some(DAY_MS..) => *self = Compaction::default(),
-            _ => {}
+impl Drop for Compaction {
+    fn drop(&mut self) {
+        if let Some(task) = &self.copying {
+            task.abort();
         }
-        let Some(plan) = Rewrite::plan(&table.metadata, &table.files, &self.skipped, now_ms(table))
-        else {
-            return Ok(false);
+    }
+}
+
+impl Compaction {
+    /// Commits one rewrite, unless the turn ends first. Returns whether there was one to do.
+    pub(super) async fn step(&mut self, table: &mut Table, turn: &Turn<'_>) -> Result<bool, Error> {
+        let env = table.lake.env.clone();
+        if self.copying.is_none()
+            && let Some(plan) = self.plan(table)
+        {
+            let (table, lock, bytes) = (table.clone(), Arc::clone(turn.lock), turn.memory_bytes);
+            self.copying = Some(env.spawn("table compaction", async move {
+                let _guard = lock.lock().await;
+                Box::pin(merge_groups(&table, plan.groups, bytes)).await
+            }));
+        }
+        let Some(task) = &mut self.copying else { return Ok(false) };
+        let copied = tokio::select! {
+            biased;
+            copied = task => copied.unwrap_or_else(|it| Err(Error::Retry(it.to_string()).into())),
+            () = env.sleep_until(turn.deadline) => return Ok(true),
         };
-        let result = self.rewrite(table, plan, memory_bytes).await;
+        self.copying = None;
+        let result = match copied {
+            Ok(merged) => commit(table, merged).await,
+            Err(failure) => Err(self.blame(table, failure)),
+        };
         if matches!(result, Err(Error::Retry(_) | Error::Stop(_))) {
             self.failed_ms = Some(now_ms(table));
         }
         result.map(|()| true)
     }
 
-    async fn rewrite(
-        &mut self,
-        table: &mut Table,
-        plan: Rewrite,
-        memory_bytes: usize,
-    ) -> Result<(), Error> {
-        let Rewrite { groups, mut changes } = plan;
-        let (layout, deadline) =
-            (Layout::new(table.metadata.schema())?, table.lake.env.now() + TURN);
-        for group in &groups {
-            changes.added.extend(self.merge(table, &layout, group, memory_bytes).await?);
-            changes.removed.extend(group.iter().flat_map(RewriteInput::replaced));
-            if table.lake.env.now() >= deadline {
-                break;
-            }
+    fn plan(&mut self, table: &Table) -> Option<Rewrite> {
+        let now_ms = now_ms(table);
+        if self.failed_ms.is_some_and(|at| (0..BACKOFF_MS).contains(&(now_ms - at))) {
+            return None;
         }
-        // One attempt: after another program's commit or rollback, the plan may be wrong.
-        table.commit_files(Commit::new(&table.metadata), &mut changes).await
+        self.skipped.retain(|_, at| (0..DAY_MS).contains(&(now_ms - *at)));
+        let skipped = self.skipped.keys().cloned().collect();
+        Rewrite::plan(&table.metadata, &table.files, &skipped, now_ms)
     }
 
-    /// Returns `None` if all rows are deleted.
-    async fn merge(
-        &mut self,
-        table: &Table,
-        layout: &Layout,
-        group: &[RewriteInput],
-        memory_bytes: usize,
-    ) -> Result<Option<DataFile>, Error> {
-        let mut merge =
-            Merge { table, layout, output: OpenFile::new(table, layout)?, memory_bytes };
-        let prefetch_bytes = (memory_bytes / 4 / CONCURRENT_REQUESTS) as u64;
-        for inputs in group.chunks(CONCURRENT_REQUESTS) {
-            let reads: Vec<_> =
-                inputs.iter().map(|it| prefetch(table, &it.data, prefetch_bytes)).collect();
-            for (input, content) in inputs.iter().zip(join_all(reads).await) {
-                if let Err(error) = merge.copy(input, content).await {
-                    let path = &input.data.path;
-                    self.skipped.insert(Arc::clone(path));
-                    return Err(Error::Retry(format!("cannot compact {path}: {error}")));
-                }
-            }
+    fn blame(&mut self, table: &Table, Failure { input, error }: Failure) -> Error {
+        let Some(input) = input else { return error };
+        let reason = format!("cannot compact {}: {error}", input.data.path);
+        let live: BTreeSet<_> = table.files.entries().map(|it| &it.file.path).collect();
+        // A file that left the table during the copy may have expired.
+        if input.replaced().any(|path| !live.contains(&path)) {
+            return Error::Conflict(reason);
         }
-        match group.first() {
-            Some(RewriteInput { data, .. }) if merge.output.writer.rows() > 0 => {
-                merge.output.finish(data.spec_id, data.partition.clone()).await.map(Some)
-            }
-            _ => Ok(None),
-        }
+        self.skipped.insert(input.data.path, now_ms(table));
+        Error::Retry(reason)
     }
 }
 
-/// Reads a whole file if it is small. After an error, the copy reads it again and reports why.
-async fn prefetch(table: &Table, file: &DataFile, limit: u64) -> Option<Bytes> {
-    if file.size > limit { None } else { table.get_range(&file.path, 0..file.size).await.ok() }
-}
-
-/// One new file.
-struct Merge<'a> {
-    table: &'a Table,
-    layout: &'a Layout,
-    output: OpenFile,
-    memory_bytes: usize,
-}
-
-impl Merge<'_> {
-    async fn copy(&mut self, input: &RewriteInput, content: Option<Bytes>) -> Result<(), Error> {
-        let (data, deletes): (_, Vec<_>) = (&input.data, input.deletes.iter().collect());
-        let deleted = self.table.deleted(data, &deletes).await?;
-        let (before, expected) =
-            (self.output.writer.rows(), data.record_count.saturating_sub(deleted.len()));
-        let mut reader = Reader::new(self.layout, data.size).without(deleted);
-        loop {
-            match (reader.copy(&mut self.output.writer)?, &content) {
-                (Copied::Need(range), Some(content)) if range.end <= content.len() as u64 => {
-                    reader.supply(content.slice(range.start as usize..range.end as usize))?;
-                }
-                (Copied::Need(range), _) => {
-                    if range.end - range.start > (self.memory_bytes / 2).max(ROW_GROUP_BYTES) as u64
-                    {
-                        return Err(Error::Stop(
-                            "a row group is too large for iceberg.memory.bytes".to_owned(),
-                        ));
-                    }
-                    reader.supply(self.table.get_range(&data.path, range).await?)?;
-                }
-                (Copied::More, _) => {}
-                (Copied::End, _) => break,
+/// Makes one attempt, on top of the table as it is now.
+async fn commit(table: &mut Table, merged: Vec<Merged>) -> Result<(), Error> {
+    let mut changes = Rewrite::changes(&table.metadata, &table.files);
+    let index = table.files.deletes();
+    let live: BTreeMap<_, _> = table.files.data_files().map(|it| (&it.file.path, it)).collect();
+    for Merged { file, sources } in merged {
+        let (mut stale, mut start) = (Positions::default(), 0);
+        for some in sources.chunks(CONCURRENT_REQUESTS) {
+            let mut reads = Vec::new();
+            for source in some {
+                let deletes = live.get(&source.input.data.path).map(|it| index.of(it));
+                reads.push(reread(table, source, deletes));
             }
-            if self.output.writer.buffered() > self.memory_bytes / 4 {
-                self.output.writer.flush()?;
+            for (source, present) in some.iter().zip(try_join_all(reads).await?) {
+                replace(source, present.as_ref(), start, &mut stale, &mut changes);
+                start += source.rows();
             }
-            self.output.send().await?;
-            self.table.lake.give_way().await;
         }
-        match self.output.writer.rows() - before {
-            copied if copied == expected => Ok(()),
-            copied => Err(Error::Stop(format!("it has {copied} rows instead of {expected}"))),
+        let Some(file) = file.filter(|it| stale.len() < it.record_count) else { continue };
+        if !stale.is_empty() {
+            let location = table.new_location(FileKind::Deletes);
+            let (bytes, deletes) = iceberg_files::write_deletes(location, &file, &stale)?;
+            table.put(&deletes.path, bytes.into()).await?;
+            changes.added.push(deletes);
+        }
+        changes.added.push(file);
+    }
+    if changes.removed.is_empty() {
+        return Ok(());
+    }
+    table.commit_files(Commit::new(&table.metadata), &mut changes).await
+}
+
+/// Returns a copied file with the `deletes` that it has now. `None` if the copy cannot replace it: it
+/// has left the table, or a rollback has brought back rows that were not copied.
+async fn reread(
+    table: &Table,
+    source: &Source,
+    deletes: Option<Vec<&Entry>>,
+) -> Result<Option<Source>, Error> {
+    let Some(deletes) = deletes else { return Ok(None) };
+    let data = source.input.data.clone();
+    let input = RewriteInput { data, deletes: deletes.into_iter().cloned().collect() };
+    if input.deletes.iter().map(|it| &it.file.path).eq(source
+        .input
+        .deletes
+        .iter()
+        .map(|it| &it.file.path))
+    {
+        return Ok(Some(Source { input, deleted: source.deleted.clone() }));
+    }
+    let present = Source::read(table, input).await.map_err(|it| it.error)?;
+    Ok(source.deleted.iter().all(|it| present.deleted.contains(it)).then_some(present))
+}
+
+/// Removes a copied file, and finds its stale rows in the copy, where they begin at `start`.
+fn replace(
+    source: &Source,
+    present: Option<&Source>,
+    start: u64,
+    stale: &mut Positions,
+    changes: &mut FileChanges,
+) {
+    let Some(present) = present else { return stale.extend(start..start + source.rows()) };
+    changes.removed.extend(present.input.replaced());
+    let mut left_out = 0;
+    for position in present.deleted.iter() {
+        if source.deleted.contains(position) {
+            left_out += 1;
+        } else {
+            stale.insert(start + position - left_out);
         }
     }
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use env::Sim;
 use iceberg::{
-    Commit, DataFile, Field, FileChanges, FileKind, Manifest, Partition, PartitionBy, Schema, Type,
-    Value,
+    Commit, DataFile, Field, FileChanges, FileKind, MAIN, Manifest, Partition, PartitionBy, Schema,
+    Type, Update, Value,
 };
 use iceberg_catalog::{Catalog, Fault, MemoryCatalog, NewTable, Source, TableName, Warehouse};
 use iceberg_files::Layout;
 use object_storage::SimStore;
 
-use super::Maintenance;
+use super::{Maintenance, Turn};
 use crate::error::Error;
 use crate::output::OpenFile;
 use crate::progress::OFFSETS;
@@ -27,6 +27,9 @@ struct World {
     table: Table,
     maintenance: Maintenance,
     retention_ms: i64,
+    is_enabled: bool,
+    lock: Arc<tokio::sync::Mutex<()>>,
+    warnings: parking_lot::Mutex<Vec<String>>,
 }
 
 fn source() -> Source {
@@ -49,8 +52,16 @@ fn simulate(test: impl AsyncFnOnce(&mut World)) {
         let created = catalog.create(&name, &new).await.unwrap();
         let lake = Lake { env, catalog: Arc::new(catalog.clone()), warehouse: Arc::new(warehouse) };
         let table = Table::open(&lake, name, created).await.unwrap();
-        test(&mut World { catalog, table, maintenance: Maintenance::default(), retention_ms: 0 })
-            .await;
+        test(&mut World {
+            catalog,
+            table,
+            maintenance: Maintenance::default(),
+            retention_ms: 0,
+            is_enabled: true,
+            lock: Arc::default(),
+            warnings: Vec::new().into(),
+        })
+        .await;
     });
 }
 
@@ -96,12 +107,45 @@ impl World {
     }
 
     /// The budget is so small that only the smallest files are prefetched.
+    async fn step(&mut self) -> Result<bool, Error> {
+        let turn = Turn {
+            is_enabled: self.is_enabled,
+            retention_ms: self.retention_ms,
+            deadline: self.table.lake.env.now() + Duration::from_secs(10),
+            memory_bytes: 32 << 10,
+            lock: &self.lock,
+            warn: &|warning| self.warnings.lock().push(warning.to_owned()),
+        };
+        self.maintenance.step(&mut self.table, &turn).await
+    }
+
     async fn maintain(&mut self) -> Result<(), Error> {
-        while self.maintenance.step(&mut self.table, self.retention_ms, 32 << 10).await? {}
+        while self.step().await? {}
         Ok(())
     }
 
-    async fn assert_rows(&self, expected: Range<i64>) {
+    /// Plans a compaction, which cannot copy until the result is dropped.
+    async fn begin_compaction(&mut self) -> tokio::sync::OwnedMutexGuard<()> {
+        let guard = Arc::clone(&self.lock).lock_owned().await;
+        assert_eq!(self.step().await, Ok(true));
+        guard
+    }
+
+    async fn remove(&mut self, file: &DataFile) {
+        let mut changes =
+            FileChanges { removed: [Arc::clone(&file.path)].into(), ..FileChanges::default() };
+        self.table.commit_files(Commit::new(&self.table.metadata), &mut changes).await.unwrap();
+    }
+
+    async fn append_ten(&mut self) -> Vec<DataFile> {
+        let mut files = Vec::new();
+        for start in (0..100).step_by(10) {
+            files.push(self.append(start..start + 10).await);
+        }
+        files
+    }
+
+    async fn assert_rows(&self, expected: impl Iterator<Item = i64>) {
         let (table, mut rows) = (self.view().await, Vec::new());
         let layout = Layout::new(table.metadata.schema()).unwrap();
         for data in table.files.data_files() {
@@ -243,5 +287,61 @@ fn a_stale_writer_keeps_the_files_of_its_successor() {
         assert!(matches!(world.maintain().await, Err(Error::Stop(_))));
         world.catalog.take_over(&world.table.name, &source()).await.unwrap();
         assert_eq!(world.orphans().await, 1);
+    });
+}
+
+#[test]
+fn rows_that_are_deleted_or_moved_during_a_compaction_leave_the_copy() {
+    simulate(async |world| {
+        world.retention_ms = i64::MAX;
+        let files = world.append_ten().await;
+        world.delete(&files[1], 2..4).await;
+        let paused = world.begin_compaction().await;
+        world.delete(&files[1], 1..6).await;
+        world.delete(&files[9], 7..8).await;
+        world.remove(&files[3]).await;
+        world.append(30..35).await;
+        drop(paused);
+        world.step().await.unwrap();
+        assert_eq!(world.table.files.data_files().count(), 2);
+        world.assert_rows((0..100).filter(|it| !matches!(it, 11..16 | 35..40 | 97))).await;
+    });
+}
+
+#[test]
+fn rows_that_a_rollback_brings_back_during_a_compaction_stay() {
+    simulate(async |world| {
+        world.retention_ms = i64::MAX;
+        let files = world.append_ten().await;
+        let reference = world.table.metadata.refs[MAIN].clone();
+        world.delete(&files[1], 2..4).await;
+        world.append(100..110).await;
+        let paused = world.begin_compaction().await;
+        let updates = vec![Update::SetSnapshotRef { ref_name: MAIN.to_owned(), reference }];
+        world.table.commit(&Commit { requirements: Vec::new(), updates }).await.unwrap();
+        drop(paused);
+        world.step().await.unwrap();
+        assert_eq!(world.table.files.data_files().count(), 2);
+        world.assert_rows(0..100).await;
+    });
+}
+
+#[test]
+fn the_metadata_of_the_built_in_catalog_is_bounded_without_maintenance() {
+    simulate(async |world| {
+        world.is_enabled = false;
+        for minute in 0..40 {
+            world.append(minute..minute + 1).await;
+            world.maintain().await.unwrap();
+        }
+        assert_eq!((world.table.metadata.snapshots.len(), world.orphans().await), (40, 0));
+        assert!(world.warnings.lock().is_empty());
+
+        let summary = [("large".to_owned(), "0".repeat(1 << 20))].into();
+        let mut changes = FileChanges { summary, ..FileChanges::default() };
+        world.table.commit_files(Commit::new(&world.table.metadata), &mut changes).await.unwrap();
+        world.maintain().await.unwrap();
+        assert!(world.table.metadata.snapshots.len() < 32);
+        assert!(world.warnings.lock()[0].contains("expire before iceberg.snapshot.retention.ms"));
     });
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use iceberg::{DataFile, FileChanges, FileKind, Schema};
 use iceberg_files::{Layout, Positions};
 
@@ -13,6 +14,9 @@ use crate::table::{ROWS_PER_TURN, Table};
 
 /// An index with fewer deleted keys is not worth rebuilding.
 const DELETED_KEYS_MIN: u64 = 1_000_000;
+/// Delete files are uploaded together, up to this number or size, since each is mostly latency.
+const UPLOADS_MAX: usize = 16;
+const UPLOAD_BYTES_MAX: usize = 1 << 20;
 
 /// A live data file.
 pub(super) struct IndexedFile {
@@ -214,6 +218,7 @@ impl Index {
         deletes: &mut Deletes,
         changes: &mut FileChanges,
     ) -> Result<(), Error> {
+        let (mut uploads, mut size) = (Vec::new(), 0);
         for (number, positions) in &deletes.positions {
             let file = &self.files[number];
             if positions.len() == file.data.record_count {
@@ -225,13 +230,19 @@ impl Index {
                 &file.data,
                 positions,
             )?;
-            table.put(&added.path, bytes.into()).await?;
+            size += bytes.len();
+            let path = Arc::clone(&added.path);
+            uploads.push(async move { table.put(&path, bytes.into()).await });
+            if uploads.len() == UPLOADS_MAX || size >= UPLOAD_BYTES_MAX {
+                try_join_all(std::mem::take(&mut uploads)).await?;
+                size = 0;
+            }
             deletes.written.insert(*number, Arc::clone(&added.path));
             changes.added.push(added);
             let own = file.delete_files.iter().filter(|(_, is_own)| **is_own);
             changes.removed.extend(own.map(|(path, _)| Arc::clone(path)));
         }
-        Ok(())
+        try_join_all(uploads).await.map(drop)
     }
 
     /// Learns a commit, which saves [`Index::sync`] from reading its files.

@@ -228,6 +228,15 @@ async fn simulate(world: &mut World, is_upsert: bool) {
         (Model { is_upsert, ..Model::default() }, vec![world.start(Request::default())]);
     for _ in 0..40 {
         world.store.inject(Operation::Write, StoreFault::Slow(Duration::from_millis(5)), 100);
+        if random.chance(1, 4) {
+            // As behind another table's compaction, commits come between a plan and its own commit.
+            let (lock, pause) =
+                (Arc::clone(&writers[0].shared.maintenance), world.env.sleep(6 * SECOND));
+            drop(world.env.spawn("other table", async move {
+                let _guard = lock.lock().await;
+                pause.await;
+            }));
+        }
         model.transaction(world, &producer).await;
         reach_a_step(world).await;
         inject(world, &mut writers).await;
