@@ -18,13 +18,14 @@ from shop.orders import Cdc, JdbcSink, SqlJoin, SqlView, SqlWindow
 from shop.product import Product
 from shop.site import Site
 from shop.stored import Encrypted, Offsets, Registry, Replicas, Tiered
+from shop.tables import AppendTable, UpsertTable
 
 P = TypeVar("P", bound=Product)
 
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
     *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, AmqpThroughTopic, Streams, Copier, S3Sink),
-    *(Cdc, JdbcSink, SqlJoin, SqlWindow, SqlView, Tenant, TenantRegistry, Access, Replicas),
+    *(Cdc, JdbcSink, SqlJoin, SqlWindow, SqlView, AppendTable, UpsertTable, Tenant, TenantRegistry, Access, Replicas),
 ]
 #: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
 RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))
@@ -67,6 +68,10 @@ class Shop:
             stop.set()
             for loop in loops:
                 loop.thread.join()
+
+    def take_over(self, *, has_lost_records: bool = False) -> None:
+        for product in self.products:
+            product.take_over(has_lost_records=has_lost_records)
 
     def start_applications(self) -> None:
         for product in self.products:

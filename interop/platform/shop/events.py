@@ -14,6 +14,7 @@ from shop.business import Shop
 from shop.clicks import CLICKS
 from shop.orders import Cdc
 from shop.site import CONSOLE, KEY
+from shop.tables import AppendTable
 
 Event = Callable[[Shop, random.Random], None]
 #: How long a node or a server stays away. Nothing signals that every product has noticed.
@@ -111,6 +112,8 @@ def topic_recreated(shop: Shop, _dice: random.Random) -> None:
     site.ledger.give_up(CLICKS, site.ledger.acknowledged[CLICKS])
     succeed(lambda: site.create_topic(CLICKS))
     site.ottla(f"role grant DeveloperRead --to User:analyst --topic {CLICKS}")
+    shop[AppendTable].enable()
+    shop[AppendTable].resume("--skip")
     shop.start_applications()
 
 

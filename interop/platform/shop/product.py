@@ -25,6 +25,9 @@ class Product:
         """Compares the product's outputs with the ledger. It is repeated while values are missing."""
         raise NotImplementedError
 
+    def take_over(self, *, has_lost_records: bool) -> None:
+        """Does what the guide asks for once the shop runs on a restored or promoted cluster."""
+
     def start_application(self) -> None:
         """Starts the program that runs outside the cluster, if there is one, with the present cluster's CA."""
 

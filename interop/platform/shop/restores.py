@@ -17,6 +17,7 @@ from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc
 from shop.site import PARTITIONS, VALUE, Site
 from shop.stored import Encrypted, Offsets, Tiered
+from shop.tables import AppendTable
 
 #: How long nothing is written before and after the time of a restore.
 QUIET_SECONDS = 3
@@ -34,6 +35,7 @@ def rebuild(shop: Shop, arguments: str) -> None:
         site.wipe(host)
     site.form()
     site.ottla(f"backup restore {arguments} --exclude '{formation.TOPIC}' --execute")
+    shop.take_over(has_lost_records=True)
     shop.start_applications()
     wait_until_whole(shop)
 
@@ -43,7 +45,7 @@ def write_lost_clicks(shop: Shop) -> set[str]:
     ledger = shop.site.ledger
     before = set(ledger.acknowledged[CLICKS])
     succeed(shop[RestProxy].feed)
-    for consumer in (shop[S3Sink], shop[Copier], shop[Streams]):
+    for consumer in (shop[S3Sink], shop[Copier], shop[Streams], shop[AppendTable]):
         succeed(consumer.check)
     lost = ledger.acknowledged[CLICKS] - before
     ledger.give_up(CLICKS, lost)

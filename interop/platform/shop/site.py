@@ -19,7 +19,7 @@ from harness.waiting import succeed
 from shop.kafka import Client, Login
 from shop.ledger import Ledger
 
-CONSOLE, REGISTRY, REST, CONNECT, SQL, AMQP = 8080, 8081, 8082, 8083, 8088, 5672
+CONSOLE, REGISTRY, REST, CONNECT, SQL, ICEBERG, AMQP = 8080, 8081, 8082, 8083, 8088, 8181, 5672
 PARTITIONS = 3
 KEY = "cards"
 VALUE = re.compile(r"value_\d+")
@@ -29,6 +29,7 @@ SETTINGS = {
     "balancer.enable": "true",
     "connect.listeners": f"http://0.0.0.0:{CONNECT}",
     "connect.rest.advertised.host.name": "{host}",
+    "iceberg.warehouse.url": "s3://tables/shop",
     "ksql.listeners": f"http://0.0.0.0:{SQL}",
     "ksql.advertised.listener": f"http://{{host}}:{SQL}",
     "remote.log.storage.system.enable": "true",
@@ -70,10 +71,11 @@ class Site:
         for server in (self.postgres, self.minio):
             stack.callback(server.stop)
             server.start()
-        for bucket in ("lake", "tiers"):
+        for bucket in ("lake", "tables", "tiers"):
             self.minio.request("PUT", bucket)
         keys = {"AWS_ACCESS_KEY_ID": Minio.KEY, "AWS_SECRET_ACCESS_KEY": Minio.SECRET, "AWS_REGION": "us-east-1"}
         os.environ.update(keys, AWS_ENDPOINT_URL=self.minio.url, OTTLA_BACKUP_PASSPHRASE="the shop's passphrase")
+        os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
         self.key_file = root / "ottla.keys"
         self.add_key_version(1)
         self.cluster = Cluster(root, SETTINGS | {"encryption.key.file": str(self.key_file)}, Formation.SECURE)

@@ -91,6 +91,7 @@ def start_standby(shop: Shop) -> Side:
 
 def serve(shop: Shop, side: Side, stage: str) -> None:
     shop.site.active = side
+    shop.take_over()
     shop.start_applications()
     shop.check(stage)
 
