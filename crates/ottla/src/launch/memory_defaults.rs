@@ -41,7 +41,7 @@ mod tests {
         lower(&mut settings, |bytes| bytes >> 20);
         assert_eq!(
             BUDGETS.map(|(name, _)| settings.get(name).unwrap()),
-            ["7", "256", "128", "256"]
+            ["7", "256", "256", "128", "256"]
         );
     }
 }

@@ -63,6 +63,7 @@ pub(super) const CRATES: &[&str] = &[
     "sql_client",
     "sql_server",
     "sql_shell",
+    "table_admin",
     "tenant_admin",
     "tier_admin",
     "tls",
