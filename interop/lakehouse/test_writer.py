@@ -78,7 +78,7 @@ def test_postgres_equals_its_table_after_kills(store, request, stack, directory)
     database = stack.enter_context(psycopg.connect(host=LOOPBACK, port=server.port, user="postgres", autocommit=True))
     database.execute("""CREATE TABLE items (id int PRIMARY KEY, amount numeric(12, 2), day date, seen timestamptz,
                         doc text); ALTER TABLE items ALTER doc SET STORAGE EXTERNAL; INSERT INTO items VALUES (0)""")
-    topic, config = "shop.public.items", server.connector("shop", lake.bootstrap)
+    topic, table, config = "shop.public.items", "kafka.shop_public_items", server.connector("shop", lake.bootstrap)
     if minio:
         for part in ("key", "value"):
             config |= {f"{part}.converter": "io.confluent.connect.avro.AvroConverter",
@@ -86,7 +86,7 @@ def test_postgres_equals_its_table_after_kills(store, request, stack, directory)
 
     def expect_equal(columns):
         rows = database.execute(f"SELECT {columns} FROM items").fetchall()
-        expect_rows(lake.judges, "kafka.shop_public_items", columns, rows)
+        expect_rows(lake.judges, table, columns, rows)
 
     def commits_after_a_change():
         change_rows(database, rng)
@@ -103,6 +103,7 @@ def test_postgres_equals_its_table_after_kills(store, request, stack, directory)
         lake.restart(kill=True)
         if step == 1:
             database.execute("ALTER TABLE items ADD note text; UPDATE items SET note = id WHERE id < 30")
+    until("the new column", lambda: "note" in succeed(lambda: lake.pyiceberg.table(table)).schema().column_names)
     expect_equal(f"{COLUMNS}, note")
     database.execute("TRUNCATE items")
     expect_equal("id")
@@ -129,6 +130,35 @@ def test_aborted_and_open_transactions_do_not_appear(lake):
                                            if line.startswith("_ottla_iceberg.t ")], ["0"] * 3)
 
 
+def test_a_late_start_and_a_bad_record_that_stops_the_table(lake):
+    lake.create("t", {**JSON, "iceberg.enable": "false", "iceberg.start": "latest", "iceberg.errors": "stop"})
+    lake.produce("t", numbers(range(3)))
+    lake.alter("t", {"iceberg.enable": "true"})
+    eventually("the state", lambda: status(lake, "t").get("state"), "running")
+    lake.produce("t", [*numbers([3]), {"partition": 0, "value": "{"}, *numbers([6])])
+    expect_state(lake, "t", "stopped", "partition 0, offset 2")
+    expect_numbers(lake, [3])
+    lake.ottla("table", "resume", "t", "--skip")
+    expect_numbers(lake, [3, 6])
+    expect_rows(lake.judges, "kafka.t_errors", "value", [(b"{",)])
+
+
+def test_keys_beyond_the_budget_move_to_the_disk(stack, directory):
+    lake = Lake(stack, directory, {"iceberg.memory.bytes": 16 << 20, "iceberg.state.dir": directory / "state"})
+    lake.create("t", {**JSON, "iceberg.key.format": "string", "iceberg.mode": "upsert"})
+
+    def upsert(values):
+        lake.produce("t", [{"key": f"{n % 10_000:060}", "value": json.dumps({"n": n})} for n in values])
+
+    upsert(range(10_000))
+    lake.wait_rows("kafka.t", 10_000)
+    (killed,) = until("a database", lambda: list(directory.glob("state/*/index/*")))
+    lake.restart(kill=True)
+    upsert(range(10_000, 11_000))
+    expect_numbers(lake, range(1_000, 11_000))
+    assert not killed.exists()
+
+
 def test_a_recreated_topic_stops_the_table(lake):
     lake.create("t", JSON)
     lake.produce("t", numbers(range(6)))
@@ -153,7 +183,9 @@ def test_a_restored_topic_adds_no_row_twice(lake, directory):
     expect_numbers(lake, range(6))
     lake.ottla("backup", "create", f"file://{directory}/backups")
     restore()
-    lake.produce("t", numbers(range(6, 12)))
+    expect_state(lake, "t", "stopped", "--take-over")
+    lake.ottla("table", "resume", "t", "--take-over")
+    lake.produce("t", numbers(range(6, 12), partition=0))
     expect_numbers(lake, range(12))
     restore()
     lake.produce("t", numbers(range(12, 30)))

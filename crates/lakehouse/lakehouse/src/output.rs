@@ -1,9 +1,11 @@
 //! The data files of the next commit.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use env::Env;
+use futures_util::future::join_all;
 use iceberg::{DataFile, FileKind, Partition, Partitioner, TableMetadata, Value};
 use iceberg_files::{DataWriter, Layout};
 use object_storage::Upload;
@@ -15,6 +17,8 @@ use crate::table::Table;
 const FILE_BYTES: u64 = 128 << 20;
 /// The smallest part that S3 accepts.
 const PART_BYTES: usize = 5 << 20;
+/// The upload of a small file is mostly latency.
+const CONCURRENT_UPLOADS: usize = 16;
 /// Closed files keep their statistics until the commit, which is due with this many columns.
 const STATISTICS_MAX: usize = 30_000;
 
@@ -168,38 +172,41 @@ impl Output {
             file.send().await?;
             self.account.set(others + file.memory());
             if file.writer.size() >= FILE_BYTES {
-                self.close(partition).await?;
+                self.close(vec![partition]).await?;
             }
         }
-        while self.account.must_free()
-            && let Some(partition) = self.largest()
-        {
-            self.close(partition).await?;
+        while self.account.must_free() && !self.open.is_empty() {
+            let mut open: Vec<_> = self.open.iter().collect();
+            open.sort_by_key(|(_, (_, file))| Reverse(file.memory()));
+            let count = open.len().div_ceil(CONCURRENT_UPLOADS).min(CONCURRENT_UPLOADS);
+            let largest = open[..count].iter().map(|(partition, _)| (*partition).clone()).collect();
+            self.close(largest).await?;
         }
         Ok(())
     }
 
-    fn largest(&self) -> Option<Partition> {
-        self.open
-            .iter()
-            .max_by_key(|(_, (_, file))| file.memory())
-            .map(|(partition, _)| partition.clone())
-    }
-
-    async fn close(&mut self, partition: Partition) -> Result<(), Error> {
-        let Some((number, file)) = self.open.remove(&partition) else { return Ok(()) };
-        let others = self.account.used() - file.memory();
-        let file = Box::pin(file.finish(self.partitioner.spec_id(), partition)).await?;
+    async fn close(&mut self, partitions: Vec<Partition>) -> Result<(), Error> {
+        let (mut numbers, mut closing, mut others) = (Vec::new(), Vec::new(), self.account.used());
+        for partition in partitions {
+            let Some((number, file)) = self.open.remove(&partition) else { continue };
+            others -= file.memory();
+            numbers.push(number);
+            closing.push(file.finish(self.partitioner.spec_id(), partition));
+        }
+        for (number, file) in numbers.into_iter().zip(join_all(closing).await) {
+            let file = file?;
+            self.statistics += file.columns.len();
+            self.closed.insert(number, file);
+        }
         self.account.set(others);
-        self.statistics += file.columns.len();
-        self.closed.insert(number, file);
         Ok(())
     }
 
     /// Closes all files, and returns them by their numbers.
     pub(crate) async fn finish(&mut self) -> Result<Vec<DataFile>, Error> {
-        while let Some(partition) = self.open.keys().next().cloned() {
-            self.close(partition).await?;
+        while !self.open.is_empty() {
+            let some = self.open.keys().take(CONCURRENT_UPLOADS).cloned().collect();
+            self.close(some).await?;
         }
         self.statistics = 0;
         Ok(std::mem::take(&mut self.closed).into_values().collect())

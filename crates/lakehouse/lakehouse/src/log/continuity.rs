@@ -38,6 +38,7 @@ impl Continuity {
     pub(crate) async fn check(log: Log<'_>, progress: &Progress) -> Result<Self, Error> {
         let (starts, ends) = (log.starts().await?, log.ends().await?);
         let high_watermarks = log.offsets(LATEST, false).await?;
+        let has_other_id = progress.topic_id != log.settings.topic_id.to_string();
         let (mut findings, mut ranges) = (Vec::new(), BTreeMap::new());
         for (at, position) in progress.positions.iter().enumerate() {
             findings.push(match position.next {
@@ -60,7 +61,8 @@ impl Continuity {
             let at = fetched.partition.1 as usize;
             match fetched.records.first().map(Fingerprint::of) {
                 found if found == progress.positions[at].last => findings[at] = Finding::Confirmed,
-                None if fetched.has_holes => {}
+                // A restore also leaves a hole, where the records after its backup were.
+                None if fetched.has_holes && (log.settings.is_compacted || !has_other_id) => {}
                 _ => findings[at] = Finding::Diverged,
             }
         })
@@ -68,7 +70,7 @@ impl Continuity {
         let starts_at_positions = starts.iter().any(|start| *start > 0)
             && progress.positions.iter().map(|it| &it.next).eq(&starts);
         let is_copy = findings.contains(&Finding::Confirmed) || starts_at_positions;
-        let is_other_topic = !is_copy && progress.topic_id != log.settings.topic_id.to_string();
+        let is_other_topic = has_other_id && !is_copy;
         if is_other_topic {
             findings.fill(Finding::Diverged);
         }

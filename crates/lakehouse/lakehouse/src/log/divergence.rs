@@ -1,6 +1,6 @@
 //! Finds where a log that was truncated, restored or re-created stops having a table's records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use iceberg::Value;
@@ -13,7 +13,7 @@ use crate::table::Table;
 use crate::upsert::Origin;
 
 /// The records that are compared with the table at a time: about 10 MB.
-const WINDOW: i64 = 100_000;
+const WINDOW: usize = if cfg!(test) { 4 } else { 100_000 };
 
 /// Returns for each partition the last record in its range whose offset and timestamp a row has.
 /// `columns` selects `_kafka.partition`, `_kafka.timestamp` and `_kafka.offset`.
@@ -28,22 +28,11 @@ pub(crate) async fn last_common(
     let mut newest_row = i64::MAX;
     loop {
         ranges.retain(|partition, range| !Range::is_empty(range) && !found.contains_key(partition));
-        let Some(share) = WINDOW.checked_div(ranges.len() as i64) else { return Ok(found) };
-        let mut window = BTreeMap::new();
-        for (partition, range) in &mut ranges {
-            let start = range.start.max(range.end - share.max(1));
-            window.insert(*partition, start..std::mem::replace(&mut range.end, start));
+        if ranges.is_empty() {
+            return Ok(found);
         }
-        let mut records = BTreeMap::new();
-        log.read(window, &mut |fetched| {
-            for record in fetched.records.iter().filter(|it| it.timestamp <= newest_row) {
-                records.insert(
-                    (fetched.partition.1, record.offset, record.timestamp),
-                    Fingerprint::of(record),
-                );
-            }
-        })
-        .await?;
+        let mut records = read_last(log, &mut ranges).await?;
+        records.retain(|(_, _, timestamp), _| *timestamp <= newest_row);
         if records.is_empty() {
             continue;
         }
@@ -62,5 +51,44 @@ pub(crate) async fn last_common(
                 }
             }
         }
+    }
+}
+
+/// Returns the last records of each range by partition, offset and timestamp, and shortens the ranges
+/// by them. The steps grow until they find one, since a restore leaves out billions of offsets.
+async fn read_last(
+    log: Log<'_>,
+    ranges: &mut BTreeMap<i32, Range<i64>>,
+) -> Result<BTreeMap<(i32, i64, i64), Fingerprint>, Error> {
+    let share = WINDOW.div_ceil(ranges.len());
+    let (mut last, mut step) = (BTreeMap::<i32, VecDeque<_>>::new(), share as i64);
+    loop {
+        let mut window = BTreeMap::new();
+        for (partition, range) in &mut *ranges {
+            if range.start < range.end && !last.contains_key(partition) {
+                let start = range.start.max(range.end - step);
+                window.insert(*partition, start..std::mem::replace(&mut range.end, start));
+            }
+        }
+        if window.is_empty() {
+            return Ok(last.into_values().flatten().collect());
+        }
+        log.read(window, &mut |fetched| {
+            let partition = fetched.partition.1;
+            for record in &fetched.records {
+                let kept = last.entry(partition).or_default();
+                kept.push_back((
+                    (partition, record.offset, record.timestamp),
+                    Fingerprint::of(record),
+                ));
+                if kept.len() > share
+                    && let Some((_, dropped)) = kept.pop_front()
+                {
+                    ranges.entry(partition).and_modify(|range| range.end = dropped.offset + 1);
+                }
+            }
+        })
+        .await?;
+        step = step.saturating_mul(2);
     }
 }

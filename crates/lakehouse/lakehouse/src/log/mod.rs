@@ -74,14 +74,13 @@ impl<'a> Log<'a> {
     }
 
     /// Returns a consumer of these partitions, at these offsets.
-    pub(crate) fn consumer(self, offsets: Vec<(i32, i64)>) -> Consumer {
+    pub(crate) fn consumer(self, offsets: Vec<(i32, i64)>, fetch_bytes_min: i32) -> Consumer {
         let config = ConsumerConfig {
             offset_reset: OffsetReset::None,
             isolation: Isolation::ReadCommitted,
             auto_commit_interval: None,
             may_create_topics: false,
-            // A table is not worth a fetch for each produce request.
-            fetch_bytes_min: 64 << 10,
+            fetch_bytes_min,
             fetch_bytes_max: self.fetch_bytes,
             ..ConsumerConfig::default()
         };
@@ -117,8 +116,10 @@ impl<'a> Log<'a> {
         mut ranges: BTreeMap<i32, Range<i64>>,
         each: &mut (dyn FnMut(&PartitionRecords) + Send),
     ) -> Result<(), Error> {
-        let mut consumer = self
-            .consumer(ranges.iter().map(|(partition, range)| (*partition, range.start)).collect());
+        let mut consumer = self.consumer(
+            ranges.iter().map(|(partition, range)| (*partition, range.start)).collect(),
+            1,
+        );
         let env = self.cluster.env();
         let mut deadline = env.now() + STALL_TIMEOUT;
         while !ranges.is_empty() {

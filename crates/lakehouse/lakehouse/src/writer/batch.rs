@@ -136,6 +136,7 @@ impl<'a> Batch<'a> {
         let next = self.progress.positions[at].next;
         let has_rows = self.mapper.is_upsert() && self.progress.positions[at].last.is_some();
         if has_rows
+            && self.job.settings.is_compacted
             && self.job.now_ms().saturating_sub(self.progress.complete_ms) > retention_ms
             && !self.retained.skips(partition, next)
         {

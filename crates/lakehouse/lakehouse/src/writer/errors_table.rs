@@ -6,9 +6,10 @@ use iceberg_catalog::NewTable;
 
 use super::{Job, target};
 use crate::error::Error;
-use crate::log::{Continuity, Finding, SKIP_OR_REBUILD};
+use crate::log::{Continuity, Finding};
 use crate::output::Output;
 use crate::progress::{Position, Progress};
+use crate::settings::Request;
 use crate::table::Table;
 
 pub(super) struct ErrorsTable {
@@ -44,13 +45,12 @@ impl ErrorsTable {
         ErrorsTable::new(job, target::create(job, job.name.errors(), new, start).await?)
     }
 
-    /// `main` is where reading goes on. `may_adopt` opens the rows of an earlier topic with this name
-    /// to the readers of the present one.
+    /// `main` is where reading goes on.
     pub(super) async fn open(
         job: &Job,
         loaded: iceberg_catalog::Table,
         main: &Progress,
-        may_adopt: bool,
+        request: Request,
     ) -> Result<Self, Error> {
         let has_other_id = loaded.source() != Some(job.source());
         let mut errors = ErrorsTable::new(
@@ -59,19 +59,9 @@ impl ErrorsTable {
         )?;
         let mut own = errors.stored.clone();
         own.positions.resize(main.positions.len(), Position::default());
-        if has_other_id
-            || own.positions.iter().zip(&main.positions).any(|(own, main)| own.next > main.next)
-        {
+        if own.positions.iter().zip(&main.positions).any(|(own, main)| own.next > main.next) {
             let continuity = Continuity::check(job.log(), &own).await?;
-            if has_other_id
-                && !may_adopt
-                && let Some(gap) = continuity.gap(&own.positions)
-            {
-                return Err(Error::Stop(format!(
-                    "{}: {gap}; {SKIP_OR_REBUILD}",
-                    errors.table.name
-                )));
-            }
+
             let covered = |(position, finding): (Position, Finding)| match position.last {
                 Some(last) if finding != Finding::Diverged => Position::after(last),
                 _ => Position::default(),
@@ -80,8 +70,7 @@ impl ErrorsTable {
                 own.positions.into_iter().zip(continuity.findings).map(covered).collect();
         }
         if has_other_id {
-            job.shared.catalog.take_over(&errors.table.name, &job.source()).await?;
-            errors.table.refresh().await?;
+            target::adopt(job, &mut errors.table, request).await?;
         }
         Ok(errors)
     }

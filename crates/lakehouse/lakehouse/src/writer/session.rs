@@ -10,18 +10,23 @@ use super::batch::Batch;
 use super::{Job, LAG_INTERVAL, Retained, start};
 use crate::error::Error;
 use crate::log::{Continuity, Finding, STALL_TIMEOUT, stalled};
-use crate::maintenance::Maintenance;
+use crate::maintenance::{Maintenance, Turn};
 use crate::status::State;
 
 /// The longest wait for records. An idle table then looks whether it has to free memory.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// A table is not worth a fetch for each produce request.
+const FETCH_BYTES_MIN: i32 = 64 << 10;
 /// How long the first record after a pause waits for others.
 const LINGER: Duration = Duration::from_secs(1);
 /// Well below the age at which files are no longer committed.
 const INTERVAL_MAX: Duration = Duration::from_secs(12 * 3600);
 /// How often an idle table is loaded and maintained.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
-/// Maintenance waits this long for its turn, and starts steps for this long.
+/// A table that is behind reads this many times as long as its last commit took, up to
+/// [`IDLE_INTERVAL`]. Otherwise slow commits would leave time only for tiny files.
+const READ_FACTOR: u32 = 4;
+/// Maintenance starts steps, and waits for a compaction, for this long.
 const MAINTENANCE_TURN: Duration = Duration::from_secs(10);
 
 pub(super) struct Session<'a> {
@@ -35,6 +40,8 @@ pub(super) struct Session<'a> {
     goal: Option<(i64, Vec<i64>)>,
     /// Until the first goal is reached, which is committed at once.
     is_catching_up: bool,
+    /// While there are records to read, time alone causes no commit before this.
+    read_until: Instant,
     /// The time spent in polls that returned none of the records that exist.
     starved: Duration,
     /// Of the table and of its errors table.
@@ -84,11 +91,12 @@ impl<'a> Session<'a> {
         Session {
             job,
             batch,
-            consumer: job.log().consumer(offsets),
+            consumer: job.log().consumer(offsets, FETCH_BYTES_MIN),
             goal: Some((started_ms, ends.clone())),
             ends,
             measured: now,
             is_catching_up: true,
+            read_until: now,
             starved: Duration::ZERO,
             maintenance: Default::default(),
             maintenance_due: now + IDLE_INTERVAL,
@@ -103,7 +111,13 @@ impl<'a> Session<'a> {
 
     fn commit_due(&self) -> Option<Instant> {
         let earliest = self.batch.began?.0 + LINGER;
-        Some(self.batch.last_commit.map_or(earliest, |last| earliest.max(last + self.interval())))
+        let mut due =
+            self.batch.last_commit.map_or(earliest, |last| earliest.max(last + self.interval()));
+        // Commits that memory or a schema change forces leave no empty batch for maintenance.
+        if self.maintained != self.batch.last_commit {
+            due = due.min(self.maintenance_due);
+        }
+        Some(if self.batch.progress.lag(&self.ends) > 0 { due.max(self.read_until) } else { due })
     }
 
     async fn read(&mut self) -> Result<(), Error> {
@@ -158,11 +172,10 @@ impl<'a> Session<'a> {
             self.batch.progress.complete_ms = reached_ms;
             is_due |= std::mem::take(&mut self.is_catching_up);
         }
-        // Commits that memory or a schema change forces leave no empty batch for maintenance.
-        is_due |= self.maintained != self.batch.last_commit && self.maintenance_due <= now;
         if is_due {
             self.batch.commit().await?;
         }
+        let commit_time = self.job.shared.env.now() - now;
         self.job.status.lock().lag = Some(self.batch.committed.lag(&self.ends));
         if self.batch.began.is_some() {
             return Ok(());
@@ -177,24 +190,26 @@ impl<'a> Session<'a> {
             }
             self.batch.commit_group().await;
         }
-        let has_more =
-            self.job.settings.config.maintenance_enable && Box::pin(self.maintain()).await;
+        let has_more = Box::pin(self.maintain()).await;
         // A backlog of maintenance leaves half of the time to the records.
         let ended = self.job.shared.env.now();
         self.maintenance_due = ended + if has_more { ended - now } else { IDLE_INTERVAL };
+        self.read_until = ended + (commit_time * READ_FACTOR).max(ended - now).min(IDLE_INTERVAL);
         self.maintained = self.batch.last_commit;
         self.batch.follow_table()
     }
 
     /// Returns whether there is more to do. A failure does not hold up the records.
     async fn maintain(&mut self) -> bool {
-        let (shared, turn) = (&self.job.shared, MAINTENANCE_TURN.min(self.interval()));
-        let _guard = tokio::select! {
-            biased;
-            guard = shared.maintenance.lock() => guard,
-            () = shared.env.sleep(turn) => return true,
+        let (job, shared, mut has_more) = (self.job, &self.job.shared, false);
+        let turn = Turn {
+            is_enabled: job.settings.config.maintenance_enable,
+            retention_ms: job.settings.config.snapshot_retention_ms,
+            deadline: shared.env.now() + MAINTENANCE_TURN.min(self.interval()),
+            memory_bytes: shared.maintenance_bytes(),
+            lock: &shared.maintenance,
+            warn: &|warning| job.report(warning),
         };
-        let (deadline, mut has_more) = (shared.env.now() + turn, false);
         let tables = [
             self.batch.target.as_mut().map(|it| &mut it.table),
             self.batch.errors.as_mut().map(|it| &mut it.table),
@@ -202,15 +217,8 @@ impl<'a> Session<'a> {
         for (table, maintenance) in tables.into_iter().zip(&mut self.maintenance) {
             let Some(table) = table else { continue };
             has_more |= loop {
-                match maintenance
-                    .step(
-                        table,
-                        self.job.settings.config.snapshot_retention_ms,
-                        shared.maintenance_bytes(),
-                    )
-                    .await
-                {
-                    Ok(true) if shared.env.now() < deadline => {}
+                match maintenance.step(table, &turn).await {
+                    Ok(true) if shared.env.now() < turn.deadline => {}
                     Ok(has_more) => break has_more,
                     Err(Error::Conflict(_)) => break false,
                     Err(error) => {

@@ -1,6 +1,7 @@
 //! Loads a table, carries out the user's request, and finds where to go on reading.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use iceberg_catalog::TableName;
 use iceberg_files::Layout;
@@ -8,11 +9,11 @@ use iceberg_rows::{Format, Mapper, Mode, Options};
 
 use super::batch::Batch;
 use super::errors_table::ErrorsTable;
-use super::target::Target;
+use super::target::{Target, adopt};
 use super::{Job, Retained};
 use crate::error::Error;
 use crate::log::{Continuity, Finding, Group, SKIP_OR_REBUILD, last_common};
-use crate::progress::{Position, Progress};
+use crate::progress::{Fingerprint, Position, Progress};
 use crate::settings::Request;
 use crate::table::Table;
 
@@ -48,14 +49,13 @@ pub(super) async fn start<'a>(
         None => first_progress(job, request).await?,
     };
     let (progress, continuity, has_skipped) =
-        continue_at(job, &stored, target.as_ref(), request.skip).await?;
+        continue_at(job, &stored, target.as_ref(), errors.as_ref(), request.skip).await?;
     if request.skip && !has_skipped {
         retained.skip_before.clone_from(&continuity.ends);
     }
     if let Some(target) = &mut target {
         if source != job.source() {
-            catalog.take_over(&job.name, &job.source()).await?;
-            target.table.refresh().await?;
+            adopt(job, &mut target.table, request).await?;
         }
         if has_skipped || progress.topic_id != stored.topic_id {
             target.commit_offsets(&progress).await?;
@@ -63,9 +63,9 @@ pub(super) async fn start<'a>(
     } else if job.settings.config.start == "latest" {
         Group(job.log()).commit(&progress, false).await?;
     }
-    let may_adopt = target.is_some() || request.skip;
+
     let errors = match errors {
-        Some(loaded) => Some(ErrorsTable::open(job, loaded, &progress, may_adopt).await?),
+        Some(loaded) => Some(ErrorsTable::open(job, loaded, &progress, request).await?),
         None => None,
     };
     retained.request = Request::default();
@@ -129,6 +129,7 @@ async fn continue_at(
     job: &Job,
     stored: &Progress,
     target: Option<&Target>,
+    errors: Option<&iceberg_catalog::Table>,
     skip: bool,
 ) -> Result<(Progress, Continuity, bool), Error> {
     let (mut progress, partitions, topic_id) =
@@ -160,11 +161,34 @@ async fn continue_at(
     }
     diverged.retain(|_, range| range.start < range.end);
     if let Some(target) = target.filter(|_| !diverged.is_empty()) {
-        let columns = Layout::select(target.table.metadata.schema(), &target.kafka_columns()?)?;
-        for (partition, last) in last_common(job.log(), &target.table, &columns, diverged).await? {
+        for (partition, last) in last_written(job, target, errors, diverged).await? {
             progress.positions[partition as usize] = Position::after(last);
         }
     }
     progress.complete_ms = job.now_ms();
     Ok((progress, continuity, true))
+}
+
+/// Finds the last record of each range that the table or its errors table has.
+async fn last_written(
+    job: &Job,
+    target: &Target,
+    errors: Option<&iceberg_catalog::Table>,
+    mut ranges: BTreeMap<i32, Range<i64>>,
+) -> Result<BTreeMap<i32, Fingerprint>, Error> {
+    let columns = Layout::select(target.table.metadata.schema(), &target.kafka_columns()?)?;
+    let mut found = last_common(job.log(), &target.table, &columns, ranges.clone()).await?;
+    let Some(errors) = errors else { return Ok(found) };
+    let errors = Table::open(&job.shared.lake(), job.name.errors(), errors.clone()).await?;
+    let (schema, names) =
+        (errors.metadata.schema(), ["_kafka.partition", "_kafka.timestamp", "_kafka.offset"]);
+    let ids: Option<Vec<i32>> = names.iter().map(|name| Some(schema.find(name)?.id)).collect();
+    if let Some(ids) = ids {
+        for (partition, last) in &found {
+            ranges.entry(*partition).and_modify(|range| range.start = last.offset + 1);
+        }
+        found
+            .extend(last_common(job.log(), &errors, &Layout::select(schema, &ids)?, ranges).await?);
+    }
+    Ok(found)
 }

@@ -10,6 +10,7 @@ use super::Job;
 use crate::error::Error;
 use crate::output::Output;
 use crate::progress::{OFFSETS, Progress, START};
+use crate::settings::Request;
 use crate::table::Table;
 use crate::upsert::{Changes, Deletes, Index, Outcome, Truncate, Written};
 
@@ -95,6 +96,20 @@ pub(super) async fn create(
         catalog.check_writer(&name, &other, &new.source.topic)?;
     }
     Table::open(&job.shared.lake(), name, created?).await
+}
+
+/// Gives a table the present topic's ID, which opens its rows to that topic's readers. That needs an
+/// administrator's request, because a user can make a namesake topic look like a copy.
+pub(super) async fn adopt(job: &Job, table: &mut Table, request: Request) -> Result<(), Error> {
+    if !request.skip && !request.take_over {
+        return Err(Error::Stop(format!(
+            "table {} was written from a topic with another ID; if this topic is a copy of that one, \
+             run `ottla table resume --take-over`",
+            table.name
+        )));
+    }
+    job.shared.catalog.take_over(&table.name, &job.source()).await?;
+    table.refresh().await
 }
 
 /// Commits new files and moves the table from `stored` to `progress`.

@@ -8,6 +8,8 @@ use serde_json::json;
 use super::world::{REBUILD, SECOND, SKIP, record, run};
 use crate::Request;
 
+const TAKE_OVER: Request = Request { skip: false, take_over: true, rebuild: false };
+
 /// The same number always gives the same record, as in a restored log.
 fn numbers(range: Range<i64>) -> impl Iterator<Item = ProducerRecord> {
     range.map(|n| record(n as i32 % 3, n, n, Some(json!({"n": n}).to_string())))
@@ -20,7 +22,8 @@ fn a_copy_of_the_log_continues_the_table() {
         world.write(Request::default()).await.unwrap();
         world.create_topic(&[]).await;
         world.produce(numbers(0..15)).await;
-        assert_eq!(world.write(Request::default()).await, Ok((0..15).collect()));
+        world.stops_with("--take-over").await;
+        assert_eq!(world.write(TAKE_OVER).await, Ok((0..15).collect()));
         assert_eq!(
             world.table("t").await.unwrap().metadata.properties["ottla.topic.id"],
             world.settings.topic_id.to_string()
@@ -115,7 +118,7 @@ fn a_takeover_stops_the_former_cluster() {
         let former = world.start(Request::default());
         world.settle(&former).await.unwrap();
         world.catalog = world.catalog.of_cluster("standby");
-        let _writer = world.start(Request { take_over: true, ..Request::default() });
+        let _writer = world.start(TAKE_OVER);
         world.env.sleep(SECOND).await;
         world.produce(numbers(3..6)).await;
         world.env.sleep(5 * SECOND).await;
@@ -153,5 +156,18 @@ fn a_tombstone_that_was_compacted_away_is_a_gap() {
         world.stops_with("missed tombstones").await;
         assert_eq!(world.write(SKIP).await, Ok((1..6).collect()));
         assert_eq!(world.write(REBUILD).await, Ok((2..6).collect()));
+    });
+}
+
+#[test]
+fn skip_searches_far_back_and_repeats_no_bad_record() {
+    run(9, async |world| {
+        let common = || numbers(0..6).chain([record(0, 0, 0, Some("{".to_owned()))]);
+        world.produce(common().chain(numbers(6..30))).await;
+        world.write(Request::default()).await.unwrap();
+        world.create_topic(&[]).await;
+        world.produce(common().chain(numbers(100..130))).await;
+        assert_eq!(world.write(SKIP).await, Ok((0..30).chain(100..130).collect()));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [2]);
     });
 }
