@@ -378,7 +378,9 @@ pub(crate) fn tables(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 
 /// Whether a group's lag is a problem.
 pub(crate) fn is_lagging(group: &Group) -> bool {
-    let is_not_due = group.id.ends_with(system_topics::AMQP_DELAYED);
+    // A table's group has no members, and its lag grows until each commit.
+    let is_not_due = group.id.ends_with(system_topics::AMQP_DELAYED)
+        || group.id.starts_with(system_topics::ICEBERG_GROUP_PREFIX);
     group.lag() >= LAG_MIN && !is_not_due && (group.is_unattended() || group.is_falling_behind())
 }
 
