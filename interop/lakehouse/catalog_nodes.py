@@ -16,9 +16,11 @@ from harness.servers import LOOPBACK
 from harness.waiting import TIMEOUT_SECONDS, expect, succeed
 from judges import DuckDb, Endpoint, Judge, PyIceberg
 from lake import Lake, Settings
+from operating import Cli
 
 JSON = {"iceberg.value.format": "json"}
 PASSWORD = "s3cr3t+&"
+MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
 ORDERS = "/v1/namespaces/kafka/tables/orders"
 
 
@@ -62,14 +64,12 @@ class CatalogLake(Lake):
     """With `users`, readers log in, and the judges are the super user `admin`. The test's own clients need no login."""
 
     def __init__(self, stack: ExitStack, directory: Path, settings: Settings | None = None, users: bool = True) -> None:
-        controller = f"{LOOPBACK}:{free_port()}"
-        module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+        self.clients, controller = (f"{LOOPBACK}:{free_port()}" for _ in range(2))
         secured = {
-            "listeners": f"PLAINTEXT://{LOOPBACK}:{{port}},SASL_PLAINTEXT://{LOOPBACK}:{free_port()},"
-                         f"CONTROLLER://{controller}",
+            "listeners": f"PLAINTEXT://{LOOPBACK}:{{port}},SASL_PLAINTEXT://{self.clients},CONTROLLER://{controller}",
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
             "controller.quorum.voters": f"1@{controller}", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
-            "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": f"{module} required;",
+            "listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config": f"{MODULE} required;",
             "authentication.method": "BASIC", "super.users": "User:ANONYMOUS;User:admin",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         }
@@ -86,6 +86,12 @@ class CatalogLake(Lake):
         self.set_password(name, PASSWORD)
         wait_status(f"{self.url}/v1/config", 200, name)
         return Endpoint(self.url, credential=f"{name}:{PASSWORD}")
+
+    def cli(self, user: str) -> Cli:
+        file = self.node.folder / f"{user.replace('/', '-')}.properties"
+        file.write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"
+                        f'sasl.jaas.config={MODULE} required username="{user}" password="{PASSWORD}";\n')
+        return Cli(self.clients, file)
 
     def set_password(self, name: str, password: str) -> None:
         ottla("kafka-configs", "--bootstrap-server", self.bootstrap, "--alter", "--user", name,

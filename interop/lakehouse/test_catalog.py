@@ -110,6 +110,37 @@ def test_an_unused_catalog_has_no_thread_topic_or_directory(lake):
     assert not (lake.node.folder / WAREHOUSE).parent.exists()
 
 
+def test_the_catalog_compacts_its_topic_if_a_client_has_created_it(lake):
+    lake.produce("_ottla_iceberg", [{"key": "stray"}])
+    add_table(lake)
+    assert "cleanup.policy=compact" in ottla("kafka-topics", "--bootstrap-server", lake.bootstrap, "--describe",
+                                             "--topic", "_ottla_iceberg")
+
+
+def test_the_default_warehouse_survives_a_new_log_directory_and_a_move(lake):
+    add_table(lake)
+    folder = lake.node.folder
+    lake.node.settings |= {"log.dirs": f"{folder}/new,{folder}/data", "metadata.log.dir": folder / "data"}
+    lake.restart(kill=False)
+    produce_ids(lake, range(30, 40))
+    lake.wait_rows("kafka.orders", 40)
+    lake.node.stop()
+    lake.node.settings["iceberg.warehouse.url"] = f"file://{(folder / WAREHOUSE).rename(folder / 'moved')}"
+    lake.node.start().wait_ready()
+    produce_ids(lake, range(40, 50))
+    lake.wait_rows("kafka.orders", 50)
+    assert ids(lake.duckdb) == list(range(50))
+
+
+def test_a_drop_keeps_a_live_table_with_the_name_of_an_errors_table(lake):
+    add_table(lake)
+    lake.alter("orders", {"iceberg.table": "orders_errors"})
+    lake.wait_rows("kafka.orders_errors", 30)
+    location = lake.pyiceberg.table("kafka.orders_errors").location()
+    lake.ottla("table", "drop", "kafka.orders")
+    assert lake.pyiceberg.table("kafka.orders_errors").location() == location
+
+
 class UnconditionalStore(BaseHTTPRequestHandler):
     def do_PUT(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))

@@ -6,12 +6,26 @@ import os
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from catalog_nodes import ORDERS, PASSWORD, CatalogLake, add_table, call, ids, wait_reason, wait_status
+from catalog_nodes import (
+    JSON,
+    ORDERS,
+    PASSWORD,
+    CatalogLake,
+    add_table,
+    call,
+    ids,
+    produce_ids,
+    wait_reason,
+    wait_status,
+)
 from harness.eventually import eventually
-from harness.local_cluster import ottla
+from harness.local_cluster import error_of, ottla
 from harness.servers import output
 from harness.waiting import until
 from judges import DuckDb, PyIceberg
+from lake import TABLE
+
+KEY_TOPIC = "_ottla_iceberg_key"
 
 
 @pytest.fixture
@@ -78,6 +92,50 @@ def test_a_token_outlives_a_restart_but_not_its_password(lake):
     assert fetch(loaded) == 403
 
 
+def test_the_key_of_tokens_is_in_no_backup_and_can_be_replaced(lake, directory):
+    loaded = call(lake.url + ORDERS, user="ann").json()
+    key = ottla("kafka-console-consumer", "--bootstrap-server", lake.bootstrap, "--topic", KEY_TOPIC,
+                "--partition", 0, "--offset", "earliest", "--max-messages", 1).strip()
+    assert len(key) == 64 and fetch(loaded) == 200
+    lake.ottla("backup", "create", f"file://{directory}/backups")
+    copy = b"".join(it.read_bytes() for it in (directory / "backups").rglob("*") if it.is_file())
+    assert b"table/s3://ottla/" in copy and key.encode() not in copy
+    assert "system topic" in error_of(lambda: lake.alter(KEY_TOPIC, TABLE))
+    lake.ottla("topic", "delete", KEY_TOPIC)
+    eventually("the keys end", lambda: fetch(loaded), 403)
+    assert fetch(call(lake.url + ORDERS, user="ann").json()) == 200
+    assert fetch(loaded) == 403
+
+
+def test_an_entry_with_the_wrong_topic_does_not_open_a_table(lake):
+    add_table(lake, "wages")
+    entry = {"table": {"namespace": "kafka", "name": "alias"}, "topic": "orders"}
+    location = lake.pyiceberg.table("kafka.wages").location()
+    lake.produce("_ottla_iceberg", [{"key": f"table/{location}", "value": json.dumps(entry)}])
+    assert call(lake.url + ORDERS.replace("orders", "alias"), user="ann").status_code == 404
+
+
+def test_resetting_the_tables_name_needs_read(lake):
+    lake.alter("orders", {"iceberg.table": "private.orders"})
+    lake.add_user("bob", "AlterConfigs")
+    bob = lake.cli("bob")
+    assert "requires Read" in bob.error("config set topic orders iceberg.table=")
+    assert "requires Read" in bob.error("config unset topic orders iceberg.table")
+    bob("config unset topic orders iceberg.table iceberg.enable")
+
+
+def test_a_tenant_gets_no_table_from_before_its_creation(lake):
+    lake.create("acme.wages", JSON)
+    produce_ids(lake, range(3), "acme.wages")
+    lake.wait_rows("kafka.acme_wages", 3)
+    lake.ottla("topic", "delete", "acme.wages")
+    lake.ottla("tenant", "create", "acme")
+    assert PyIceberg(lake.add_user("acme/admin")).catalog.list_namespaces() == []
+    assert call(lake.url + ORDERS.replace("orders", "acme_wages"), user="acme/admin").status_code == 404
+    assert lake.cli("acme/admin").tables() == {}
+    assert "there is no table" in lake.cli("acme/admin").error("table drop kafka.acme_wages")
+
+
 def test_a_namesake_topic_does_not_open_the_table(lake):
     loaded = call(lake.url + ORDERS, user="ann").json()
     ottla("kafka-topics", "--bootstrap-server", lake.bootstrap, "--delete", "--topic", "orders")
@@ -100,3 +158,6 @@ def test_a_tenant_sees_only_its_namespace(lake):
     assert [PyIceberg(it).catalog.list_namespaces() for it in (acme, other)] == [[("acme",)], []]
     assert call(lake.url + ORDERS, user="acme/admin").status_code == 404
     assert call(lake.url + ORDERS.replace("kafka", "acme"), user="other/admin").status_code == 404
+    lake.ottla("topic", "delete", "acme.orders")
+    wait_reason(lake, "acme.orders", "detached")
+    assert ids(DuckDb(acme), "acme.orders") == list(range(30))

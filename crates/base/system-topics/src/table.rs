@@ -196,10 +196,12 @@ pub const PUSH: Declaration = Declaration {
 };
 
 pub const ICEBERG_CATALOG: &str = "_ottla_iceberg";
+pub const ICEBERG_TOKEN_KEY: &str = "_ottla_iceberg_key";
 /// The start of the groups that show the lag of tables. The topic's name follows.
 pub const ICEBERG_GROUP_PREFIX: &str = "_ottla_iceberg.";
 
 pub const ICEBERG: Declaration = Declaration {
+    topics: &[SystemTopic::local(ICEBERG_TOKEN_KEY, "The key of the Iceberg catalog's tokens")],
     tenants: Tenants::Shared,
     ..Declaration::stateless("iceberg", "Iceberg catalog")
 };

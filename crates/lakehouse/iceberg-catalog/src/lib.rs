@@ -12,6 +12,7 @@ mod name;
 mod ownership;
 mod rest;
 mod server;
+mod small_topic;
 mod warehouse;
 
 pub use built_in::BuiltInCatalog;

@@ -1,6 +1,7 @@
 //! The Iceberg catalog of a node: the server for readers, and the catalog that writers use.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use web::{Answering, Handler, LazyThread, Request};
 
 const CLIENT_ID: &str = "iceberg-catalog";
 const LISTENERS: &str = "iceberg.listeners";
+const WAREHOUSE: &str = "iceberg";
 /// How long a topic counts as no mirror before the links are read again.
 const MIRRORS_AGE_MAX: Duration = Duration::from_secs(5);
 
@@ -47,15 +49,25 @@ pub(crate) fn open(
 /// A directory for other files than logs. It is inside the first log directory, since that may be a
 /// container's only volume. Apache Kafka rejects unknown directories there, but skips every partition
 /// of the metadata topic, and only uses partition 0.
-pub(crate) fn data_directory(config: &ServerConfig) -> std::path::PathBuf {
-    let logs = config.log_manager.dirs().first().map_or(".", String::as_str);
-    std::path::Path::new(logs).join(format!("{}-1", system_topics::CLUSTER_METADATA))
+pub(crate) fn data_directory(config: &ServerConfig) -> PathBuf {
+    data_directory_in(config.log_manager.dirs().first().map_or(".", String::as_str))
+}
+
+fn data_directory_in(logs: &str) -> PathBuf {
+    Path::new(logs).join(format!("{}-1", system_topics::CLUSTER_METADATA))
+}
+
+/// An existing warehouse stays in use when the order of the log directories changes.
+fn default_warehouse(env: &Env, config: &ServerConfig) -> PathBuf {
+    let mut all = config.log_manager.dirs().iter().map(|it| data_directory_in(it).join(WAREHOUSE));
+    all.find(|path| env.files().exists(path).unwrap_or(false))
+        .unwrap_or_else(|| data_directory(config).join(WAREHOUSE))
 }
 
 fn built_in_warehouse(env: &Env, config: &ServerConfig) -> Result<Warehouse, String> {
     let mut url = config.iceberg.warehouse_url.clone();
     if url.is_empty() {
-        let path = std::path::absolute(data_directory(config).join("iceberg"));
+        let path = std::path::absolute(default_warehouse(env, config));
         url = format!("file://{}", path.map_err(warehouse_error)?.display());
     }
     Warehouse::built_in(env, &url).map_err(warehouse_error)

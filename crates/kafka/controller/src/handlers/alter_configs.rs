@@ -40,8 +40,9 @@ impl Handle {
             }
         }
         resources.accepted.retain_mut(|(resource, configs)| {
-            let stamped =
-                job_owner::stamp_all((context, &self.metadata().image()), resource, configs);
+            let image = self.metadata().image();
+            let stored = image.configs.get(resource).map(|it| &**it);
+            let stamped = job_owner::stamp_all((context, &image), resource, stored, configs);
             stamped.map_err(|error| resources.refused.push(Refused::of(resource, &error))).is_ok()
         });
         let wanted = LegacyAlterConfigs {

@@ -35,6 +35,7 @@ impl Handle {
                 job_owner::stamp_all(
                     (context, &self.metadata().image()),
                     &resource,
+                    None,
                     &mut new.configs,
                 )?;
                 topics.push(new);

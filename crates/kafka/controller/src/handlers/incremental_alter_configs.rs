@@ -92,9 +92,9 @@ fn with_job_owner(
     resource: &ConfigResource,
     mut ops: Vec<ConfigOp>,
 ) -> Result<Vec<ConfigOp>, Refused> {
-    let sets = ops.iter().filter(|op| !matches!(op.kind, OpKind::Delete));
-    let sets: Vec<_> = sets.map(|op| (op.name.clone(), op.value.clone())).collect();
-    let owner = job_owner::stamp(context, resource, &sets);
+    let value = |op: &ConfigOp| op.value.clone().filter(|_| !matches!(op.kind, OpKind::Delete));
+    let changes: Vec<_> = ops.iter().map(|op| (op.name.clone(), value(op))).collect();
+    let owner = job_owner::stamp(context, resource, &changes);
     for (name, value) in owner.map_err(|error| Refused::of(resource, &error))? {
         ops.retain(|op| op.name != name);
         let kind = if value.is_some() { OpKind::Set } else { OpKind::Delete };

@@ -53,6 +53,7 @@ impl<'a> TopicTable<'a> {
     /// Why this topic cannot have this table.
     pub fn check(&self) -> Result<(), String> {
         let is_internal = system_topics::is_of_coordinator(self.topic)
+            || self.topic.as_str() == system_topics::ICEBERG_TOKEN_KEY
             || system_topics::find(self.topic).is_some_and(|row| row.defines_jobs);
         if is_internal {
             return Err(format!("The system topic {} cannot be a table.", self.topic));

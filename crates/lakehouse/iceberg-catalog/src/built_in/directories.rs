@@ -60,7 +60,10 @@ impl Directories {
             let known = self.parsed.lock().get(&location).and_then(Weak::upgrade);
             let metadata = match known {
                 Some(metadata) => metadata,
-                None => Arc::new(TableMetadata::parse(&self.warehouse.get(&location).await?)?),
+                None => match self.warehouse.get(&location).await {
+                    Err(error) if error.is_not_found() => return Err(lost()),
+                    bytes => Arc::new(TableMetadata::parse(&bytes?)?),
+                },
             };
             Ok((number, self.remember(Table { metadata, metadata_location: location })))
         })
@@ -108,6 +111,10 @@ impl Directories {
 
     /// Deletes the files, if they are known to be this cluster's.
     pub(super) async fn purge(&self, entry: &Entry, cluster: &str) -> Result<(), Error> {
+        if let Ok(versions) = self.versions(entry) {
+            // With rejected credentials the entry must stay, or nothing would name the files.
+            versions.numbers().await?;
+        }
         match self.mark_dropped(entry, cluster).await {
             Ok(()) => self.versions(entry)?.delete_all().await,
             Err(error) if error.is_transient() => Err(error),

@@ -51,12 +51,8 @@ impl Catalog for BuiltInCatalog {
     fn create<'a>(&'a self, name: &'a TableName, new: &'a NewTable) -> Call<'a, Table> {
         Box::pin(async move {
             let cluster = self.topic.create().await?;
-            let entries = self.topic.read().await?;
-            if entries.find(name).is_some() {
+            if self.find(name).await?.is_some() {
                 return Err(Error::Exists(name.clone()));
-            }
-            if entries.secret.is_none() {
-                self.topic.add_secret().await?;
             }
             let (entry, table) = self.directories.create(name, new, &cluster).await?;
             self.topic.add(&entry).await?;

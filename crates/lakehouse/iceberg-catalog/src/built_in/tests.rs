@@ -9,7 +9,7 @@ use object_storage::{ErrorKind, Fault, Operation, SimStore};
 use super::directories::Directories;
 use super::versions::{KEPT, Version, Versions};
 use crate::catalog_topic::Entry;
-use crate::{CommitError, NewTable, Source, Table, TableName, Warehouse};
+use crate::{CommitError, Error, NewTable, Source, Table, TableName, Warehouse};
 
 struct World {
     env: Env,
@@ -118,6 +118,23 @@ fn only_the_cluster_that_took_over_commits_and_deletes() {
         world.set("yes", "b").await.unwrap();
         assert!(world.has("after the backup").await);
         assert_eq!(world.versions.newest().await.unwrap().unwrap().1.source, source("t", "2"));
+    });
+}
+
+#[test]
+fn a_purge_fails_while_the_store_denies_access() {
+    simulate(1, async |world| {
+        world.store.inject(Operation::Any, Fault::Fail(ErrorKind::Denied), 100);
+        assert!(world.tables.purge(&world.entry, "a").await.is_err());
+    });
+}
+
+#[test]
+fn a_table_without_its_metadata_file_is_lost() {
+    simulate(1, async |world| {
+        let location = world.set("a", "a").await.unwrap().metadata_location;
+        Warehouse::of_store(world.store.store(&world.env)).delete(&location).await.unwrap();
+        assert!(matches!(world.tables.load(&world.entry).await, Err(Error::Lost { .. })));
     });
 }
 

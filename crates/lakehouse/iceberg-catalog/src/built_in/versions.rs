@@ -47,7 +47,7 @@ impl Versions {
     }
 
     /// In ascending order.
-    async fn numbers(&self) -> Result<Vec<u64>, object_storage::Error> {
+    pub(super) async fn numbers(&self) -> Result<Vec<u64>, object_storage::Error> {
         let files = self.store.child(DIRECTORY).list("").await?;
         Ok(files.iter().filter_map(|file| file.key.parse().ok()).collect())
     }

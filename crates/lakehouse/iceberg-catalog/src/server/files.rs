@@ -50,7 +50,10 @@ pub(super) async fn respond(state: &State, request: &Request) -> Result<Response
     });
     let login = match state.logins {
         Logins::Open(_) => None,
-        Logins::Users(_) => Some(signer(context, request, entry.map_or("", |it| &it.location))?),
+        Logins::Users(_) => {
+            let table = entry.map_or("", |it| &it.location);
+            Some(signer(context, request, table).await?)
+        }
     };
     let entry = entry.filter(|_| state.warehouse.is_served()).ok_or_else(missing)?;
     login::log_in(context, login, &request.headers).await?.open(context, entry).await?;
@@ -84,13 +87,13 @@ pub(super) async fn respond(state: &State, request: &Request) -> Result<Response
 }
 
 /// Returns the login of whoever has signed a request with the keys for the table at `location`.
-fn signer(
+async fn signer(
     context: &Context<'_>,
     request: &Request,
     location: &str,
 ) -> Result<Authorization, Failure> {
     let token = request.header("x-amz-security-token").unwrap_or_default();
-    let (login, secret) = context.keys.open(token, location, context.now_ms).ok_or_else(|| {
+    let (login, secret) = login::open_token(context, token, location).await?.ok_or_else(|| {
         Failure::new(403, "the keys have expired or are not this table's; load the table again")
     })?;
     sigv4::verify(request, &secret, context.now_ms).map_err(|reason| Failure::new(403, reason))?;

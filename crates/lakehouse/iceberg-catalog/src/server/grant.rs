@@ -25,8 +25,8 @@ struct Grant {
     expires_ms: i64,
 }
 
-/// The first one seals, and both open.
-pub(super) struct Keys([Tag; 2]);
+#[derive(Clone, Copy)]
+pub(super) struct Key(Tag);
 
 /// Each token has a key of its own, derived from a random salt, so the nonce can be constant.
 fn cipher(key: &Tag, salt: &[u8; 16]) -> Option<(LessSafeKey, Nonce)> {
@@ -39,9 +39,9 @@ fn secret_access_key(key: &Tag, token: &str) -> String {
     hex::encode(hmac(key.as_ref(), token.as_bytes()))
 }
 
-impl Keys {
-    pub(super) fn new(of_cluster: Option<&[u8]>, own: &[u8]) -> Self {
-        Self([of_cluster.unwrap_or(own), own].map(|secret| hmac(secret, b"tokens")))
+impl Key {
+    pub(super) fn new(secret: &[u8]) -> Self {
+        Self(hmac(secret, b"tokens"))
     }
 
     /// Returns a token that only opens with this scope, and its secret access key for S3.
@@ -60,11 +60,11 @@ impl Keys {
         // Hides the length of the password.
         sealed.resize(sealed.len().next_multiple_of(64), b' ');
         let salt = random.uuid();
-        let (cipher, nonce) = cipher(&self.0[0], &salt)?;
+        let (cipher, nonce) = cipher(&self.0, &salt)?;
         cipher.seal_in_place_append_tag(nonce, Aad::from(scope), &mut sealed).ok()?;
         sealed.extend(salt);
         let token = format!("{PREFIX}{}", BASE64.encode(sealed));
-        let secret = secret_access_key(&self.0[0], &token);
+        let secret = secret_access_key(&self.0, &token);
         Some((token, secret))
     }
 
@@ -77,16 +77,14 @@ impl Keys {
     ) -> Option<(Authorization, String)> {
         let bytes = BASE64.decode(token.strip_prefix(PREFIX)?).ok()?;
         let (sealed, salt) = bytes.split_last_chunk()?;
-        self.0.iter().find_map(|key| {
-            let ((cipher, nonce), mut sealed) = (cipher(key, salt)?, sealed.to_vec());
-            let plain = cipher.open_in_place(nonce, Aad::from(scope), &mut sealed).ok()?;
-            let Grant { name, secret, expires_ms } = serde_json::from_slice(plain).ok()?;
-            let login = match name {
-                Some(name) => Authorization::Basic(Credentials { name, password: secret }),
-                None => Authorization::Bearer(BearerToken::new(&secret)?),
-            };
-            (now_ms < expires_ms).then(|| (login, secret_access_key(key, token)))
-        })
+        let ((cipher, nonce), mut sealed) = (cipher(&self.0, salt)?, sealed.to_vec());
+        let plain = cipher.open_in_place(nonce, Aad::from(scope), &mut sealed).ok()?;
+        let Grant { name, secret, expires_ms } = serde_json::from_slice(plain).ok()?;
+        let login = match name {
+            Some(name) => Authorization::Basic(Credentials { name, password: secret }),
+            None => Authorization::Bearer(BearerToken::new(&secret)?),
+        };
+        (now_ms < expires_ms).then(|| (login, secret_access_key(&self.0, token)))
     }
 }
 
@@ -96,21 +94,15 @@ mod tests {
 
     #[test]
     fn a_token_opens_in_its_cluster_and_scope_until_it_expires() {
-        let keys = |cluster: Option<&str>, node: &str| {
-            Keys::new(cluster.map(str::as_bytes), node.as_bytes())
-        };
-        let (first, second, random) =
-            (keys(Some("a"), "1"), keys(Some("a"), "2"), Random::seeded(1));
+        let (first, second, random) = (Key::new(b"a"), Key::new(b"a"), Random::seeded(1));
         let password = Authorization::Basic(Credentials::parse("ann:a:b").unwrap());
         for login in [password, Authorization::Bearer(BearerToken::new("a.b.c").unwrap())] {
             let (token, secret) = first.seal(&login, "table", 100, &random).unwrap();
             assert_eq!(second.open(&token, "table", 99), Some((login.clone(), secret)));
             assert_eq!(second.open(&token, "table", 100), None);
             assert_eq!(second.open(&token, CATALOG, 99), None);
-            assert_eq!(keys(Some("b"), "1").open(&token, "table", 99), None);
+            assert_eq!(Key::new(b"b").open(&token, "table", 99), None);
             assert!((0..token.len()).all(|end| first.open(&token[..end], "table", 99).is_none()));
-            let (early, _) = keys(None, "1").seal(&login, CATALOG, 100, &random).unwrap();
-            assert!(first.open(&early, CATALOG, 99).is_some(), "issued before the first table");
         }
     }
 }

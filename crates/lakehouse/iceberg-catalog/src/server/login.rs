@@ -36,7 +36,7 @@ pub(super) async fn log_in(
         Failure::new(401, "authentication is required: set the credential USER:PASSWORD")
     })?;
     if let Some(token) = login.token().map(BearerToken::text).filter(|it| it.starts_with(PREFIX)) {
-        let opened = context.keys.open(&token, CATALOG, context.now_ms);
+        let opened = open_token(context, &token, CATALOG).await?;
         login = opened.ok_or_else(|| Failure::new(401, "the token is invalid or has expired"))?.0;
     }
     if login.voucher().is_none() {
@@ -46,8 +46,17 @@ pub(super) async fn log_in(
     Ok(Reader { cluster, login: Some(login) })
 }
 
+/// Returns the login and the secret access key of a token that is valid now.
+pub(super) async fn open_token(
+    context: &Context<'_>,
+    token: &str,
+    scope: &str,
+) -> Result<Option<(Authorization, String)>, Failure> {
+    Ok(context.state.keys.key().await?.and_then(|key| key.open(token, scope, context.now_ms)))
+}
+
 /// Returns a token and its secret access key. Clients need both even without authentication.
-pub(super) fn credentials(
+pub(super) async fn credentials(
     context: &Context<'_>,
     reader: &Reader,
     scope: &str,
@@ -56,7 +65,8 @@ pub(super) fn credentials(
         return Ok(("anonymous".to_owned(), "anonymous".to_owned()));
     };
     let expires_ms = context.now_ms + TOKEN_SECONDS * 1_000;
-    let sealed = context.keys.seal(login, scope, expires_ms, context.state.env.random());
+    let State { keys, env, .. } = context.state;
+    let sealed = keys.key_or_create(env).await?.seal(login, scope, expires_ms, env.random());
     sealed.ok_or_else(|| Failure::new(500, "cannot encrypt a token"))
 }
 
@@ -82,8 +92,9 @@ pub(super) async fn issue_token(state: &State, request: Request) -> Result<Respo
     };
     let context = state.context().await?;
     let reader = log_in(&context, basic.or(in_form), &request.headers).await?;
+    let (token, _) = credentials(&context, &reader, CATALOG).await?;
     let body = json!({
-        "access_token": credentials(&context, &reader, CATALOG)?.0,
+        "access_token": token,
         "token_type": "bearer",
         "expires_in": TOKEN_SECONDS,
         "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",

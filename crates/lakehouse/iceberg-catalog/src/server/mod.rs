@@ -3,6 +3,7 @@
 mod failure;
 mod files;
 mod grant;
+mod key_topic;
 mod login;
 mod reader;
 mod routes;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use client_core::Cluster;
 use web::{Answering, Handler, Request};
 
-use self::grant::Keys;
+use self::key_topic::KeyTopic;
 pub use self::login::Logins;
 pub use self::reader::Topics;
 use crate::catalog_topic::{CatalogTopic, Entries};
@@ -29,15 +30,13 @@ struct State {
     warehouse: Warehouse,
     logins: Logins,
     topics: Box<dyn Topics>,
-    /// Seals tokens until the first table brings the secret of the cluster.
-    own_secret: [u8; 32],
+    keys: KeyTopic,
 }
 
 /// What a request works with.
 struct Context<'a> {
     state: &'a State,
     entries: Arc<Entries>,
-    keys: Keys,
     now_ms: i64,
 }
 
@@ -50,17 +49,15 @@ impl Server {
         topics: Box<dyn Topics>,
     ) -> Self {
         let (env, topic) = (cluster.env().clone(), CatalogTopic::new(cluster));
-        let mut own_secret = [0; 32];
-        env.random().fill(&mut own_secret);
-        Self(Arc::new(State { env, topic, warehouse, logins, topics, own_secret }))
+        let keys = KeyTopic::new(cluster);
+        Self(Arc::new(State { env, topic, warehouse, logins, topics, keys }))
     }
 }
 
 impl State {
     async fn context(&self) -> Result<Context<'_>, Error> {
         let entries = self.topic.read().await?;
-        let keys = Keys::new(entries.secret.as_deref(), &self.own_secret);
-        Ok(Context { state: self, entries, keys, now_ms: self.env.clock().wall_ms() })
+        Ok(Context { state: self, entries, now_ms: self.env.clock().wall_ms() })
     }
 }
 

@@ -29,6 +29,8 @@ impl Reader {
     /// The name under which the reader knows a table's topic; `None` outside its tenant.
     fn topic<'a>(&self, entry: &'a Entry) -> Option<&'a str> {
         match self.cluster.known_tenant() {
+            // A topic from before the tenant may have had its prefix.
+            Some(tenant) if entry.table.namespace != tenant.as_str() => None,
             Some(tenant) => entry.topic.strip_prefix(tenant.as_str())?.strip_prefix('.'),
             None => Some(&entry.topic),
         }
@@ -67,7 +69,11 @@ impl Reader {
         }
         let newest = Versions::at(&context.state.warehouse, &entry.location)?.newest().await?;
         let (location, source) = match newest {
-            Some((_, Version { metadata_location: Some(location), source })) => (location, source),
+            Some((_, Version { metadata_location: Some(location), source }))
+                if source.topic == entry.topic =>
+            {
+                (location, source)
+            }
             Some(_) => return Err(Failure::no_table(name)),
             None => {
                 return Err(Failure::new(
@@ -76,7 +82,7 @@ impl Reader {
                 ));
             }
         };
-        // ACLs go by name, so they may be meant for a later topic, or a later tenant, of that name.
+        // ACLs go by name, so they may be meant for a later topic of that name.
         if !context.state.topics.is_current(&source).await? && !self.is_administrator().await? {
             return Err(Failure::new(
                 403,
@@ -89,8 +95,8 @@ impl Reader {
         Ok(location)
     }
 
+    /// Of the cluster, or of the reader's tenant.
     async fn is_administrator(&self) -> Result<bool, Failure> {
-        Ok(self.cluster.known_tenant().is_none()
-            && Operation::Alter.is_in(self.cluster.own_cluster_operations().await?))
+        Ok(Operation::Alter.is_in(self.cluster.own_cluster_operations().await?))
     }
 }

@@ -102,7 +102,7 @@ async fn load(
     }
     let warehouse = &context.state.warehouse;
     let config = if warehouse.is_served() {
-        files::client_config(request, &login::credentials(context, reader, &entry.location)?)?
+        files::client_config(request, &login::credentials(context, reader, &entry.location).await?)?
     } else {
         json!({})
     };

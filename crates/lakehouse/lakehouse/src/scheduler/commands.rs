@@ -56,7 +56,7 @@ impl Scheduler {
                 .collect();
             shown.extend(errors);
             for (name, topic) in stored.iter().filter(|it| !shown.contains(*it)) {
-                all.extend(visible(sender, topic).map(|topic| TableStatus {
+                all.extend(visible_stored(sender, name, topic).map(|topic| TableStatus {
                     topic,
                     table: name.to_string(),
                     state: TableState::Detached,
@@ -137,7 +137,10 @@ impl Scheduler {
     async fn drop_table(&self, sender: &RequestContext, table: &str) -> Reply {
         let name =
             TableName::parse(table).ok_or_else(|| rejected("name the table as NAMESPACE.TABLE"))?;
-        let topic = self.topic_of(name.clone()).await?.filter(|it| visible(sender, it).is_some());
+        let topic = self
+            .topic_of(name.clone())
+            .await?
+            .filter(|it| visible_stored(sender, &name, it).is_some());
         let topic = topic.ok_or_else(|| {
             refusal(ErrorCode::ResourceNotFound, format!("there is no table {table}"))
         })?;
@@ -147,12 +150,13 @@ impl Scheduler {
         self.require_same_topic(sender, name.clone(), topic_id).await?;
         let written =
             plan::tables(&image).iter().find(|it| it.topic.as_str() == topic).map(name_of);
-        if written.is_some_and(|it| it == name || it.errors() == name) {
+        if written.as_ref().is_some_and(|it| *it == name || it.errors() == name) {
             return Err(rejected(format!(
                 "table {table} is in use; set iceberg.enable=false on its topic first"
             )));
         }
-        let has_errors = self.topic_of(name.errors()).await?.as_ref() == Some(&topic);
+        let has_errors = written != Some(name.errors())
+            && self.topic_of(name.errors()).await?.as_ref() == Some(&topic);
         let permit = self.host.admit(&topic).map_err(rejected)?;
         tracing::info!(topic, "{} drops the table {name}", sender.principal);
         self.with_catalog(move |catalog| async move {
@@ -227,6 +231,12 @@ fn name_of(table: &TopicTable<'_>) -> TableName {
 fn visible(sender: &RequestContext, topic: &str) -> Option<String> {
     let name = sender.local_name(topic)?;
     sender.may_unlogged(Operation::Describe, Resource::Topic(topic)).then(|| name.to_owned())
+}
+
+/// [`visible`] for a table in the catalog. A topic from before a tenant may have had its prefix.
+fn visible_stored(sender: &RequestContext, name: &TableName, topic: &str) -> Option<String> {
+    let is_outside = sender.access.tenant().is_some_and(|it| it.name.as_str() != name.namespace);
+    visible(sender, topic).filter(|_| !is_outside)
 }
 
 fn require(sender: &RequestContext, operation: Operation, topic: &str) -> Result<(), Refusal> {

@@ -4,7 +4,7 @@ mod push;
 mod table;
 
 use metadata::controller::{Error, Reason};
-use metadata::{ConfigResource, Image, ResourceType};
+use metadata::{ConfigMap, ConfigResource, Image, ResourceType};
 use requests::{Operation, RequestContext, Resource};
 use security::{Asked, Owner, Source};
 use wire::Str;
@@ -26,13 +26,16 @@ pub(super) fn stamp(
     }
 }
 
-/// Adds the owner to the complete settings of a resource.
+/// Adds the owner to the complete settings of a resource, which replace `stored`.
 pub(super) fn stamp_all(
     context: (&RequestContext, &Image),
     resource: &ConfigResource,
+    stored: Option<&ConfigMap>,
     configs: &mut Vec<Change>,
 ) -> Result<(), Error> {
-    let owner = stamp(context, resource, configs)?;
+    let deleted = stored.into_iter().flat_map(ConfigMap::keys).map(|name| (name.clone(), None));
+    let changes: Vec<_> = deleted.chain(configs.iter().cloned()).collect();
+    let owner = stamp(context, resource, &changes)?;
     configs.retain(|(name, _)| owner.iter().all(|(replaced, _)| replaced != name));
     configs.extend(owner.into_iter().filter(|(_, value)| value.is_some()));
     Ok(())
@@ -47,7 +50,7 @@ struct Claim<'a> {
 }
 
 impl Claim<'_> {
-    /// CreateTopics may repeat a setting, and the last one counts.
+    /// Of several changes of a setting, the last one counts.
     fn value(&self, name: &str) -> Option<&str> {
         let (_, value) = self.changes.iter().rfind(|(changed, _)| *changed == *name)?;
         value.as_deref().map(str::trim).filter(|value| !value.is_empty())

@@ -13,10 +13,9 @@ use super::{Change, Claim};
 
 pub(super) fn stamp(claim: &Claim<'_>, topic: &str) -> Result<Vec<Change>, Error> {
     let is_set = |name: &str| claim.value(name).is_some();
-    let is_changed = |name: &str| {
-        let stored = claim.image.configs.value(ResourceType::Topic, topic, name);
-        is_set(name) && claim.value(name) != stored.map(|it| it.trim())
-    };
+    let stored = |name: &str| claim.image.configs.value(ResourceType::Topic, topic, name);
+    let is_changed =
+        |name: &str| is_set(name) && claim.value(name) != stored(name).map(|it| it.trim());
     if TABLE_OWNER.into_iter().any(is_changed) {
         // A restore or a mirror link copies the owner as it is, even a deleted one.
         return claim.require_choice_of_owner(TABLE_OWNER).map(|()| Vec::new());
@@ -29,7 +28,13 @@ pub(super) fn stamp(claim: &Claim<'_>, topic: &str) -> Result<Vec<Change>, Error
         changes.retain(|(name, _)| !TABLE_OWNER.contains(&name.as_str()));
         return Claim { changes: &changes, ..*claim }.owner(TABLE_OWNER, &[Resource::Topic(topic)]);
     }
-    if is_changed(TABLE) || is_changed(PLAINTEXT_ALLOW) {
+    let is_named = |name: &str| claim.changes.iter().any(|(changed, _)| *changed == *name);
+    // Without its name, a table that stays enabled is written to the default one.
+    let resets_name = is_named(TABLE)
+        && !is_set(TABLE)
+        && stored(TABLE).is_some_and(|it| !it.trim().is_empty())
+        && (enables || !is_named(ENABLE));
+    if resets_name || is_changed(TABLE) || is_changed(PLAINTEXT_ALLOW) {
         claim.require_read(Resource::Topic(topic))?;
     }
     Ok(Vec::new())
