@@ -46,6 +46,8 @@ pub(crate) enum Role {
     Json = b'j',
     /// The ID of a key column whose namesake in the value has had another value.
     Unshared = b'u',
+    /// By the ID of a column: the one for the types of its field that it cannot hold.
+    Retyped = b't',
 }
 
 impl Role {
@@ -66,6 +68,8 @@ pub(crate) struct Columns {
     /// The field IDs of an upsert table's key.
     pub(crate) key: Vec<i32>,
     pub(crate) last_id: i32,
+    /// See [`crate::Evolution::type_change`]. It is not stored.
+    pub(crate) type_change: Option<String>,
 }
 
 impl Columns {
@@ -76,6 +80,7 @@ impl Columns {
             ids: serde_json::from_str(text(COLUMNS, "{}")).map_err(|it| invalid(COLUMNS, it))?,
             key: serde_json::from_str(text(KEY, "[]")).map_err(|it| invalid(KEY, it))?,
             last_id,
+            type_change: None,
         })
     }
 
@@ -135,7 +140,8 @@ impl Columns {
         known: Option<i32>,
         ty: Option<&Type>,
     ) -> Option<usize> {
-        if let Some(at) = known.and_then(|id| position(fields, id)) {
+        let mut chain = std::iter::successors(known, |id| self.retyped(parent, *id));
+        if let Some(at) = chain.find_map(|id| position(fields, id)) {
             return Some(at);
         }
         let is_value = parent == TOP && role == Role::Field;
@@ -149,6 +155,32 @@ impl Columns {
             }
         };
         self.within(parent).insert(role.of(name), fields[at].id);
+        Some(at)
+    }
+
+    fn retyped(&self, parent: i32, former: i32) -> Option<i32> {
+        // Rising IDs cannot form a cycle.
+        self.get(parent, &successor_of(former)).filter(|id| *id > former)
+    }
+
+    /// As [`Columns::place`], for a field whose type does not fit the column at `former`.
+    pub(crate) fn place_retyped(
+        &mut self,
+        (parent, fields): (i32, &mut Vec<Field>),
+        name: &str,
+        former: usize,
+        reason: &str,
+    ) -> Option<usize> {
+        let former = fields[former].id;
+        let known = self.retyped(parent, former);
+        let at = self.place((parent, fields), (Role::Retyped, name), known, None)?;
+        self.within(parent).insert(successor_of(former), fields[at].id);
+        if known.is_none() {
+            let name = &fields[at].name;
+            self.type_change = Some(format!(
+                "{reason}; `ottla table resume --skip` adds the column {name} for the new type"
+            ));
+        }
         Some(at)
     }
 
@@ -195,6 +227,10 @@ pub(crate) const UNTYPED: Type = Type::Struct(Vec::new());
 
 pub(crate) fn position(fields: &[Field], id: i32) -> Option<usize> {
     fields.iter().position(|field| field.id == id)
+}
+
+fn successor_of(id: i32) -> String {
+    Role::Retyped.of_number("", id.unsigned_abs())
 }
 
 fn folded(name: &str) -> impl Iterator<Item = char> {

@@ -134,6 +134,9 @@ impl Decoder {
                 .ok_or_else(|| bad(part, &"it has no valid Protobuf message indexes"))?,
             _ => (Vec::new(), frame.payload()),
         };
+        if matches!(known.schema.schema_type, SchemaType::Json) {
+            reject_window(part, content)?;
+        }
         let payload = known.payload(part, message)?;
         let (value, rest) =
             payload.read_with_rest(&bytes.slice_ref(content)).map_err(|it| bad(part, &it))?;
@@ -143,6 +146,7 @@ impl Decoder {
     /// Reads JSON, which may be in `JsonConverter`'s envelope.
     fn json(&mut self, bytes: &Bytes) -> Result<Decoded, Unmapped> {
         let part = self.part;
+        reject_window(part, bytes)?;
         let mut enveloped = || {
             let data = self.json.read(bytes)?;
             let schema = data.schema.ok_or("the schema is null")?;
@@ -186,6 +190,14 @@ impl Registered {
         }
         Ok(&*self.payloads[at].1)
     }
+}
+
+/// The JSON parser ignores control characters at the end, and a window in 1970 may have only those.
+fn reject_window(part: Part, json: &[u8]) -> Result<(), Unmapped> {
+    if part == Part::Key && matches!(json.last_chunk::<8>(), Some([0, 0, ..])) {
+        return Err(bad(part, &"it ends with bytes that are not JSON"));
+    }
+    Ok(())
 }
 
 fn bad(part: Part, reason: &dyn Display) -> Unmapped {

@@ -22,6 +22,7 @@ mod row;
 mod scalar;
 #[cfg(test)]
 mod tests;
+mod window;
 
 pub use change::{Change, Evolution, Record, Unmapped};
 pub use convert::{SchemaRequest, SchemaResponse, SchemaType};

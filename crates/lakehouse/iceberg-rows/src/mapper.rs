@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use connector::Value;
 use connector::debezium::Operation;
 use convert::{SchemaRequest, SchemaResponse};
@@ -13,6 +14,7 @@ use crate::decode::{Decoded, Decoder, SCHEMAS_MAX};
 use crate::formats::Formats;
 use crate::json::{JsonColumns, JsonKey, infer_key};
 use crate::row::{Content, Rejected, RowPlan};
+use crate::window::Window;
 use crate::{Change, Evolution, Format, Options, Record, Unmapped, debezium};
 
 pub struct Mapper {
@@ -140,10 +142,34 @@ impl Mapper {
         if formats.is_upsert && self.key_columns().is_empty() && matches!(value, Decoded::Null) {
             return Ok(Change::Skip);
         }
-        let key = self.keys.decode(formats.key, record)?;
-        let is_key_inferred = matches!(key, Decoded::Schemaless(_)) && operation.is_none();
-        let key = self.typed(key, formats)?;
+        let (key, window) = self.decode_key(record, formats)?;
+        let is_key_inferred =
+            (matches!(key, Decoded::Schemaless(_)) && operation.is_none()) || is_json_null(record);
+        let key = self.typed(key, formats)?.map(|key| window.add_to(key));
         self.table.change(record, Content { key, is_key_inferred, value }, formats)
+    }
+
+    fn decode_key(
+        &mut self,
+        record: &Record<'_>,
+        formats: Formats,
+    ) -> Result<(Decoded, Window), Unmapped> {
+        let key = match (self.keys.decode(formats.key, record), record.key) {
+            // The key of a SQL view's group of nulls. Like any JSON scalar, it is kept as text.
+            (Ok(Decoded::Null), _) if formats.is_upsert && is_json_null(record) => {
+                Decoded::Typed(Arc::clone(&self.keys.string), Value::text("null"), None)
+            }
+            // A string has no end that would tell it from its window.
+            (Err(bad @ Unmapped::Bad(_)), Some(bytes)) if formats.key != Format::String => {
+                let decode = |(key, window): (Bytes, Window)| {
+                    let key = self.keys.decode(formats.key, &Record { key: Some(&key), ..*record });
+                    Some((key.ok()?, window))
+                };
+                return Window::splits(bytes).find_map(decode).ok_or(bad);
+            }
+            (other, _) => other?,
+        };
+        Ok((key, Window::None))
     }
 
     fn typed(
@@ -232,8 +258,18 @@ impl Table {
             columns.write(&mut properties);
         }
         let (last_column_id, is_upsert) = (columns.last_id, formats.is_upsert);
-        Unmapped::Evolve(Box::new(Evolution { schema, last_column_id, properties, is_upsert }))
+        Unmapped::Evolve(Box::new(Evolution {
+            schema,
+            last_column_id,
+            properties,
+            is_upsert,
+            type_change: columns.type_change.clone(),
+        }))
     }
+}
+
+fn is_json_null(record: &Record<'_>) -> bool {
+    record.key.is_some_and(|key| key[..] == *b"null")
 }
 
 /// The name of a column that another program has made required.

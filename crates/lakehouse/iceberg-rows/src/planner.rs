@@ -24,6 +24,13 @@ struct Planner<'a> {
     is_key: bool,
 }
 
+/// Why a field has no plan.
+enum Misfit {
+    /// Another column could hold it.
+    Type(String),
+    Other(String),
+}
+
 /// Plans the fields of a struct as top-level columns. The error says why the table has to stop.
 pub(crate) fn plan(
     columns: &mut Columns,
@@ -32,7 +39,9 @@ pub(crate) fn plan(
     source: &Schema,
 ) -> Result<Slots, String> {
     let count = fields.iter().map(count).sum();
-    Planner { columns, path: Vec::new(), count, is_key: false }.fields(TOP, fields, role, source)
+    Planner { columns, path: Vec::new(), count, is_key: false }
+        .fields(TOP, fields, role, source)
+        .map_err(|(Misfit::Type(reason) | Misfit::Other(reason))| reason)
 }
 
 fn count(field: &Field) -> usize {
@@ -46,21 +55,13 @@ impl Planner<'_> {
         fields: &mut Vec<Field>,
         role: Role,
         source: &Schema,
-    ) -> Result<Slots, String> {
+    ) -> Result<Slots, Misfit> {
         let identities: Vec<_> =
             source.fields().iter().map(|it| identities(role, source, it)).collect();
         let known = self.matches(parent, &identities);
         let mut slots = Vec::new();
         for (field, known) in source.fields().iter().zip(known) {
-            let (ty, before) = (scalar(&field.schema).map(|(ty, _)| ty), fields.len());
-            let name = (role_of(role, field), &*field.name);
-            let Some(at) = self.columns.place((parent, fields), name, known, ty.as_ref()) else {
-                slots.push(None);
-                continue;
-            };
-            self.count += fields.len() - before;
-            let plan = self.column(&mut fields[at], &field.schema)?;
-            slots.push(Some(Slot { name: Arc::clone(&field.name), at, plan }));
+            slots.push(self.slot((parent, fields), role, field, known)?);
         }
         for (slot, identities) in slots.iter().zip(identities) {
             let Some(slot) = slot else { continue };
@@ -69,6 +70,31 @@ impl Planner<'_> {
             }
         }
         Ok(slots)
+    }
+
+    /// `None` if the field's column was dropped.
+    fn slot(
+        &mut self,
+        (parent, fields): (i32, &mut Vec<Field>),
+        role: Role,
+        field: &connector::Field,
+        known: Option<i32>,
+    ) -> Result<Option<Slot>, Misfit> {
+        let (ty, mut counted) = (scalar(&field.schema).map(|(ty, _)| ty), fields.len());
+        let name = (role_of(role, field), &*field.name);
+        let mut placed = self.columns.place((parent, fields), name, known, ty.as_ref());
+        while let Some(at) = placed {
+            self.count += fields.len() - counted;
+            counted = fields.len();
+            match self.column(&mut fields[at], &field.schema) {
+                Ok(plan) => return Ok(Some(Slot { name: Arc::clone(&field.name), at, plan })),
+                Err(Misfit::Type(reason)) if role == Role::Field && !self.is_key => {
+                    placed = self.columns.place_retyped((parent, fields), &field.name, at, &reason);
+                }
+                Err(misfit) => return Err(misfit),
+            }
+        }
+        Ok(None)
     }
 
     /// Gives each known column to the field with the strongest claim.
@@ -83,16 +109,16 @@ impl Planner<'_> {
         found
     }
 
-    fn column(&mut self, column: &mut Field, source: &Arc<Schema>) -> Result<Plan, String> {
+    fn column(&mut self, column: &mut Field, source: &Arc<Schema>) -> Result<Plan, Misfit> {
         if self.path.is_empty() {
             self.is_key = self.columns.key.contains(&column.id);
         }
         self.path.push(column.name.clone());
         if self.path.len() > MAX_DEPTH || self.count > COLUMNS_MAX {
-            return Err(format!(
+            return Err(Misfit::Other(format!(
                 "column {} exceeds the limit of {COLUMNS_MAX} columns in {MAX_DEPTH} levels",
                 self.path.join(".")
-            ));
+            )));
         }
         let plan = match scalar(source) {
             Some((ty, cast)) => self.primitive(&mut column.ty, ty, cast),
@@ -102,7 +128,7 @@ impl Planner<'_> {
         plan
     }
 
-    fn primitive(&self, column: &mut Type, ty: Type, cast: Option<Cast>) -> Result<Plan, String> {
+    fn primitive(&self, column: &mut Type, ty: Type, cast: Option<Cast>) -> Result<Plan, Misfit> {
         if *column == UNTYPED || column.widens_to(&ty) {
             *column = ty.clone();
         }
@@ -115,7 +141,7 @@ impl Planner<'_> {
         Ok(cast.map_or(Plan::Keep, |cast| Plan::Cast(cast, ty)))
     }
 
-    fn nested(&mut self, column: &mut Field, source: &Schema) -> Result<Plan, String> {
+    fn nested(&mut self, column: &mut Field, source: &Schema) -> Result<Plan, Misfit> {
         if column.ty == UNTYPED {
             let mut id = || self.columns.next_id();
             match source.kind {
@@ -139,7 +165,9 @@ impl Planner<'_> {
                 let has_changed = before > 0 && [slots.len(), fields.len()] != [before; 2];
                 if self.is_key && has_changed && !is_union(source) {
                     let name = self.path.join(".");
-                    return Err(format!("key column {name} cannot gain or lose fields"));
+                    return Err(Misfit::Other(format!(
+                        "key column {name} cannot gain or lose fields"
+                    )));
                 }
                 Plan::Struct(slots, fields.len())
             }
@@ -149,11 +177,11 @@ impl Planner<'_> {
         })
     }
 
-    fn incompatible(&self, column: &Type, wanted: &str) -> String {
-        format!(
+    fn incompatible(&self, column: &Type, wanted: &str) -> Misfit {
+        Misfit::Type(format!(
             "column {} has the type {column}, which cannot change to {wanted}",
             self.path.join(".")
-        )
+        ))
     }
 }
 

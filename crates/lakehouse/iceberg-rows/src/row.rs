@@ -13,6 +13,10 @@ use crate::plan::{Slot, Slots, fill, nulls};
 use crate::planner::plan;
 use crate::{Change, Record, Unmapped, encode_key, kafka};
 
+/// A rebuild from the start of the topic would stop at the same record.
+const NEW_KEY: &str = "for a table with the new key, set iceberg.start=latest and a new \
+                       iceberg.table, then write all rows to the topic again";
+
 /// A decoded record.
 pub(crate) struct Content {
     /// `None` for a null key whose type is not known.
@@ -69,8 +73,13 @@ impl RowPlan {
     ) -> Result<Self, Unmapped> {
         let [key_schema, value_schema] = content.schemas();
         let key = match key_schema.filter(|_| is_upsert) {
-            Some(schema) => plan_key(schema, columns, fields)
-                .map_err(if content.is_key_inferred { Unmapped::Bad } else { Unmapped::Stop })?,
+            Some(schema) => plan_key(schema, columns, fields).map_err(|reason| {
+                if content.is_key_inferred {
+                    Unmapped::Bad(reason)
+                } else {
+                    Unmapped::Stop(format!("{reason}; {NEW_KEY}"))
+                }
+            })?,
             None => Vec::new(),
         };
         if let Decoded::Schemaless(value) = &content.value {

@@ -15,6 +15,7 @@ struct Lake {
     schema: Schema,
     last_id: i32,
     properties: Properties,
+    accepts_type_changes: bool,
 }
 
 fn renumber(field: &mut Field) {
@@ -71,6 +72,11 @@ impl Lake {
                     mapper.learn((*request).clone(), self.look_up(&request))
                 }
                 Err(Unmapped::Evolve(mut next)) => {
+                    if let Some(reason) =
+                        next.type_change.take().filter(|_| !self.accepts_type_changes)
+                    {
+                        return Err(Unmapped::Stop(reason));
+                    }
                     if self.last_id == 0 {
                         next.schema.fields.iter_mut().for_each(renumber);
                         next.last_column_id += 100;
@@ -131,6 +137,34 @@ fn an_incompatible_change_names_its_column() {
     lake.show_avro(&[("a", "{'type':'array','items':'int'}")], &[0]);
     let found = lake.show_avro(&[("a", "{'type':'array','items':'string'}")], &[0]);
     starts(found, "Stop(column a.element has the type int, which cannot change to string");
+}
+
+#[test]
+fn each_accepted_type_of_a_field_has_its_column() {
+    let mut lake = Lake { accepts_type_changes: true, ..Lake::default() };
+    let record =
+        |ty| format!("{{'type':'record','name':'I','fields':[{{'name':'b','type':{ty}}}]}}");
+    let (first, second) = (record(INT), record("'boolean'"));
+    assert_eq!(lake.show_avro(&[("a", INT)], &[2]), "a=1");
+    assert_eq!(lake.show_avro(&[("a", "'string'")], b"\x02x"), "a_2=x");
+    assert_eq!(lake.show_avro(&[("a", &first)], &[2]), "a_3=Struct([Int32(1)])");
+    assert_eq!(lake.show_avro(&[("a", &second)], &[1]), "a_3=Struct([Null, Boolean(true)])");
+    lake.accepts_type_changes = false;
+    assert_eq!(lake.show_avro(&[("a", "'long'")], &[4]), "a=2");
+    assert_eq!(lake.show_avro(&[("a", "'string'")], b"\x02y"), "a_2=y");
+    assert!(lake.show_avro(&[("a", "'boolean'")], &[1]).contains("adds the column a_4"));
+    lake.schema.fields.remove(0);
+    assert_eq!(lake.show_avro(&[("a", "'string'")], b"\x02z"), "a_2=z");
+}
+
+#[test]
+fn only_times_after_a_key_are_its_window() {
+    let mut lake = Lake::new(Format::Json, Mode::Upsert);
+    let key =
+        |start: i64| [&br#"{"k":1}"#[..], &2_i64.to_be_bytes(), &start.to_be_bytes()].concat();
+    assert_eq!(lake.show(&key(1), b"{}"), "k=1 _window_start=1000 _window_end=2000");
+    starts(lake.show(&key(i64::MAX), b"{}"), "Bad(the key cannot be decoded");
+    starts(lake.show(b"null", b"{}"), "Bad(the table's key is");
 }
 
 #[test]

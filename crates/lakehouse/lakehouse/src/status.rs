@@ -1,12 +1,16 @@
 //! The state and the counters of a table, for `ottla table`, the console and metrics.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use metrics::Text;
 use metrics::table::iceberg as rows;
 use parking_lot::{Mutex, MutexGuard};
 use table_admin::{TableState, TableStatus};
 use wire::Str;
+
+/// Longer than a turn of maintenance.
+const SLOW_STEP: Duration = Duration::from_secs(20);
 
 /// It outlasts the restarts of a table's writer on one broker.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +43,8 @@ pub struct Status {
     /// The offsets that are not committed to the table.
     pub lag: Option<i64>,
     pub last_commit_ms: Option<i64>,
+    /// Roughly how long the writer has been at its current read or commit.
+    pub step_time: Duration,
     /// This and the next three describe the current snapshot.
     pub rows: u64,
     pub data_files: u64,
@@ -66,14 +72,25 @@ impl State {
 }
 
 impl Status {
+    pub(crate) fn is_slow(&self) -> bool {
+        self.step_time >= SLOW_STEP
+    }
+
     /// Errors can quote records and schemas, so not every user gets the details.
     pub(crate) fn report(self, with_details: bool) -> TableStatus {
         let (state, reason) = self.state.split();
+        let slow = self.is_slow().then(|| {
+            format!(
+                "one step has taken {} s so far; check that the warehouse, the catalog and Schema \
+                 Registry respond",
+                self.step_time.as_secs()
+            )
+        });
         let is_loaded = self.location.is_some();
         let (last_error_ms, last_error) = self.last_error.filter(|_| with_details).unzip();
         TableStatus {
             state,
-            reason: reason.filter(|_| with_details).map(str::to_owned),
+            reason: reason.map(str::to_owned).or(slow).filter(|_| with_details),
             mode: self.mode.map(str::to_owned),
             location: self.location.filter(|_| with_details),
             lag: self.lag,

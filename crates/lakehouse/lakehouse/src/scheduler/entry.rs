@@ -56,9 +56,14 @@ impl Entry {
     ) {
         // The old writer may still change its own status.
         let before = std::mem::take(&mut self.status);
-        let Status { records, bad_records, commits, last_error, .. } = before.lock().clone();
-        *self.status.lock() =
-            Status { records, bad_records, commits, last_error, ..Status::default() };
+        let is_renamed = self.settings().is_some_and(|old| {
+            (&old.namespace, &old.name) != (&settings.namespace, &settings.name)
+        });
+        if !request.rebuild && !is_renamed {
+            let Status { records, bad_records, commits, last_error, .. } = before.lock().clone();
+            *self.status.lock() =
+                Status { records, bad_records, commits, last_error, ..Status::default() };
+        }
         let (stop, stopped) = oneshot::channel();
         (self.running, self.halted) = (Some((settings.clone(), stop)), None);
         let writing =

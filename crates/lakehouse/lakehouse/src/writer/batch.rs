@@ -235,9 +235,12 @@ impl<'a> Batch<'a> {
                     Err(error) => error,
                 }
             }
-            Detour::Unmapped(Unmapped::Evolve(evolution)) => {
-                return self.evolve(*evolution).await.map(|()| false);
-            }
+            Detour::Unmapped(Unmapped::Evolve(evolution)) => match &evolution.type_change {
+                Some(reason) if !self.retained.skips(partition, record.offset) => Error::Stop(
+                    format!("partition {partition}, offset {}: {reason}", record.offset),
+                ),
+                _ => return self.evolve(*evolution).await.map(|()| false),
+            },
             Detour::Unmapped(Unmapped::Bad(reason) | Unmapped::Stop(reason)) => {
                 if self.reject(partition, record, &reason, is_bad).await? {
                     self.advance(partition, std::slice::from_ref(record));

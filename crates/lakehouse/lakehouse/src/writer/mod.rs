@@ -119,7 +119,11 @@ impl Job {
             backoff,
         };
         loop {
-            let Err(error) = Session::run(self, &mut retained).await;
+            let Err(error) = tokio::select! {
+                biased;
+                ended = Session::run(self, &mut retained) => ended,
+                never = self.watch() => match never {},
+            };
             match error {
                 Error::Stop(reason) => return reason,
                 Error::Retry(reason) | Error::Conflict(reason) => {
@@ -132,6 +136,17 @@ impl Job {
                 biased;
                 () = self.measure_lag() => env.sleep_until(retry_at).await,
                 () = env.sleep_until(retry_at) => {}
+            }
+        }
+    }
+
+    /// Keeps the status current during a long step. A store that hangs takes minutes to fail.
+    async fn watch(&self) -> Infallible {
+        loop {
+            self.shared.env.sleep(LAG_INTERVAL).await;
+            self.status.lock().step_time += LAG_INTERVAL;
+            if self.status.lock().is_slow() {
+                self.measure_lag().await;
             }
         }
     }

@@ -63,6 +63,7 @@ impl<'a> Session<'a> {
             batch.commit_group().await;
             let mut session = Session::new(job, batch, continuity, started_ms);
             loop {
+                job.status.lock().step_time = Duration::ZERO;
                 session.commit_if_due().await?;
                 session.read().await?;
             }
