@@ -9,6 +9,7 @@ from ksql_api import Ksql
 from standard_node import StandardNode
 from table_support import consume, create_topic, produce
 
+from harness import nodes
 from harness.eventually import eventually
 from harness.local_cluster import ottla, start
 
@@ -158,6 +159,14 @@ def test_an_occupied_port_stops_the_node(directory, stack):
     stack.callback(node.stop, kill=True)
     node.start()
     assert node.process.wait(30) != 0
+
+
+@pytest.mark.parametrize("setting, scheme", [("ksql.postgres.listener", ""), ("ksql.listeners", "http://")])
+def test_a_node_starts_without_the_ports_of_ksqldb(directory, stack, setting, scheme):
+    taken = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+    settings = {"sql.postgres.listener": "", "ksql.postgres.listener": f"127.0.0.1:{nodes.free_port()}"}
+    settings[setting] = f"{scheme}127.0.0.1:{taken.getsockname()[1]}"
+    create_topic(start(stack, StandardNode(directory / "node", settings)), "works")
 
 
 def test_a_shutdown_writes_no_files_for_small_views(node, sql, directory):

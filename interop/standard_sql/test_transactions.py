@@ -2,7 +2,9 @@
 
 import random
 
+import psycopg
 import pytest
+from confluent_kafka import Producer
 from standard_node import sqlstate
 from table_support import consume, outcome
 
@@ -93,3 +95,30 @@ def test_views_and_memory(sql, other):
     sql.execute("SET ksql.query.transient.state.max.bytes = 1000000; BEGIN; DELETE FROM wide WHERE id = 1")
     assert sql.execute("SELECT count(*) FROM wide").fetchall() == [(39,)]
     assert "53200" in [sqlstate(sql, f"INSERT INTO wide VALUES (-{n}, repeat('x', 300000))") for n in range(4)]
+
+
+def test_the_block_of_a_lost_server_is_aborted_from_any_of_its_tables(node, sql, other):
+    def begin(name, *topics):
+        producer = Producer({"bootstrap.servers": node.bootstrap,
+                             "transactional.id": f"_confluent-ksql-default_table_{name}"})
+        producer.init_transactions()
+        producer.begin_transaction()
+        for topic in topics:
+            producer.produce(topic, '{"id": 1, "n": 1}', "1")
+        assert producer.flush(30) == 0
+        return producer
+
+    _lost, unrelated = begin("a", "a", "b"), begin("log", "log")
+    sql.execute("INSERT INTO b VALUES (1, 2)")
+    unrelated.commit_transaction()
+    assert sql.execute("TABLE a UNION ALL TABLE b").fetchall() == [(1, 2)]
+
+
+def test_a_rollback_past_a_definition_does_not_hide_the_error(node):
+    with node.connect(autocommit=False) as connection:
+        notices = []
+        connection.add_notice_handler(lambda it: notices.append(it.message_primary))
+        with pytest.raises(psycopg.errors.UniqueViolation):
+            connection.execute("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (1)")
+        connection.rollback()
+        assert "cannot roll back" in notices[-1]

@@ -122,7 +122,9 @@ fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartErr
                 host_name,
             };
             address = listen.start(&env, &server, &mut running).await?;
-            listen_postgres(&env, &server, &mut running).await?;
+            for listener in server.postgres_listeners() {
+                listen_postgres(&env, &server, &listener, &mut running).await?;
+            }
         }
         attach(&env, server, address, &mut running);
         Ok(running)
@@ -273,21 +275,19 @@ impl Listen<'_> {
 async fn listen_postgres(
     env: &Env,
     server: &SqlServer,
+    listener: &PostgresListener,
     running: &mut Running,
 ) -> Result<(), StartError> {
-    for listener in server.postgres_listeners() {
-        let PostgresListener { setting, address, .. } = &listener;
-        let url = format!("http://{address}");
-        if address.contains('/') || any_address(&url).is_none() {
-            return Err(start_error(format!("{setting}={address}: expected host:port")));
-        }
-        let (address, _) = resolve_any(env, setting, &url).await?;
-        let serving =
-            server.serve_postgres((&listener, address), running.tls_in_use(), running.trail());
-        let (task, bound) = serving.await.map_err(start_error)?;
-        running.also(task);
-        running.urls.push(format!("postgresql://{bound}/ottla"));
+    let PostgresListener { setting, address, .. } = listener;
+    let url = format!("http://{address}");
+    if address.contains('/') || any_address(&url).is_none() {
+        return Err(start_error(format!("{setting}={address}: expected host:port")));
     }
+    let (address, _) = resolve_any(env, setting, &url).await?;
+    let serving = server.serve_postgres((listener, address), running.tls_in_use(), running.trail());
+    let (task, bound) = serving.await.map_err(start_error)?;
+    running.also(task);
+    running.urls.push(format!("postgresql://{bound}/ottla"));
     Ok(())
 }
 
@@ -387,8 +387,7 @@ async fn serve_in_node(
     let host_name = of_brokers.and_then(|it| it.host.as_deref()).filter(|host| !host.is_empty());
     let listen = Listen { setting: BESIDE_BROKER, listeners, origins: &[], advertised, host_name };
     let mut listening = Running::in_node(host);
-    // These have no default port, and their clients would reach whichever program has it instead.
-    listening.is_required = !server.postgres_listeners().is_empty();
+    listening.is_required = server.postgres_listeners().iter().any(PostgresListener::is_required);
     running.is_required = listening.is_required;
     let address = listen.start(env, &server, &mut listening).await?;
     *running = listening;
@@ -414,7 +413,15 @@ async fn serve_in_node(
             running,
         )));
     }
-    listen_postgres(env, &server, running).await
+    for listener in server.postgres_listeners() {
+        match listen_postgres(env, &server, &listener, running).await {
+            Err(error) if !listener.is_required() => {
+                tracing::error!("the SQL server runs without its PostgreSQL listener: {error}");
+            }
+            result => result?,
+        }
+    }
+    Ok(())
 }
 
 /// The Kafka Connect of this node, if it runs.

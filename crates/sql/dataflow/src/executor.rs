@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 
 use sql_algebra::Query;
-use sql_scalar::{Env, Error, Result};
+use sql_scalar::{Env, Error, Result, code};
 
 use crate::graph::Graph;
 use crate::operators::check_memory;
 use crate::store::MemoryStore;
-use crate::{Change, Input, Plan, Row, Upsert, row_bytes};
+use crate::{Change, Input, Plan, Row, Unreadable, Upsert, row_bytes};
 
 /// The most steps of one call of [`Executor::run`].
 const STEPS_MAX: usize = 16;
@@ -88,6 +88,20 @@ impl Executor {
     /// Queues a record whose row has only [`Input::columns`].
     pub fn push(&mut self, input: usize, record: Upsert) {
         self.inputs[input].push(record, &mut self.graph);
+    }
+
+    /// Takes a record that cannot be decoded. It fails the query, unless a later one replaces it.
+    pub fn reject(
+        &mut self,
+        input: usize,
+        at: &Upsert,
+        what: &Unreadable,
+        reason: String,
+    ) -> Result<()> {
+        if self.inputs[input].reject(at, what, &reason, &mut self.graph) {
+            return Ok(());
+        }
+        Err(Error::new(code::DATA_EXCEPTION, reason))
     }
 
     /// Declares an input complete. A join keeps no rows that arrive after its other side has ended,

@@ -6,6 +6,9 @@ use sql_types::{Value, binary};
 use crate::graph::Graph;
 use crate::{Row, keys};
 
+/// Sets the bytes of an unreadable key apart from the encodings of values.
+const UNREADABLE_KEY: &[u8] = b"\xff\xff\0unreadable key";
+
 /// A relation that a plan reads, however often it is scanned.
 #[derive(Clone, Debug)]
 pub struct Input {
@@ -22,7 +25,7 @@ pub struct Input {
     /// The operator that takes inserted rows.
     pub(crate) rows: Option<usize>,
     /// The operator that takes records: the wanted columns, then the time, the offset, whether it
-    /// is a deletion, the partition, and the key as bytes.
+    /// is a deletion (or why it is unreadable), the partition, and the key as bytes.
     pub(crate) records: Option<usize>,
 }
 
@@ -37,6 +40,30 @@ pub struct Upsert {
     pub time_ms: i64,
     pub partition: i32,
     pub offset: i64,
+}
+
+/// What is known of a record that cannot be decoded.
+#[derive(Clone, Debug)]
+pub enum Unreadable {
+    /// It has this key.
+    Value(Row),
+    /// Its key is identified by its bytes, as in compaction.
+    Key { bytes: Vec<u8>, is_tombstone: bool },
+    /// No later record can replace it.
+    Unkeyed,
+}
+
+impl Upsert {
+    /// Returns the fields that follow its columns in [`Input::records`].
+    fn trailer(&self, is_deleted: Value, key: Vec<u8>) -> [Value; 5] {
+        [
+            Value::Bigint(self.time_ms.saturating_mul(1_000)),
+            Value::Bigint(self.offset),
+            is_deleted,
+            Value::Integer(self.partition),
+            Value::Bytes(key.into()),
+        ]
+    }
 }
 
 impl Input {
@@ -103,14 +130,34 @@ impl Input {
         };
         let is_deleted = record.row.is_none();
         let only_key = || self.columns.iter().map(|it| of_key(it).unwrap_or_default()).collect();
-        let mut row = record.row.unwrap_or_else(only_key);
-        row.extend([
-            Value::Bigint(record.time_ms.saturating_mul(1_000)),
-            Value::Bigint(record.offset),
-            Value::Boolean(is_deleted),
-            Value::Integer(record.partition),
-            Value::Bytes(self.key_bytes(&record.key).into()),
-        ]);
+        let mut row = record.row.take().unwrap_or_else(only_key);
+        row.extend(record.trailer(Value::Boolean(is_deleted), self.key_bytes(&record.key)));
         graph.push(records, (row, 1));
+    }
+
+    /// Queues a record that makes its key's row fail until a later record replaces it. Returns false
+    /// if none can. Only the time and the position of `at` count.
+    pub(crate) fn reject(
+        &self,
+        at: &Upsert,
+        what: &Unreadable,
+        reason: &str,
+        graph: &mut Graph,
+    ) -> bool {
+        let Some(records) = self.records.filter(|_| !self.has_versions) else { return false };
+        let (key, is_tombstone) = match what {
+            Unreadable::Value(key) => (self.key_bytes(key), false),
+            Unreadable::Key { bytes, is_tombstone } => {
+                let mut key = [UNREADABLE_KEY, bytes].concat();
+                keys::shorten(&mut key, 0);
+                (key, *is_tombstone)
+            }
+            Unreadable::Unkeyed => return false,
+        };
+        let is_deleted = if is_tombstone { Value::Boolean(true) } else { Value::string(reason) };
+        let mut row = vec![Value::Null; self.columns.len()];
+        row.extend(at.trailer(is_deleted, key));
+        graph.push(records, (row, 1));
+        true
     }
 }

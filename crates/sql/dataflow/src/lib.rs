@@ -33,7 +33,7 @@ mod task;
 mod tests;
 
 pub use executor::{Executor, Mode, Status, explain};
-pub use input::{Input, Upsert};
+pub use input::{Input, Unreadable, Upsert};
 pub use plan::{Output, Plan};
 use sql_types::Value;
 pub use store::Store;

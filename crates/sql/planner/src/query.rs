@@ -198,6 +198,11 @@ impl PersistentQuery {
         self.dataflow().map(|dataflow| dataflow.plan.depth())
     }
 
+    /// For a materialized view, returns the changelog of the tasks that read its inputs.
+    pub fn input_changelog(&self, group: &str) -> Option<String> {
+        self.dataflow().map(|dataflow| format!("{group}-{}-changelog", dataflow.stage_store(0)))
+    }
+
     /// Returns the topics that a query of version 1 joins in place, although producers can serialize
     /// their keys in several ways. With more than one partition, it can miss matches.
     pub fn unaligned_topics(&self) -> BTreeSet<String> {

@@ -43,6 +43,8 @@ pub(crate) struct Session {
     pub(crate) pending: Option<Arc<Mutex<Pending>>>,
     /// How long a view may take to catch up. No limit if the client hears notices meanwhile.
     pub(crate) wait_max: Option<Duration>,
+    /// Whether its new CDC connectors keep NULL in columns that have a default.
+    pub(crate) keeps_nulls: bool,
 }
 
 /// A statement after its variables were replaced.
@@ -127,6 +129,7 @@ impl Session {
             writes: Arc::clone(&user.writes),
             pending: None,
             wait_max: Some(WAIT_MAX),
+            keeps_nulls: false,
             user,
         }
     }

@@ -3,7 +3,7 @@
 //! The entry of a key has its last record in each partition, which is nearly always one. A deletion
 //! stays too, because an older row may yet be read from another partition.
 
-use sql_scalar::{Datum, Result};
+use sql_scalar::{Datum, Error, Result, code};
 use sql_types::Value;
 
 use super::{Context, Operator};
@@ -34,16 +34,32 @@ fn merge(records: &mut Row, new: &[Value], width: usize) {
     }
 }
 
+/// The row of a key, or why its record is unreadable.
+type Current = std::result::Result<Row, String>;
+
+fn emit(current: Option<Current>, weight: i64, cx: &mut Context<'_>) {
+    match current {
+        None => {}
+        Some(Ok(row)) => cx.emit(row, weight),
+        // The source of a view has logged the record.
+        Some(Err(_)) if cx.is_view() => cx.failures.rows += weight,
+        Some(Err(reason)) => cx.failures.add(Error::new(code::DATA_EXCEPTION, reason), weight),
+    }
+}
+
 impl Upserts {
     pub(crate) fn new(width: usize) -> Self {
         Self { width, pending: Pending::default() }
     }
 
-    fn current(&self, records: &[Value]) -> Option<Row> {
+    fn current(&self, records: &[Value]) -> Option<Current> {
         let all = records.chunks_exact(self.width + EXTRA).map(|it| it.split_at(self.width));
         let (row, extra) =
             all.max_by_key(|(_, extra)| (extra[TIME].int(), extra[PARTITION].int()))?;
-        (!extra[IS_DELETED].bool()).then(|| row.to_vec())
+        match &extra[IS_DELETED] {
+            Value::String(reason) => Some(Err(reason.to_string())),
+            is_deleted => (!is_deleted.bool()).then(|| Ok(row.to_vec())),
+        }
     }
 }
 
@@ -77,8 +93,8 @@ impl Operator for Upserts {
         }
         let new = self.current(&records);
         if old != new {
-            old.into_iter().for_each(|row| cx.emit(row, -1));
-            new.into_iter().for_each(|row| cx.emit(row, 1));
+            emit(old, -1, cx);
+            emit(new, 1, cx);
         }
         Ok(true)
     }

@@ -21,7 +21,7 @@ use self::progress::{Progress, inconsistent};
 use self::results::Results;
 pub use self::results::{look_up, scan};
 use crate::graph::{GATHERED_BYTES_MAX, Graph};
-use crate::{Plan, Store, Upsert};
+use crate::{Plan, Store, Unreadable, Upsert};
 
 /// Input records that are queued before the operators run. Their rows should stay in the CPU cache.
 const QUEUED_MAX: usize = 128;
@@ -124,9 +124,14 @@ impl Task {
         if self.queued < QUEUED_MAX { Ok(()) } else { self.run(host) }
     }
 
-    /// Counts a record that cannot be decoded.
-    pub fn reject(&mut self, input: usize, record: &Upsert) -> Result<()> {
-        self.graph.failures.rows += i64::from(self.progress.advance(input, record)?);
+    /// Counts a record that cannot be decoded as a failed row, until a later one replaces it.
+    pub fn reject(&mut self, input: usize, at: &Upsert, what: &Unreadable) -> Result<()> {
+        let is_new = self.progress.advance(input, at)?;
+        if (is_new || self.plan.is_idempotent())
+            && !self.plan.inputs[input].reject(at, what, "", &mut self.graph)
+        {
+            self.graph.failures.rows += i64::from(is_new);
+        }
         self.has_changed = true;
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use schema::framing::Part;
 use smallvec::{SmallVec, smallvec};
+use sql_dataflow::Unreadable;
 use sql_format::standard::RowReader;
 use sql_format::{Error as ReadError, Schemas};
 use sql_types::{SqlType, Value};
@@ -194,6 +195,29 @@ impl Decoder {
             // As in ksqlDB's own queries.
             None if self.shape.codecs.is_none() => Ok(None),
             None => Err(ReadError::Invalid("the record has no key".to_owned())),
+        }
+    }
+
+    /// # Errors
+    /// As [`Self::identify`].
+    pub fn identify_input(&self, record: &InputRecord) -> Result<Unreadable, ReadError> {
+        RecordRef::with_input(record, |record| self.identify(record))
+    }
+
+    /// Tells which row a record belongs to that [`Self::decode`] has found invalid.
+    ///
+    /// # Errors
+    /// Schema Registry is unavailable.
+    pub fn identify(&self, record: &RecordRef<'_>) -> Result<Unreadable, ReadError> {
+        let Some(bytes) = record.key.filter(|_| self.shape.key.is_some()) else {
+            return Ok(Unreadable::Unkeyed);
+        };
+        match self.keys.decode(record) {
+            Ok(Some(key)) => Ok(Unreadable::Value(key)),
+            Ok(None) | Err(ReadError::Invalid(_)) => {
+                Ok(Unreadable::Key { bytes: bytes.to_vec(), is_tombstone: record.value.is_none() })
+            }
+            Err(error) => Err(error),
         }
     }
 

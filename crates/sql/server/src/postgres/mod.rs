@@ -72,6 +72,14 @@ pub struct PostgresListener {
     dialect: Dialect,
 }
 
+impl PostgresListener {
+    /// Whether a node must not start without it, since its clients would reach whichever program
+    /// has the port. Released configurations rely on starting without that of ksqlDB's dialect.
+    pub fn is_required(&self) -> bool {
+        self.dialect == Dialect::Postgres
+    }
+}
+
 impl SqlServer {
     /// The listener for standard SQL comes first.
     pub fn postgres_listeners(&self) -> Vec<PostgresListener> {

@@ -48,6 +48,7 @@ impl State {
         identity: sql_system::Session,
     ) -> Self {
         (session.writes, session.wait_max) = (Arc::default(), None);
+        session.keeps_nulls = dialect == Dialect::Postgres;
         Self {
             session,
             dialect,
@@ -211,9 +212,15 @@ impl State {
             (C::Rollback, None) if self.dialect == Dialect::Ksql => "ROLLBACK",
             (C::Commit | C::Rollback, block) => {
                 let mut block = block.take().unwrap_or_else(|| Transaction::new(0, settings));
+                // Drivers roll back after an error, and would raise a second one in its place.
+                let follows_error = block.has_failed && matches!(command, C::Rollback);
                 let result = block.roll_back(None, settings, changes);
                 self.end_transaction();
-                result.map(|()| "ROLLBACK")?
+                match result {
+                    Err(error) if follows_error => self.warn(&error.message),
+                    result => result?,
+                }
+                "ROLLBACK"
             }
             (C::Savepoint(name), Some(block)) => {
                 block.save(name, settings, changes).map(|()| "SAVEPOINT")?

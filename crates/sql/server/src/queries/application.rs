@@ -130,9 +130,10 @@ pub(super) fn with_sql_remedy(mut message: String) -> String {
     if let Some(at) = message.find("kafka-streams-application-reset") {
         let clause = [". ", "; "].into_iter().filter_map(|end| message[..at].rfind(end)).max();
         message.truncate(clause.unwrap_or(at));
-        message.push_str(". Drop the query's sink, and create it again");
+    } else if !message.contains("has different number of partitions") {
+        return message;
     }
-    message
+    message + ". Drop the query's sink, and create it again"
 }
 
 #[cfg(test)]

@@ -224,9 +224,15 @@ impl Running {
         backoff: &mut Duration,
     ) {
         let began = server.env.now();
-        let message =
-            self.run(server, query).await.err().unwrap_or_else(|| "It stopped".to_owned());
-
+        let mut tasks = None;
+        let result = self.run(server, query, &mut tasks).await;
+        if let Some(before) = tasks
+            && server.fit_input_tasks(query.0).await.is_ok_and(|now| now > before)
+        {
+            tracing::info!("query {} restarts for the new partitions of its inputs", self.id);
+            return;
+        }
+        let message = result.err().unwrap_or_else(|| "It stopped".to_owned());
         if server.env.now().saturating_duration_since(began) > server.config.backoff_max {
             *backoff = server.config.backoff_initial;
         }
@@ -251,11 +257,12 @@ impl Running {
         self.progress.send_replace(Progress::Settled);
     }
 
-    /// Runs the application until it fails.
+    /// Runs the application until it fails. `tasks` gets the result of [`Server::fit_input_tasks`].
     async fn run(
         &self,
         server: &Arc<Server>,
         (query, origin): (&Arc<PersistentQuery>, &Origin),
+        tasks: &mut Option<i32>,
     ) -> Result<(), String> {
         let mut application =
             self.install(build(server, (&**query, origin), &self.log, false).await?);
@@ -265,6 +272,7 @@ impl Running {
         let mut dependencies = Dependencies::new(server, query);
         dependencies.check().await?;
         crate::tables::audit(server, query).await.map_err(|error| error.message)?;
+        *tasks = Some(server.fit_input_tasks(query).await.map_err(|error| error.message)?);
         let in_memory = encrypted::needs_memory(server, query).await?;
         if in_memory {
             application = self.install(build(server, (&**query, origin), &self.log, true).await?);

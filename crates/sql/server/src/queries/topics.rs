@@ -129,6 +129,29 @@ impl<'a> Dependencies<'a> {
 }
 
 impl Server {
+    /// Gives a materialized view a task for each partition that was added to its inputs. That is
+    /// safe because a key may be in any partition. Returns the number of tasks that read the inputs.
+    pub(super) async fn fit_input_tasks(&self, query: &PersistentQuery) -> Result<i32> {
+        let Some(changelog) = query.input_changelog(&self.config.group_of(&query.id)) else {
+            return Ok(0);
+        };
+        let (cluster, mut tasks) = (&self.own.cluster, 0);
+        for source in &query.sources {
+            tasks = tasks.max(facts::layout(cluster, &source.topic).await?.unwrap_or_default().0);
+        }
+        if facts::layout(cluster, &changelog).await?.is_some_and(|(count, _)| count < tasks) {
+            match Admin::new(cluster)
+                .create_partitions(&Str::copy_from(&changelog), tasks, None)
+                .await
+            {
+                // Another server was first.
+                Err(client_core::Error::Refused { code: ErrorCode::InvalidPartitions, .. }) => {}
+                result => result?,
+            }
+        }
+        Ok(tasks)
+    }
+
     /// Deletes the group and the internal topics of a terminated query that never ran on this server.
     pub(super) async fn delete_state(&self, query: &QueryDefinition) -> Result<()> {
         let (admin, group) = (Admin::new(&self.own.cluster), self.config.group_of(&query.id));

@@ -190,10 +190,19 @@ impl Runner {
         if let Some(warning) = members.as_ref().and_then(|it| it.warning(record.value.as_deref())) {
             self.session.notices.push(Severity::Warning, warning);
         }
-        let decoded = decoder.decode_input(record).map_err(|error| unreadable(record, &error))?;
-        let Some(Decoded { key, row }) = decoded else { return Ok(()) };
         let InputRecord { timestamp: time_ms, partition, offset, .. } = *record;
-        self.executor.push(*index, Upsert { key, row, time_ms, partition, offset });
+        let upsert = |key, row| Upsert { key, row, time_ms, partition, offset };
+        let unavailable = |error| ApiError::server(unreadable(record, &error));
+        match decoder.decode_input(record) {
+            Ok(None) => {}
+            Ok(Some(Decoded { key, row })) => self.executor.push(*index, upsert(key, row)),
+            Err(error @ sql_format::Error::Unavailable(_)) => return Err(unavailable(error)),
+            Err(error) => {
+                let what = decoder.identify_input(record).map_err(unavailable)?;
+                let at = upsert(Vec::new(), None);
+                self.executor.reject(*index, &at, &what, unreadable(record, &error))?;
+            }
+        }
         Ok(())
     }
 
@@ -251,13 +260,9 @@ impl Runner {
     }
 }
 
-fn unreadable(record: &InputRecord, error: &sql_format::Error) -> ApiError {
+fn unreadable(record: &InputRecord, error: &sql_format::Error) -> String {
     let InputRecord { topic, partition, offset, .. } = record;
-    let message = format!(
+    format!(
         "cannot read the record at offset {offset} of partition {partition} of topic {topic}: {error}"
-    );
-    match error {
-        sql_format::Error::Unavailable(_) => ApiError::server(message),
-        _ => Error::new(code::DATA_EXCEPTION, message).into(),
-    }
+    )
 }

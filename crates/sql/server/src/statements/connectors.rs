@@ -14,6 +14,7 @@ use super::{describe, entity};
 use crate::commands::Snapshot;
 use crate::error::{ApiError, Code, Result};
 use crate::session::Session;
+use crate::standard::Severity;
 
 /// Connect validates a new connector against its database before it answers.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -70,6 +71,22 @@ fn text_of(value: &Value) -> Result<String> {
     })
 }
 
+/// By default, converters write a column's default in place of NULL, so queries would get other
+/// rows than the database has.
+fn keep_nulls(session: &Session, config: &mut Map<String, Json>) {
+    let Some(converter) = config.get("value.converter").and_then(Json::as_str) else {
+        let message = "the worker's converter may replace NULL with a column's default; to keep NULL, \
+            set 'value.converter' in this statement";
+        return session.notices.push(Severity::Warning, message.to_owned());
+    };
+    let (name, value) = match converter.trim_end_matches("Converter").rsplit('.').next() {
+        Some("Json") => ("replace.null.with.default", "false"),
+        Some("Avro" | "JsonSchema" | "Protobuf") => ("ignore.default.for.nullables", "true"),
+        _ => return,
+    };
+    config.entry(format!("value.converter.{name}")).or_insert(value.into());
+}
+
 pub(super) async fn create(
     session: &Session,
     (name, is_source): (&str, bool),
@@ -98,6 +115,10 @@ pub(super) async fn create(
     let other = if is_source { "sink" } else { "source" };
     if plugin.is_some_and(|plugin| plugin["type"] == other) {
         return Err(ApiError::statement(format!("{class} is a {other} connector")));
+    }
+    // Every Debezium source of a relational database needs this setting, whatever its class is called.
+    if session.keeps_nulls && is_source && config.contains_key("database.hostname") {
+        keep_nulls(session, &mut config);
     }
     let body = Some(json!({"name": name, "config": config}));
     let info = call(session, (Method::POST, "/connectors"), body, 0).await;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use client_core::Isolation::ReadUncommitted;
+use client_core::Isolation::{ReadCommitted, ReadUncommitted};
 use client_core::{Admin, GroupOffset, ProducerRecord, TopicPartition};
 use sql::{Comparison, InputRecord, Ledger, PersistentQuery, Source};
 use system_topics::commit_metadata::for_copy;
@@ -74,8 +74,8 @@ impl Extent {
 
 fn inconsistent(reason: &str) -> ApiError {
     ApiError::server(format!(
-        "the view cannot continue because {reason}, as can happen after an unplanned failover or a \
-         partial restore. Drop the materialized view and create it again"
+        "the view cannot continue because {reason}, as can happen after an unplanned failover, a \
+         partial restore or a topic's deletion. Drop the materialized view and create it again"
     ))
 }
 
@@ -104,7 +104,7 @@ pub(super) async fn run(server: &Server, query: &PersistentQuery) -> Result<()> 
         let origins = server.origins(&snapshot.catalog, &|name| name == view.topic).await?;
         let is_replaced = origins.iter().any(|(_, origin)| origin.is_replaced);
         if has_run_here && !is_replaced {
-            return Ok(());
+            return Box::pin(check_recreated(server, query, &group, &committed)).await;
         }
         let changelog = Extent::new(server, &format!("{group}-View-changelog")).await?;
         let topic = Extent::new(server, &view.topic).await?;
@@ -123,6 +123,65 @@ pub(super) async fn run(server: &Server, query: &PersistentQuery) -> Result<()> 
             result => return result.map(drop),
         }
     }
+}
+
+/// Fails if the view has rows of an input topic that was deleted since, and its offsets with it.
+async fn check_recreated(
+    server: &Server,
+    query: &PersistentQuery,
+    group: &str,
+    committed: &BTreeMap<TopicPartition, GroupOffset>,
+) -> Result<()> {
+    let is_new = |source: &Arc<Source>| committed.keys().all(|(topic, _)| **topic != *source.topic);
+    let Some(changelog) = query.input_changelog(group).filter(|_| query.sources.iter().any(is_new))
+    else {
+        return Ok(());
+    };
+    let log = Log::new(server, &changelog).await?;
+    let (count, _) = facts::layout(&log.cluster, &changelog).await?.unwrap_or_default();
+    let ends = log.offsets((0..count).collect(), LATEST, ReadCommitted).await?;
+    let mut read = Ledger::default();
+    let mut visit = |record: &InputRecord| {
+        if let (Some(Ledger::KEY), Some(value)) = (record.key.as_deref(), &record.value) {
+            read.merge(&Ledger::decode(value));
+        }
+        true
+    };
+    Extent { log, ends }.read(&mut visit).await?;
+    read.positions.retain(|(input, _), _| query.sources.get(*input).is_some_and(is_new));
+    check_inputs(server, query, committed, &read).await
+}
+
+/// No topic ends before the committed offsets, but the state can be ahead of those.
+async fn check_inputs(
+    server: &Server,
+    query: &PersistentQuery,
+    committed: &BTreeMap<TopicPartition, GroupOffset>,
+    read: &Ledger,
+) -> Result<()> {
+    for (&(input, partition), last) in &read.positions {
+        let Some(source) = query.sources.get(input) else { continue };
+        let log = Log::new(server, &source.topic).await?;
+        let committed = committed.get(&(log.topic.clone(), partition));
+        let asked: Vec<_> = log.describe().await?.1.filter(|it| *it == partition).collect();
+        let first = log.offsets(asked.clone(), EARLIEST, ReadUncommitted).await?;
+        let end = log.offsets(asked, LATEST, ReadUncommitted).await?;
+        let is_kept = Some(&last.offset) < end.get(&partition)
+            && (committed.is_some_and(|it| last.offset < it.offset)
+                || Some(&last.offset) < first.get(&partition)
+                || log
+                    .read_at(vec![(partition, last.offset)])
+                    .await?
+                    .pop()
+                    .is_some_and(|it| it.timestamp == last.timestamp));
+        if !is_kept {
+            let topic = &source.topic;
+            return Err(inconsistent(&format!(
+                "partition {partition} of topic {topic} has lost records that were already processed"
+            )));
+        }
+    }
+    Ok(())
 }
 
 impl Audit<'_> {
@@ -149,7 +208,7 @@ impl Audit<'_> {
             };
             Extent::new(self.server, &name).await?.read(&mut visit).await?;
         }
-        self.check_inputs(&read).await?;
+        check_inputs(self.server, self.query, &self.committed, &read).await?;
         if self.query.store().is_none() {
             let digest = digests.values().try_fold(0_i64, |sum, it| Some(sum.wrapping_add((*it)?)));
             return self.check_appended(digest).await.map(|()| true);
@@ -158,32 +217,6 @@ impl Audit<'_> {
             return Err(inconsistent("its changelog is missing"));
         }
         self.compare().await
-    }
-
-    /// No topic ends before the committed offsets, but the state can be ahead of those.
-    async fn check_inputs(&self, read: &Ledger) -> Result<()> {
-        for (&(input, partition), last) in &read.positions {
-            let Some(source) = self.query.sources.get(input) else { continue };
-            let log = Log::new(self.server, &source.topic).await?;
-            let committed = self.committed.get(&(log.topic.clone(), partition));
-            let first = log.offsets(vec![partition], EARLIEST, ReadUncommitted).await?;
-            let end = log.offsets(vec![partition], LATEST, ReadUncommitted).await?;
-            let is_kept = Some(&last.offset) < end.get(&partition)
-                && (committed.is_some_and(|it| last.offset < it.offset)
-                    || Some(&last.offset) < first.get(&partition)
-                    || log
-                        .read_at(vec![(partition, last.offset)])
-                        .await?
-                        .pop()
-                        .is_some_and(|it| it.timestamp == last.timestamp));
-            if !is_kept {
-                let topic = &source.topic;
-                return Err(inconsistent(&format!(
-                    "partition {partition} of topic {topic} has lost records that were already processed"
-                )));
-            }
-        }
-        Ok(())
     }
 
     async fn check_appended(&self, expected: Option<i64>) -> Result<()> {

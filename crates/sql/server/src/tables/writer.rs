@@ -4,10 +4,13 @@
 //! checks that it still has the IDs of the others: whoever takes one later waits for its end.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client_core::{Admin, Delivered, Isolation, Producer, ProducerConfig, ProducerRecord};
+use client_core::{
+    Admin, Delivered, Isolation, Producer, ProducerConfig, ProducerRecord, TransactionFilter,
+};
 use env::{Env, Instant};
 use sql::Source;
 use sql_scalar::{Error, code};
@@ -155,8 +158,42 @@ impl Writer {
         producer.init_transactions().await?;
         let ends =
             self.log.offsets(partitions.collect(), LATEST, Isolation::ReadUncommitted).await?;
-        self.log.await_stable(ends).await?;
+        tokio::select! {
+            biased;
+            stable = self.log.await_stable(ends) => stable?,
+            never = self.keep_aborting_blocks() => match never {},
+        }
         *self.ready = Some((producer, Arc::clone(&self.source)));
+        Ok(())
+    }
+
+    async fn keep_aborting_blocks(&self) -> Infallible {
+        loop {
+            self.log.cluster.env().sleep(TAKEOVER_WAIT).await;
+            if let Err(error) = self.abort_blocks().await {
+                tracing::warn!("cannot abort the transactions on {}: {error}", self.log.topic);
+            }
+        }
+    }
+
+    /// Aborts the transactions that hold this topic under the ID of another table. That of a lost
+    /// server would stay open until it times out. A live server starts over.
+    async fn abort_blocks(&self) -> Result<()> {
+        let admin = Admin::new(&self.log.cluster);
+        let prefix = &self.id[..self.id.len() - self.log.topic.len()];
+        let listed = admin.list_transactions(&TransactionFilter::default()).await?;
+        for transaction in listed.into_values().flatten() {
+            let id = &transaction.transactional_id;
+            if id.starts_with(prefix)
+                && *id != self.id
+                && &*transaction.transaction_state == "Ongoing"
+            {
+                let (_, described) = admin.describe_transaction(id).await?;
+                if described.topics.iter().any(|it| it.topic == self.log.topic) {
+                    admin.fence_producer(id).await?;
+                }
+            }
+        }
         Ok(())
     }
 

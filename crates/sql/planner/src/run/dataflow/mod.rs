@@ -42,11 +42,7 @@ impl Dataflow {
     pub(crate) fn topology(&self, hooks: &Hooks) -> Result<Topology> {
         let (builder, view) = (StreamsBuilder::new(), Arc::new(self.clone()));
         let stage = |number: usize| {
-            let name = if number == self.plan.depth() {
-                LAST_STORE.to_owned()
-            } else {
-                format!("Stage-{number}")
-            };
+            let name = self.stage_store(number);
             builder.add_state_store(
                 StoreBuilder::<Bytes, Bytes>::key_value(&name).with_serdes(BytesSerde, BytesSerde),
             );
@@ -69,6 +65,10 @@ impl Dataflow {
         }
         stream.to(&self.sink.topic, sink);
         builder.build().map_err(|error| Error::Rejected(format!("Invalid topology: {error}")))
+    }
+
+    pub(crate) fn stage_store(&self, number: usize) -> String {
+        if number == self.plan.depth() { LAST_STORE.to_owned() } else { format!("Stage-{number}") }
     }
 
     /// Returns the store that has the view's rows. An append-only view has them only in its topic.

@@ -1,6 +1,6 @@
 //! Decodes the records of a view's inputs.
 
-use sql_dataflow::Upsert;
+use sql_dataflow::{Unreadable, Upsert};
 use sql_format::Error as ReadError;
 use streams_core::{
     Consumed, Error, KStream, OffsetReset, RawRecord, RecordMetadata, StreamsBuilder,
@@ -16,7 +16,7 @@ pub(super) struct Arrival {
     pub(super) input: usize,
     pub(super) record: Upsert,
     /// Why the record could not be decoded.
-    pub(super) error: Option<String>,
+    pub(super) error: Option<Box<(String, Unreadable)>>,
 }
 
 pub(super) fn streams(
@@ -68,13 +68,14 @@ fn decode(
         Ok(Some(Decoded { key, row })) => (key, row, None),
         Err(error @ ReadError::Unavailable(_)) => return Err(Error::unavailable(error)),
         Err(ReadError::Invalid(message)) => {
+            let what = decoder.identify(&record).map_err(Error::unavailable)?;
             log.deserialization(
                 &message,
                 &at.topic,
                 value.is_none(),
                 value.or(key).unwrap_or_default(),
             );
-            (Vec::new(), None, Some(message))
+            (Vec::new(), None, Some(Box::new((message, what))))
         }
     };
     Ok(Some(Arrival {

@@ -104,10 +104,10 @@ impl Processor<(), Arrival> for Stage {
         cx: &mut Context<'_>,
     ) -> Result<(), BoxError> {
         let Some(Arrival { input, record, error }) = record.value else { return Ok(()) };
-        let Some(message) = error else {
+        let Some((message, what)) = error.map(|it| *it) else {
             return self.run(cx, |task, host| host.push(task, input, record));
         };
-        self.run(cx, |task, _| task.reject(input, &record))?;
+        self.run(cx, |task, _| task.reject(input, &record, &what))?;
         Err(Error::new(ErrorKind::Deserialization, message).into())
     }
 
