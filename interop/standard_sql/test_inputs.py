@@ -1,6 +1,8 @@
 """Queries and views whose inputs get unreadable records or more partitions, or are deleted."""
 
 import pytest
+from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
+from confluent_kafka.admin import AdminClient
 from standard_node import connect, sqlstate
 from table_support import create_topic, outcome, produce
 
@@ -86,3 +88,13 @@ def test_a_view_does_not_serve_the_rows_of_a_deleted_input(node, sql):
     with node.connect() as again:
         assert read(again, "unharmed") == ([(0,)], False)
         eventually("the view fails", lambda: sqlstate(again, "TABLE stale"), "55000", 30)
+        (query,) = (it[0] for it in again.execute("SHOW QUERIES") if "STALE" in it[0])
+    # In a cluster, a server that has not noticed the deletion yet commits the new topic's start.
+    start = ConsumerGroupTopicPartitions(f"_confluent-ksql-default_query_{query}", [TopicPartition("t", 0, 0)])
+    admin = AdminClient({"bootstrap.servers": node.bootstrap})
+    (altered,) = admin.alter_consumer_group_offsets([start]).values()
+    assert not altered.result(30).topic_partitions[0].error
+    node.stop()
+    node.start().wait_ready()
+    with node.connect() as again:
+        eventually("it still fails", lambda: sqlstate(again, "TABLE stale"), "55000", 30)

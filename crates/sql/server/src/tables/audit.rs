@@ -27,6 +27,8 @@ const SHARE_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { READ_BYTES_MAX }
 /// A share that does not fit is split into this many, up to [`SHARES_MAX`] in all.
 const SPLIT: i64 = 4;
 const SHARES_MAX: i64 = 1 << 12;
+/// How far from the end of a changelog its last ledger is sought, past aborted transactions.
+const TAIL_OFFSETS: i64 = 1_000;
 
 /// A topic, up to the ends that it had when no transaction was open.
 struct Extent {
@@ -104,7 +106,7 @@ pub(super) async fn run(server: &Server, query: &PersistentQuery) -> Result<()> 
         let origins = server.origins(&snapshot.catalog, &|name| name == view.topic).await?;
         let is_replaced = origins.iter().any(|(_, origin)| origin.is_replaced);
         if has_run_here && !is_replaced {
-            return Box::pin(check_recreated(server, query, &group, &committed)).await;
+            return Box::pin(check_recreated(server, query, &group)).await;
         }
         let changelog = Extent::new(server, &format!("{group}-View-changelog")).await?;
         let topic = Extent::new(server, &view.topic).await?;
@@ -125,31 +127,30 @@ pub(super) async fn run(server: &Server, query: &PersistentQuery) -> Result<()> 
     }
 }
 
-/// Fails if the view has rows of an input topic that was deleted since, and its offsets with it.
-async fn check_recreated(
-    server: &Server,
-    query: &PersistentQuery,
-    group: &str,
-    committed: &BTreeMap<TopicPartition, GroupOffset>,
-) -> Result<()> {
-    let is_new = |source: &Arc<Source>| committed.keys().all(|(topic, _)| **topic != *source.topic);
-    let Some(changelog) = query.input_changelog(group).filter(|_| query.sources.iter().any(is_new))
-    else {
-        return Ok(());
-    };
+/// Fails if the view has rows of an input topic that was deleted since. Its offsets are then
+/// missing, or a task has committed the start of the new topic.
+async fn check_recreated(server: &Server, query: &PersistentQuery, group: &Str) -> Result<()> {
+    let Some(changelog) = query.input_changelog(group) else { return Ok(()) };
     let log = Log::new(server, &changelog).await?;
     let (count, _) = facts::layout(&log.cluster, &changelog).await?.unwrap_or_default();
     let ends = log.offsets((0..count).collect(), LATEST, ReadCommitted).await?;
+    let tails = ends.into_iter().map(|(at, end)| (at, (end - TAIL_OFFSETS).max(0)..end)).collect();
     let mut read = Ledger::default();
-    let mut visit = |record: &InputRecord| {
-        if let (Some(Ledger::KEY), Some(value)) = (record.key.as_deref(), &record.value) {
-            read.merge(&Ledger::decode(value));
+    let mut visit = |records: Vec<InputRecord>| {
+        for record in records.iter().filter(|it| it.key.as_deref() == Some(Ledger::KEY)) {
+            read.merge(&Ledger::decode(record.value.as_deref().unwrap_or_default()));
         }
-        true
+        Ok(ControlFlow::Continue(()))
     };
-    Extent { log, ends }.read(&mut visit).await?;
-    read.positions.retain(|(input, _), _| query.sources.get(*input).is_some_and(is_new));
-    check_inputs(server, query, committed, &read).await
+    log.read(tails, &mut visit).await?;
+    // Only now, since other servers may be running the view.
+    let admin = Admin::new(&log.cluster);
+    let committed = log.cluster.retrying(|| admin.group_offsets(group, None)).await?;
+    read.positions.retain(|&(input, partition), last| {
+        let at = query.sources.get(input).map(|it| (Str::copy_from(&it.topic), partition));
+        at.and_then(|at| committed.get(&at)).is_none_or(|it| it.offset <= last.offset)
+    });
+    check_inputs(server, query, &committed, &read).await
 }
 
 /// No topic ends before the committed offsets, but the state can be ahead of those.
