@@ -2,7 +2,7 @@
 
 use config::ENCRYPTION_KEY;
 use config::iceberg::{
-    DEFAULT_NAMESPACE, ENABLE, ERRORS_SUFFIX, NAME_LEN_MAX, PLAINTEXT_ALLOW, TABLE,
+    DEFAULT_NAMESPACE, ENABLE, ERRORS_SUFFIX, NAME_LEN_MAX, PLAINTEXT_ALLOW, TABLE, TableConfig,
 };
 use wire::Str;
 
@@ -58,8 +58,7 @@ impl<'a> TopicTable<'a> {
         if is_internal {
             return Err(format!("The system topic {} cannot be a table.", self.topic));
         }
-        if !text(self.settings, ENCRYPTION_KEY).is_empty() && !is_on(self.settings, PLAINTEXT_ALLOW)
-        {
+        if !text(self.settings, ENCRYPTION_KEY).is_empty() && !allows_plaintext(self.settings) {
             return Err(format!(
                 "The topic is encrypted, and its table would not be. To accept that, set \
                  {PLAINTEXT_ALLOW}=true."
@@ -104,4 +103,43 @@ fn text<'a>(settings: &'a ConfigMap, name: &str) -> &'a str {
 
 fn is_on(settings: &ConfigMap, name: &str) -> bool {
     text(settings, name).eq_ignore_ascii_case("true")
+}
+
+fn allows_plaintext(settings: &ConfigMap) -> bool {
+    TableConfig::of([(PLAINTEXT_ALLOW, text(settings, PLAINTEXT_ALLOW))])
+        .is_ok_and(|config| config.plaintext_allow)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ON: (&str, &str) = ("iceberg.enable", "true");
+
+    /// The table of the topic `web-orders`, or why it is rejected.
+    fn table(settings: &[(&str, &str)]) -> Option<Result<String, String>> {
+        let settings: ConfigMap = settings
+            .iter()
+            .map(|(name, value)| (Str::copy_from(name), Str::copy_from(value)))
+            .collect();
+        let (image, topic) = (Image::default(), Str::copy_from("web-orders"));
+        let table = TopicTable::of(&image, &topic, &settings)?;
+        Some(table.check().map(|()| format!("{}.{}", table.namespace, table.name)))
+    }
+
+    #[test]
+    fn settings_enable_and_name_a_table() {
+        assert_eq!(table(&[("iceberg.enable", "false"), ("iceberg.table", "a")]), None);
+        for (chosen, name) in [("", "kafka.web_orders"), ("a", "kafka.a"), ("shop.a", "shop.a")] {
+            assert_eq!(table(&[ON, ("iceberg.table", chosen)]), Some(Ok(name.to_owned())));
+        }
+    }
+
+    #[test]
+    fn an_encrypted_topic_must_allow_plaintext() {
+        let key = (ENCRYPTION_KEY, "cards");
+        assert!(table(&[ON, key]).unwrap().is_err());
+        assert!(table(&[ON, key, ("iceberg.plaintext.allow", "false")]).unwrap().is_err());
+        assert!(table(&[ON, key, ("iceberg.plaintext.allow", "true")]).unwrap().is_ok());
+    }
 }

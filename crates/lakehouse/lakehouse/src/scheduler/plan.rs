@@ -89,3 +89,61 @@ fn check_owner(host: &dyn Host, table: &TopicTable<'_>) -> Result<(), String> {
         JobDenial::Undecided => format!("the groups of its owner {principal} are not known now"),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::IpAddr;
+    use std::sync::Arc;
+
+    use client_core::BoxFuture;
+    use metadata::ConfigMap;
+
+    use super::*;
+    use crate::Shared;
+
+    /// Only the user `ann` with the ID 1 may read, and only from loopback.
+    struct OnlyAnn;
+
+    impl Host for OnlyAnn {
+        fn state(&self) -> Option<(Arc<Image>, Arc<ServerConfig>)> {
+            None
+        }
+
+        fn check_read(&self, (owner, address): (&Owner, IpAddr), _: &str) -> Result<(), JobDenial> {
+            let is_allowed = owner.is(&Owner::new("ann", "1")) && address.is_loopback();
+            if is_allowed { Ok(()) } else { Err(JobDenial::Denied) }
+        }
+
+        fn admit(&self, _: &str) -> Result<Permit, String> {
+            Ok(Box::new(()))
+        }
+
+        fn open(&self) -> BoxFuture<'_, Result<Arc<Shared>, String>> {
+            Box::pin(std::future::pending())
+        }
+    }
+
+    #[test]
+    fn a_table_has_the_permissions_of_its_stored_owner() {
+        let (image, topic) = (Image::default(), Str::copy_from("t"));
+        for (principal, address, id, is_allowed) in [
+            ("User:ann", "127.0.0.1", "1", true),
+            ("User:bob", "127.0.0.1", "1", false),
+            ("User:ann", "192.0.2.1", "1", false),
+            ("User:ann", "127.0.0.1", "2", false),
+            ("", "127.0.0.1", "1", false),
+        ] {
+            let settings = [
+                ("iceberg.enable", "true"),
+                ("iceberg.principal", principal),
+                ("iceberg.principal.host", address),
+                ("iceberg.principal.id", id),
+            ];
+            let settings = ConfigMap::from(
+                settings.map(|(name, value)| (Str::copy_from(name), Str::copy_from(value))),
+            );
+            let table = TopicTable::of(&image, &topic, &settings).unwrap();
+            assert_eq!(check_owner(&OnlyAnn, &table).is_ok(), is_allowed, "{settings:?}");
+        }
+    }
+}

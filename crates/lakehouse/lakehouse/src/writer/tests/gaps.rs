@@ -5,7 +5,7 @@ use std::ops::Range;
 use client_core::ProducerRecord;
 use serde_json::json;
 
-use super::world::{REBUILD, SECOND, SKIP, record, run};
+use super::world::{REBUILD, SECOND, SKIP, record, run, table_config};
 use crate::Request;
 
 const TAKE_OVER: Request = Request { skip: false, take_over: true, rebuild: false };
@@ -80,7 +80,7 @@ fn only_the_deletion_of_unread_records_is_a_gap() {
 #[test]
 fn a_late_start_survives_a_crash_and_covers_added_partitions() {
     run(5, async |world| {
-        "latest".clone_into(&mut world.settings.config.start);
+        world.settings.config = table_config(&[("iceberg.start", "latest")]);
         world.produce(numbers(0..3)).await;
         let first = world.start(Request::default());
         world.env.sleep(10 * SECOND).await;
@@ -98,7 +98,7 @@ fn a_late_start_survives_a_crash_and_covers_added_partitions() {
 #[test]
 fn skip_applies_only_to_the_bad_records_that_exist() {
     run(6, async |world| {
-        "stop".clone_into(&mut world.settings.config.errors);
+        world.settings.config = table_config(&[("iceberg.errors", "stop")]);
         let bad = || [record(0, 0, 0, Some("{".to_owned()))];
         world.produce(numbers(0..1).chain(bad()).chain(numbers(3..4))).await;
         world.stops_with("partition 0, offset 1").await;

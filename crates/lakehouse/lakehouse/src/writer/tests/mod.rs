@@ -2,5 +2,6 @@
 
 mod gaps;
 mod model;
+mod settings;
 mod upserts;
 mod world;

@@ -87,15 +87,20 @@ fn start_broker(env: Env) {
     }));
 }
 
-/// Runs a test with a topic of three partitions.
-pub(super) fn run(seed: u64, test: impl AsyncFnOnce(&mut World)) {
-    let sim = Rc::new(Sim::new(seed));
-    let (env, store) = (sim.node("user").start(), SimStore::new());
-    let config = [
+/// A table of JSON records, with these further settings.
+pub(super) fn table_config(settings: &[(&str, &str)]) -> TableConfig {
+    let usual = [
         ("iceberg.key.format", "json"),
         ("iceberg.value.format", "json"),
         ("iceberg.commit.interval.ms", "1000"),
     ];
+    TableConfig::of(usual.iter().chain(settings).copied()).unwrap()
+}
+
+/// Runs a test with a topic of three partitions.
+pub(super) fn run(seed: u64, test: impl AsyncFnOnce(&mut World)) {
+    let sim = Rc::new(Sim::new(seed));
+    let (env, store) = (sim.node("user").start(), SimStore::new());
     let settings = TableSettings {
         topic: topic(),
         topic_id: wire::Uuid::default(),
@@ -106,7 +111,7 @@ pub(super) fn run(seed: u64, test: impl AsyncFnOnce(&mut World)) {
         name: "t".to_owned(),
         is_compacted: false,
         delete_retention_ms: 86_400_000,
-        config: TableConfig::of(config).unwrap(),
+        config: table_config(&[]),
     };
     let mut world = World {
         sim: Rc::clone(&sim),
