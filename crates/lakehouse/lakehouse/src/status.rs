@@ -73,13 +73,16 @@ impl State {
 
 impl Status {
     pub(crate) fn is_slow(&self) -> bool {
-        self.step_time >= SLOW_STEP
+        // A writer that was halted leaves its last time behind.
+        matches!(self.state, State::Starting | State::Running | State::Retrying(_))
+            && self.step_time >= SLOW_STEP
     }
 
     /// Errors can quote records and schemas, so not every user gets the details.
     pub(crate) fn report(self, with_details: bool) -> TableStatus {
         let (state, reason) = self.state.split();
-        let slow = self.is_slow().then(|| {
+        let is_slow = self.is_slow();
+        let slow = is_slow.then(|| {
             format!(
                 "one step has taken {} s so far; check that the warehouse, the catalog and Schema \
                  Registry respond",
@@ -90,6 +93,7 @@ impl Status {
         let (last_error_ms, last_error) = self.last_error.filter(|_| with_details).unzip();
         TableStatus {
             state,
+            is_slow,
             reason: reason.map(str::to_owned).or(slow).filter(|_| with_details),
             mode: self.mode.map(str::to_owned),
             location: self.location.filter(|_| with_details),
@@ -122,5 +126,26 @@ pub(crate) fn write_metrics(text: &mut Text, all: &[(Str, Status)]) {
     write(&rows::LAST_COMMIT, &|it| (it.last_commit_ms? / 1_000).try_into().ok());
     write(&rows::FILES, &|it| it.location.as_ref().map(|_| it.data_files + it.delete_files));
     write(&rows::SIZE, &|it| it.location.as_ref().map(|_| it.bytes));
-    write(&rows::FAILING, &|it| Some(it.state.split().0.is_problem().into()));
+    write(&rows::FAILING, &|it| Some((it.state.split().0.is_problem() || it.is_slow()).into()));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_that_hangs_counts_as_failing() {
+        for (state, step_time, is_failing) in [
+            (State::Running, Duration::ZERO, false),
+            (State::Running, SLOW_STEP, true),
+            (State::Standby(String::new()), SLOW_STEP, false),
+        ] {
+            let status = Status { state, step_time, ..Status::default() };
+            let mut text = Text::default();
+            write_metrics(&mut text, &[(Str::copy_from("t"), status.clone())]);
+            let text = String::from_utf8(text.take()).unwrap();
+            assert_eq!(text.contains(r#"ottla_iceberg_failing{topic="t"} 1"#), is_failing);
+            assert_eq!(status.report(false).is_slow, is_failing);
+        }
+    }
 }

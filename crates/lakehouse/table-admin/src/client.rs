@@ -38,6 +38,19 @@ pub async fn list(cluster: &Cluster, with_detached: bool) -> Result<Vec<TableSta
     Ok(tables)
 }
 
+/// Tells a cluster that has no tables from one that cannot have any.
+///
+/// # Errors
+/// The broker is Apache Kafka or an earlier release, or does not respond.
+pub async fn check_support(cluster: &Cluster) -> Result<(), Error> {
+    let response = cluster.call(&encode(&Command::List { with_detached: false })).await?;
+    decode(&response)?.map(drop).ok_or_else(|| Error::Refused {
+        code: ErrorCode::UnsupportedVersion,
+        message: "the broker does not support Iceberg tables; it is not Ottla, or needs an upgrade"
+            .to_owned(),
+    })
+}
+
 async fn of_broker(cluster: &Cluster, id: i32) -> Vec<TableStatus> {
     let request = encode(&Command::List { with_detached: false });
     let asking = async { decode(&cluster.broker(id).await?.call(&request).await?) };

@@ -5,5 +5,5 @@
 mod client;
 mod protocol;
 
-pub use client::{drop_table, list, restart};
+pub use client::{check_support, drop_table, list, restart};
 pub use protocol::{Command, Refusal, Reply, Request, TableState, TableStatus};

@@ -85,6 +85,8 @@ pub struct TableStatus {
     /// The broker that writes it.
     pub broker: Option<i32>,
     pub state: TableState,
+    /// Whether one read or commit seems to hang, which counts for alerts.
+    pub is_slow: bool,
     /// Why it does not run.
     pub reason: Option<String>,
     pub mode: Option<String>,

@@ -30,6 +30,7 @@ pub enum TableCommand {
         #[arg(long, conflicts_with = "name")]
         all: bool,
         /// Accepts a gap: the table keeps its rows, and goes on with the records that the topic has.
+        /// Also accepts a type change: the field gets a new column for its new type.
         #[arg(long)]
         skip: bool,
         /// Makes this cluster the writer, after a failover or a restore. The cluster that wrote the
@@ -57,6 +58,7 @@ pub(super) async fn run(
     command: Option<TableCommand>,
     context: &mut Context<'_>,
 ) -> Result<(), Error> {
+    table_admin::check_support(context.admin.cluster()).await.map_err(failed)?;
     match command.unwrap_or(TableCommand::Status { name: None }) {
         TableCommand::Status { name } => status(context, name.as_deref()).await,
         TableCommand::Resume { name, skip, take_over, .. } => {

@@ -354,7 +354,7 @@ pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 
 /// Iceberg tables that get no records although this cluster should write them.
 pub(crate) fn tables(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    let stuck = || picture.tables.iter().filter(|table| table.state.is_problem());
+    let stuck = || picture.tables.iter().filter(|table| table.state.is_problem() || table.is_slow);
     for table in stuck().take(EACH_MAX) {
         let title = format!("The Iceberg table of topic {} is not being written", table.topic);
         let advice = format!(
