@@ -17,6 +17,14 @@ pub struct PartitionTerm {
     pub column: String,
 }
 
+impl PartitionTerm {
+    /// Iceberg allows only one time transform of a column.
+    fn overlaps(&self, other: &Self) -> bool {
+        let is_time = |it: &Self| matches!(it.transform, "year" | "month" | "day" | "hour");
+        self.column == other.column && is_time(self) && is_time(other)
+    }
+}
+
 /// Parses terms such as `region, day(created), bucket(16, id)`. `none` has no terms. The caller
 /// replaces `auto` first.
 ///
@@ -24,7 +32,7 @@ pub struct PartitionTerm {
 /// The first mistake, as a message.
 pub fn partition_terms(text: &str) -> Result<Vec<PartitionTerm>, String> {
     let text = text.trim();
-    let mut terms = Vec::new();
+    let mut terms: Vec<PartitionTerm> = Vec::new();
     if matches!(text, "" | "none") {
         return Ok(terms);
     }
@@ -37,6 +45,10 @@ pub fn partition_terms(text: &str) -> Result<Vec<PartitionTerm>, String> {
         let term = term(part)?;
         if terms.contains(&term) {
             return Err(format!("'{part}' is repeated"));
+        }
+        if let Some(other) = terms.iter().find(|it| it.overlaps(&term)) {
+            let PartitionTerm { transform, column, .. } = other;
+            return Err(format!("column {column} is already partitioned by {transform}"));
         }
         if terms.len() == TERMS_MAX {
             return Err(format!("a table has at most {TERMS_MAX} partition fields"));
@@ -92,6 +104,12 @@ mod tests {
             ("bucket", Some(16), "d"),
             ("truncate", Some(4), "e"),
         ]));
+    }
+
+    #[test]
+    fn a_column_has_at_most_one_time_transform() {
+        assert!(partition_terms("day(a), year(b), bucket(2, a)").is_ok());
+        assert!(partition_terms("day(a), year(a)").is_err());
     }
 
     #[test]

@@ -22,20 +22,10 @@ impl FromStr for PartitionBy {
         {
             let parameter = width.map(|width| format!("[{width}]")).unwrap_or_default();
             let transform = Transform::from(format!("{transform}{parameter}"));
-            let overlaps = |other| is_time(other) && is_time(&transform);
-            if let Some((other, _)) = terms.iter().find(|it| it.1 == column && overlaps(&it.0)) {
-                return Err(Error::Invalid(format!(
-                    "column {column} is already partitioned by {other}"
-                )));
-            }
             terms.push((transform, column));
         }
         Ok(PartitionBy(terms))
     }
-}
-
-fn is_time(transform: &Transform) -> bool {
-    matches!(transform, Transform::Year | Transform::Month | Transform::Day | Transform::Hour)
 }
 
 impl PartitionBy {
