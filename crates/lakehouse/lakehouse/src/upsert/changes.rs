@@ -181,12 +181,7 @@ impl Changes {
             let mut written = Written { key, origin, place: None, had_row: old.is_some() };
             match (row, unavailable, old) {
                 (Some(row), Some(unavailable), Some(old)) if !unavailable.follows_delete => {
-                    let row = Partial {
-                        position: old.position,
-                        row,
-                        columns: unavailable.columns,
-                        written,
-                    };
+                    let row = Partial { position: old.position, row, unavailable, written };
                     partial.entry(old.file).or_default().push(row);
                     continue;
                 }
@@ -202,8 +197,7 @@ impl Changes {
             outcome.written.push(written);
         }
         for (number, rows) in partial {
-            complete(table, schema, &index.files[&number].data, rows, output, &mut outcome.written)
-                .await?;
+            complete(table, schema, &index.files[&number].data, rows, output, &mut outcome).await?;
         }
         Ok(outcome)
     }
@@ -212,15 +206,15 @@ impl Changes {
 fn not_found(column: &str) -> String {
     format!(
         "the change event leaves out column {column}, and the table has no earlier row with its \
-         key, so the value is null; set REPLICA IDENTITY FULL on the source table"
+         key and a value there, so the value is null; set REPLICA IDENTITY FULL on the source table"
     )
 }
 
-/// A row that needs `columns` of the row at `position`.
+/// A row that needs columns of the row at `position`.
 struct Partial {
     position: u64,
     row: Vec<Value>,
-    columns: Vec<usize>,
+    unavailable: Box<Unavailable>,
     written: Written,
 }
 
@@ -231,13 +225,15 @@ async fn complete(
     file: &iceberg::DataFile,
     mut rows: Vec<Partial>,
     output: &mut Output,
-    all: &mut Vec<Written>,
+    outcome: &mut Outcome,
 ) -> Result<(), Error> {
     rows.sort_unstable_by_key(|it| it.position);
-    let needed: BTreeSet<usize> = rows.iter().flat_map(|it| &it.columns).copied().collect();
+    let needed: BTreeSet<usize> =
+        rows.iter().flat_map(|it| &it.unavailable.columns).copied().collect();
     let ids: Vec<i32> = needed.iter().map(|column| schema.fields[*column].id).collect();
     let mut scan = table.scan(file, &Layout::select(schema, &ids)?, Positions::default())?;
-    for Partial { position, mut row, columns, mut written } in rows {
+    for Partial { position, mut row, unavailable, mut written } in rows {
+        let Unavailable { columns, record, .. } = *unavailable;
         scan.reader.seek(position);
         let (_, old) = scan
             .next()
@@ -248,8 +244,13 @@ async fn complete(
                 row[*column] = value;
             }
         }
+        // An event never leaves out a null, so the column is newer than the row.
+        if let Some(column) = columns.iter().find(|column| row[**column].is_null()) {
+            let reason = not_found(&schema.fields[*column].name);
+            outcome.incomplete.push((written.origin.partition, record, reason));
+        }
         written.place = Some(output.write(table, &row).await?);
-        all.push(written);
+        outcome.written.push(written);
     }
     Ok(())
 }

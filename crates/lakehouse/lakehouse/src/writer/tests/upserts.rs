@@ -71,6 +71,18 @@ fn an_unavailable_value_without_an_earlier_row_is_reported() {
 }
 
 #[test]
+fn an_unavailable_value_that_the_earlier_row_lacks_is_reported() {
+    run(3, async |world| {
+        world.produce([put(0, 1, 1)]).await;
+        world.write(Request::default()).await.unwrap();
+        let update = event("u", &json!({"id": 1, "n": 2, "added": UNAVAILABLE}));
+        world.produce([record(0, 2, 1, Some(update))]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![2]));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [1]);
+    });
+}
+
+#[test]
 fn keys_beyond_the_budget_move_to_the_disk() {
     run(4, async |world| {
         world.memory_bytes = 2 << 20;
