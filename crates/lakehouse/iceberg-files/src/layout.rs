@@ -31,7 +31,7 @@ impl Layout {
     /// For reading some columns: a row has one value for each ID, also for a field of a struct.
     pub fn select(schema: &Schema, ids: &[i32]) -> Result<Self, Error> {
         let field = |id: &i32| {
-            let found = schema.position(*id).and(schema.field(*id)).cloned();
+            let found = schema.position(*id).and_then(|_| schema.field(*id)).cloned();
             found.ok_or_else(|| Error::Column(format!("the table has no column with the ID {id}")))
         };
         Self::of(ids.iter().map(field).collect::<Result<_, _>>()?)
