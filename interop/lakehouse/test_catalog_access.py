@@ -136,6 +136,15 @@ def test_a_tenant_gets_no_table_from_before_its_creation(lake):
     assert "there is no table" in lake.cli("acme/admin").error("table drop kafka.acme_wages")
 
 
+def test_a_new_tenant_gets_a_table_in_its_namespace_only_if_asked(lake):
+    lake.create("acme.wages", {**JSON, "iceberg.table": "acme.wages"})
+    produce_ids(lake, range(3), "acme.wages")
+    lake.wait_rows("acme.wages", 3)
+    lake.ottla("topic", "delete", "acme.wages")
+    assert "table acme.wages would belong to it" in lake.cli("admin").error("tenant create acme")
+    lake.ottla("tenant", "create", "acme", "--adopt")
+
+
 def test_a_namesake_topic_does_not_open_the_table(lake):
     loaded = call(lake.url + ORDERS, user="ann").json()
     ottla("kafka-topics", "--bootstrap-server", lake.bootstrap, "--delete", "--topic", "orders")

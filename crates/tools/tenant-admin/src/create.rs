@@ -7,7 +7,7 @@ use client_core::{AclRule, Admin, ResourcePattern};
 use security::Role;
 
 use crate::contents::Contents;
-use crate::{Changes, DELETED, Error, alter, find, state};
+use crate::{Changes, DELETED, Error, alter, find, state, tables};
 
 const METADATA_POLL: Duration = Duration::from_millis(50);
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,14 @@ impl Creation {
     pub async fn plan(admin: &Admin, new: &NewTenant<'_>) -> Result<Self, Error> {
         let (name, contents) = (new.name, Contents::read(admin, new.name).await?);
         let state = find(admin, name).await?.map(|tenant| tenant.state);
-        match new.obstacle(state.as_deref(), &contents) {
+        let example = match contents.example() {
+            // A table outlives its topic.
+            None if state.is_none() && !new.adopts => {
+                tables(admin, name).await?.first().map(|table| format!("the table {table}"))
+            }
+            example => example,
+        };
+        match new.obstacle(state.as_deref(), &contents, example) {
             Some(why) => Err(Error::Rejected(format!("cannot create tenant {name}: {why}"))),
             None => {
                 Ok(Self { name: name.to_owned(), outsiders: holders(contents.outside_acls.iter()) })
@@ -68,11 +75,16 @@ impl Creation {
 }
 
 impl NewTenant<'_> {
-    fn obstacle(&self, state: Option<&str>, contents: &Contents) -> Option<String> {
+    fn obstacle(
+        &self,
+        state: Option<&str>,
+        contents: &Contents,
+        example: Option<String>,
+    ) -> Option<String> {
         let prefix = format!("User:{}/", self.name);
         let super_user = self.super_users.iter().find(|it| it.starts_with(&prefix));
         let advice = format!("choose another name, or {}", self.adopt_advice);
-        Some(match (state, super_user, contents.example()) {
+        Some(match (state, super_user, example) {
             (_, Some(user), _) => format!("it would confine the super user {user}"),
             // One without users is left by a run that failed half way.
             (Some(state), ..) if state != DELETED && contents.has_users() => {
