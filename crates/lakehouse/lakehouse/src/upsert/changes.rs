@@ -52,7 +52,8 @@ impl Change {
             row[*column] = earlier_row[*column].clone();
         }
         let missing = earlier.unavailable.as_deref();
-        unavailable.columns.retain(|column| missing.is_some_and(|it| it.columns.contains(column)));
+        // An event never leaves out a null, so a null is still missing.
+        unavailable.columns.retain(|column| row[*column].is_null());
         unavailable.follows_delete = missing.is_some_and(|it| it.follows_delete);
         if unavailable.columns.is_empty() {
             self.unavailable = None;

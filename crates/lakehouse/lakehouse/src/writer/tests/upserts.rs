@@ -79,6 +79,11 @@ fn an_unavailable_value_that_the_earlier_row_lacks_is_reported() {
         world.produce([record(0, 2, 1, Some(update))]).await;
         assert_eq!(world.write(Request::default()).await, Ok(vec![2]));
         assert_eq!(world.column("t_errors", "_kafka.offset").await, [1]);
+        // The earlier row is in the same commit.
+        let update = event("u", &json!({"id": 3, "n": 4, "added": UNAVAILABLE}));
+        world.produce([put(0, 3, 3), record(0, 4, 3, Some(update))]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![2, 4]));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [1, 3]);
     });
 }
 
