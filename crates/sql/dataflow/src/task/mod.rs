@@ -125,15 +125,21 @@ impl Task {
     }
 
     /// Counts a record that cannot be decoded as a failed row, until a later one replaces it.
-    pub fn reject(&mut self, input: usize, at: &Upsert, what: &Unreadable) -> Result<()> {
+    pub fn reject(
+        &mut self,
+        input: usize,
+        at: &Upsert,
+        what: &Unreadable,
+        host: &mut dyn Host,
+    ) -> Result<()> {
         let is_new = self.progress.advance(input, at)?;
         if (is_new || self.plan.is_idempotent())
             && !self.plan.inputs[input].reject(at, what, "", &mut self.graph)
         {
             self.graph.failures.rows += i64::from(is_new);
         }
-        self.has_changed = true;
-        Ok(())
+        (self.queued, self.has_changed) = (self.queued + 1, true);
+        if self.queued < QUEUED_MAX { Ok(()) } else { self.run(host) }
     }
 
     /// Takes a batch from the stage before.

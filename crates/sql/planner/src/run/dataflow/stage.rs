@@ -107,7 +107,7 @@ impl Processor<(), Arrival> for Stage {
         let Some((message, what)) = error.map(|it| *it) else {
             return self.run(cx, |task, host| host.push(task, input, record));
         };
-        self.run(cx, |task, _| task.reject(input, &record, &what))?;
+        self.run(cx, |task, host| task.reject(input, &record, &what, host))?;
         Err(Error::new(ErrorKind::Deserialization, message).into())
     }
 
