@@ -17,6 +17,6 @@ metrics! {
     FILES: Gauge "ottla_iceberg_files" in "files" ["topic"];
     /// The size of those files.
     SIZE: Gauge "ottla_iceberg_size_bytes" in "bytes" ["topic"];
-    /// 1 if the table is stopped, blocked, or retrying after an error.
+    /// 1 if the table is stopped, blocked, retrying after an error, or in a step that seems to hang.
     FAILING: Gauge "ottla_iceberg_failing" in "tables" ["topic"];
 }
