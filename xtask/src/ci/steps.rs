@@ -172,6 +172,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Default, "web", "web --check").needs("node npm"),
     // Each product meets a real peer.
     short("clients", "broker/test_clients.py -k recorded").takes(4),
+    short("slow-disk", "broker/test_slow_disk.py"),
     short("cdc-round-trip", "cdc/test_round_trip.py"),
     short("generated", "cdc/differential -k short"),
     short("s3", "connect/test_s3.py"),

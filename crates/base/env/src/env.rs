@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::Sleep;
 
+use crate::data_thread::{JobHandle, Queue};
 use crate::processes::{self, Process};
 use crate::program::Program;
 #[cfg(feature = "sim")]
@@ -29,6 +30,8 @@ pub struct Env(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
+    /// Ticks are whole seconds after this time.
+    started: Instant,
     clock: Clock,
     random: Random,
     files: Files,
@@ -95,6 +98,7 @@ impl Env {
         let network = Network::os();
         let broken = watch::Sender::new(None);
         Self(Arc::new(Inner {
+            started: clock.now(),
             clock,
             random,
             files,
@@ -123,6 +127,7 @@ impl Env {
     ) -> Self {
         let (tasks, broken) = (Tasks::Sim(process), watch::Sender::new(None));
         Self(Arc::new(Inner {
+            started: clock.now(),
             clock,
             random,
             files,
@@ -167,6 +172,23 @@ impl Env {
     /// Returns a timer for the task that awaits it. Must be called within a task.
     pub fn sleep_until(&self, deadline: Instant) -> Sleep {
         tokio::time::sleep_until(deadline)
+    }
+
+    /// Returns when periodic work is due next, at most `period` from now. A period of whole seconds
+    /// is shortened by less than a second, so that all such timers expire together and wake an idle
+    /// thread only once. Not for timeouts, which must not expire early.
+    #[must_use]
+    pub fn next_tick(&self, period: Duration) -> Instant {
+        let now = self.now();
+        if period.is_zero() || period.subsec_nanos() != 0 {
+            return now + period;
+        }
+        self.0.started + Duration::from_secs((now - self.0.started).as_secs()) + period
+    }
+
+    /// Sleeps until the [next tick](Self::next_tick). Must be called within a task.
+    pub fn tick(&self, period: Duration) -> Sleep {
+        self.sleep_until(self.next_tick(period))
     }
 
     /// Runs the program's main future on the calling thread. In a simulation, everything else runs
@@ -226,16 +248,17 @@ impl Env {
         }
     }
 
-    /// Starts `count` data threads, each with its own single-threaded runtime. A simulation has
-    /// only one thread, so it returns one executor for any `count`.
+    /// Starts a group of `count` data threads. A simulation has only one thread, so it returns one
+    /// executor for any `count`.
     ///
     /// # Errors
     /// A thread or an event queue cannot be created.
     pub fn data_threads(&self, count: usize) -> io::Result<Vec<Executor>> {
         match &*self.0.tasks {
-            Tasks::Os(threads) => (0..count.max(1))
-                .map(|_| threads.start_data_thread().map(|handle| Executor(Kind::Os(handle))))
-                .collect(),
+            Tasks::Os(threads) => {
+                let queues = threads.start_data_threads(count.max(1))?;
+                Ok(queues.into_iter().map(|queue| Executor(Kind::Data(queue))).collect())
+            }
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => Ok(vec![Executor(Kind::Sim(Arc::clone(process)))]),
         }
@@ -250,7 +273,7 @@ impl Env {
     pub fn worker(&self, name: &str) -> io::Result<Worker> {
         let thread = self.derive_thread(name, false)?;
         let executor = Executor(match &*thread {
-            Tasks::Os(thread) => Kind::Os(thread.control().clone()),
+            Tasks::Os(thread) => Kind::Worker(thread.control().clone()),
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => Kind::Sim(Arc::clone(process)),
         });
@@ -283,6 +306,7 @@ impl Env {
     #[must_use]
     pub fn restricted(&self, hosts: AllowedHosts, setting: &'static str) -> Self {
         Self(Arc::new(Inner {
+            started: self.0.started,
             clock: self.0.clock.clone(),
             random: self.0.random.clone(),
             files: self.0.files.clone(),
@@ -310,8 +334,21 @@ impl Env {
         let (tasks, derived) = (self.derive_thread(name, is_urgent)?, Arc::clone(&self.0.derived));
         let (clock, random) = (self.0.clock.clone(), self.0.random.clone());
         let (files, network) = (self.0.files.clone(), self.0.network.clone());
-        let broken = watch::Sender::new(None);
-        Ok(Self(Arc::new(Inner { clock, random, files, network, tasks, derived, broken })))
+        let (started, broken) = (self.0.started, watch::Sender::new(None));
+        Ok(Self(Arc::new(Inner { started, clock, random, files, network, tasks, derived, broken })))
+    }
+
+    /// Unmaps the pages of the executable, so that only those that are used again stay resident.
+    /// They remain in the page cache.
+    ///
+    /// # Errors
+    /// `/proc` is not mounted, or the pages are locked.
+    pub fn release_executable_pages(&self) -> io::Result<()> {
+        match &*self.0.tasks {
+            Tasks::Os(_) => crate::platform::executable::release_pages(),
+            #[cfg(feature = "sim")]
+            Tasks::Sim(_) => Ok(()),
+        }
     }
 
     /// Lets waiting threads use the processor. Long work must call this regularly: a kernel may let
@@ -458,7 +495,8 @@ impl Drop for PanicReporter {
     }
 }
 
-/// A data thread. Tasks that start on it stay on it until they end. Cheap to clone.
+/// A data thread. If one of its tasks blocks, a spare thread runs the others. A task may also run on
+/// the thread of its group that wakes it. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Executor(Kind);
 
@@ -481,7 +519,8 @@ impl Worker {
 
 #[derive(Clone, Debug)]
 enum Kind {
-    Os(Handle),
+    Data(Arc<Queue>),
+    Worker(Handle),
     #[cfg(feature = "sim")]
     Sim(Arc<SimProcess>),
 }
@@ -491,11 +530,23 @@ impl Executor {
     /// where work takes no time.
     #[must_use]
     pub fn busy(&self) -> Duration {
-        match &self.0 {
-            Kind::Os(handle) => handle.metrics().worker_total_busy_duration(0),
-            #[cfg(feature = "sim")]
-            Kind::Sim(_) => Duration::ZERO,
-        }
+        self.queue().map_or(Duration::ZERO, |queue| queue.turns.busy())
+    }
+
+    /// Returns how often a spare thread has taken over.
+    #[must_use]
+    pub fn stalls(&self) -> u64 {
+        self.queue().map_or(0, |queue| queue.turns.stalls())
+    }
+
+    /// Returns for how long the oldest of the tasks that are stalled now has been so; zero if none is.
+    #[must_use]
+    pub fn stalled_for(&self) -> Duration {
+        self.queue().map_or(Duration::ZERO, |queue| queue.turns.stalled_for())
+    }
+
+    fn queue(&self) -> Option<&Queue> {
+        if let Kind::Data(queue) = &self.0 { Some(queue) } else { None }
     }
 
     /// Starts a task on this thread.
@@ -504,7 +555,8 @@ impl Executor {
         F: Future<Output: Send + 'static> + Send + 'static,
     {
         match &self.0 {
-            Kind::Os(handle) => Task::new(name, handle.spawn(future)),
+            Kind::Data(queue) => Task::of_job(name, JobHandle::spawn(queue, future)),
+            Kind::Worker(handle) => Task::new(name, handle.spawn(future)),
             #[cfg(feature = "sim")]
             Kind::Sim(process) => process.spawn(name, future),
         }

@@ -14,6 +14,7 @@ mod backoff;
 mod clock;
 #[cfg(test)]
 mod conformance;
+mod data_thread;
 mod env;
 mod files;
 mod memory;

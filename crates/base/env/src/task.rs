@@ -1,18 +1,30 @@
 //! Handles of started tasks.
 
 use std::any::Any;
-use std::panic::resume_unwind;
+use std::panic::{RefUnwindSafe, UnwindSafe, resume_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use tokio::task::{JoinError, JoinHandle};
 
+use crate::data_thread::JobHandle;
+
 /// A running task. Await it to get its result. Dropping the handle does not stop the task.
 #[derive(Debug)]
 pub struct Task<T> {
     name: &'static str,
-    handle: JoinHandle<T>,
+    handle: Handle<T>,
 }
+
+#[derive(Debug)]
+enum Handle<T> {
+    Tokio(JoinHandle<T>),
+    Job(JobHandle<T>),
+}
+
+// A task's own panic is caught, and its handle has no state that another could leave half changed.
+impl<T> UnwindSafe for Task<T> {}
+impl<T> RefUnwindSafe for Task<T> {}
 
 /// The reason why a task has no result.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +44,11 @@ pub enum TaskError {
 
 impl<T> Task<T> {
     pub(crate) fn new(name: &'static str, handle: JoinHandle<T>) -> Self {
-        Self { name, handle }
+        Self { name, handle: Handle::Tokio(handle) }
+    }
+
+    pub(crate) fn of_job(name: &'static str, handle: JobHandle<T>) -> Self {
+        Self { name, handle: Handle::Job(handle) }
     }
 
     #[must_use]
@@ -42,17 +58,18 @@ impl<T> Task<T> {
 
     /// Drops the task when it waits the next time. Has no effect if it has ended.
     pub fn abort(&self) {
-        self.handle.abort();
+        match &self.handle {
+            Handle::Tokio(handle) => handle.abort(),
+            Handle::Job(handle) => handle.abort(),
+        }
     }
 
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.handle.is_finished()
-    }
-
-    #[cfg(feature = "sim")]
-    pub(crate) fn abort_handle(&self) -> tokio::task::AbortHandle {
-        self.handle.abort_handle()
+        match &self.handle {
+            Handle::Tokio(handle) => handle.is_finished(),
+            Handle::Job(handle) => handle.is_finished(),
+        }
     }
 }
 
@@ -61,8 +78,12 @@ impl<T> Future for Task<T> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let name = self.name;
-        let result = ready!(Pin::new(&mut self.handle).poll(cx));
-        Poll::Ready(result.map_err(|error| match panic_of(error) {
+        let result = match &mut self.handle {
+            Handle::Tokio(handle) => ready!(Pin::new(handle).poll(cx)).map_err(panic_of),
+            Handle::Job(handle) => ready!(Pin::new(&mut handle.result).poll(cx))
+                .map_or(Err(None), |result| result.map_err(Some)),
+        };
+        Poll::Ready(result.map_err(|panic| match panic {
             Some(panic) => TaskError::Panicked { name, message: panic_message(&*panic) },
             None => TaskError::Aborted(name),
         }))

@@ -1,6 +1,7 @@
 //! The machine's real threads and their runtimes.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
@@ -9,6 +10,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
 use crate::OsOptions;
+use crate::data_thread::{Queue, Runner, Watchdog};
 
 /// The control runtime with its pool for blocking work, and the data threads. Idle threads sleep in
 /// the kernel.
@@ -21,10 +23,26 @@ pub(crate) struct OsThreads {
 #[derive(Debug)]
 struct Owned {
     control: Option<Runtime>,
-    /// One sender for each data thread. Dropping it ends the thread.
-    data: Vec<oneshot::Sender<()>>,
-    /// Each data thread sends one message when it ends.
+    /// Dropping it ends the thread that takes the place of the control runtime.
+    separate: Option<oneshot::Sender<()>>,
+    data: Vec<Arc<Queue>>,
+    watchdog: Option<Watchdog>,
+    /// The separate thread and each data thread send one message when they end.
     ended: (Sender<()>, Receiver<()>),
+}
+
+impl Owned {
+    fn new(control: Option<Runtime>) -> Self {
+        Self { control, separate: None, data: Vec::new(), watchdog: None, ended: channel() }
+    }
+
+    /// Tells the threads outside the control runtime to end, and returns how many will report it.
+    fn stop(&mut self) -> usize {
+        let running = self.data.len() + usize::from(self.separate.take().is_some());
+        self.data.drain(..).for_each(|queue| queue.close());
+        self.watchdog = None;
+        running
+    }
 }
 
 impl OsThreads {
@@ -35,53 +53,53 @@ impl OsThreads {
             .max_blocking_threads(options.blocking_threads.max(1))
             .thread_name("control")
             .build()?;
-        let owned = Owned { control: None, data: Vec::new(), ended: channel() };
-        let handle = control.handle().clone();
-        let owned = Mutex::new(Owned { control: Some(control), ..owned });
-        Ok(Self { control: handle, owned })
+        Ok(Self { control: control.handle().clone(), owned: Mutex::new(Owned::new(Some(control))) })
     }
 
     /// Starts a single thread, which takes the place of the control runtime. Unless it is urgent, it
     /// has a low priority.
     pub(crate) fn start_separate(name: &str, is_urgent: bool) -> io::Result<Self> {
-        let (sender, receiver) = channel();
-        let ended = sender.clone();
+        let mut owned = Owned::new(None);
+        let ended = owned.ended.0.clone();
         let at_end = move || _ = ended.send(());
         let (control, stop) = if is_urgent {
             start_thread(name.to_owned(), || (), at_end)?
         } else {
             start_background_thread(name.to_owned(), at_end)?
         };
-        let owned = Owned { control: None, data: vec![stop], ended: (sender, receiver) };
+        owned.separate = Some(stop);
         Ok(Self { control, owned: Mutex::new(owned) })
     }
 
     /// Uses a runtime that somebody else owns as the control runtime.
     pub(crate) fn borrowed(control: Handle) -> Self {
-        let owned = Owned { control: None, data: Vec::new(), ended: channel() };
-        Self { control, owned: Mutex::new(owned) }
+        Self { control, owned: Mutex::new(Owned::new(None)) }
     }
 
     pub(crate) fn control(&self) -> &Handle {
         &self.control
     }
 
-    /// Starts another data thread and returns the handle of its runtime.
-    pub(crate) fn start_data_thread(&self) -> io::Result<Handle> {
-        let mut owned = self.owned();
-        let ended = owned.ended.0.clone();
-        let name = format!("data-{}", owned.data.len());
-        let (handle, stop) = start_thread(name, || (), move || _ = ended.send(()))?;
-        owned.data.push(stop);
-        Ok(handle)
+    /// Starts a group of data threads.
+    pub(crate) fn start_data_threads(&self, count: usize) -> io::Result<Vec<Arc<Queue>>> {
+        let Owned { data, watchdog, ended, .. } = &mut *self.owned();
+        let watchdog = match watchdog {
+            Some(watchdog) => watchdog,
+            None => watchdog.insert(Watchdog::start()?),
+        };
+        let first = data.len();
+        for number in first..first + count {
+            let runner = Runner::start(format!("data-{number}"), first, ended.0.clone())?;
+            watchdog.add(&runner);
+            data.push(Arc::clone(&runner.queue));
+        }
+        Ok(data[first..].to_vec())
     }
 
     pub(crate) fn shutdown(&self, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         let mut owned = self.owned();
-        let running = owned.data.len();
-        // Dropping the senders ends the threads.
-        owned.data.clear();
+        let running = owned.stop();
         for _ in 0..running {
             let left = deadline.saturating_duration_since(Instant::now());
             if owned.ended.1.recv_timeout(left).is_err() {
@@ -128,6 +146,7 @@ pub(crate) fn start_thread(
 
 impl Drop for OsThreads {
     fn drop(&mut self) {
+        self.owned().stop();
         // This may run inside a task, where waiting for the end of a runtime is not allowed.
         if let Some(control) = self.owned().control.take() {
             control.shutdown_background();

@@ -2,8 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A counter with one writer at a time and any number of readers. Without a second writer it needs
-/// no atomic addition, which is slow on the hot path.
+/// A counter that any thread can add to. Threads that add often should each have their own.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 
@@ -13,23 +12,6 @@ impl Counter {
         Self(AtomicU64::new(0))
     }
 
-    /// Adds an amount. Only the one writer may call it: the thread that owns it, or the holder of a
-    /// lock.
-    pub fn add(&self, amount: u64) {
-        self.0.store(self.get().wrapping_add(amount), Ordering::Relaxed);
-    }
-
-    /// Returns the current value.
-    pub fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
-/// A counter with several writers.
-#[derive(Debug, Default)]
-pub struct Tally(AtomicU64);
-
-impl Tally {
     /// Adds an amount.
     pub fn add(&self, amount: u64) {
         self.0.fetch_add(amount, Ordering::Relaxed);

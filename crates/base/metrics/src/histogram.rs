@@ -10,7 +10,7 @@ const BITS_MAX: u32 = 32;
 /// The number of buckets.
 const BUCKETS: usize = SUB * (BITS_MAX - SUB_BITS + 1) as usize;
 
-/// A histogram of values of any unit, with one writer at a time and any number of readers.
+/// A histogram of values of any unit.
 #[derive(Debug)]
 pub struct Histogram {
     counts: [Counter; BUCKETS],
@@ -31,7 +31,7 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Counts a value. Only the one writer may call it.
+    /// Counts a value.
     pub fn record(&self, value: u64) {
         self.counts[bucket(value)].add(1);
         self.sum.add(value);

@@ -11,7 +11,7 @@ mod metric;
 pub mod table;
 mod text;
 
-pub use counter::{Counter, Inside, Level, Tally};
+pub use counter::{Counter, Inside, Level};
 pub use histogram::{Distribution, Histogram};
 pub use metric::{Kind, Metric, Row};
 pub use text::{Family, Text, Value};

@@ -24,10 +24,9 @@ use crate::open_connections::{Member, Registration};
 use crate::output::Output;
 use crate::server::Shared;
 use crate::times::{Leaving, Timeline};
+use crate::turn::{REQUESTS_PER_TURN, Turn};
 use crate::unordered::{UNCHARGED_BYTES, Unordered};
 
-/// Requests handled in one turn, before the task yields to the thread's other connections.
-const REQUESTS_PER_TURN: usize = 64;
 /// The capacity that an idle connection keeps for requests whose replies are being sent.
 const KEPT_LEAVING: usize = 4;
 /// Bytes of buffered replies at which they are sent before more requests are handled.
@@ -50,6 +49,7 @@ pub(crate) struct Served {
     unordered: Unordered,
     /// Requests whose replies are in the output, or had none.
     leaving: Vec<Leaving>,
+    turn: Turn,
     /// When bytes were last received.
     arrived: Instant,
     /// The cached time of this turn, refreshed after work that takes time: reading the clock is a
@@ -147,6 +147,7 @@ impl Served {
             requests: VecDeque::new(),
             unordered: Unordered::default(),
             leaving: Vec::new(),
+            turn: Turn::default(),
             arrived,
             now: None,
             parked: 0,
@@ -196,7 +197,8 @@ impl Served {
     /// request or free memory wakes the task.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         self.now = None;
-        let mut turn = REQUESTS_PER_TURN;
+        self.turn = Turn::default();
+        self.registration.member.is_polled.store(true, Ordering::Relaxed);
         let mut waiting_polled = false;
         loop {
             if self.output.is_empty() && !waiting_polled {
@@ -204,7 +206,7 @@ impl Served {
                 self.poll_unordered(cx);
                 waiting_polled = true;
             }
-            let stop = self.take_requests(cx, &mut turn);
+            let stop = self.take_requests(cx);
             if matches!(stop, Stop::Starved) && self.may_hold_replies() {
                 match self.poll_read(cx) {
                     Poll::Ready(Ok(1..)) => continue,
@@ -227,13 +229,9 @@ impl Served {
                 continue;
             }
             match stop {
-                Stop::OutputFull => {}
                 Stop::Blocked => return self.sleep(None),
-                Stop::TurnOver => {
-                    cx.waker().wake_by_ref();
-                    return self.sleep(None);
-                }
-                Stop::Starved => match self.poll_read(cx) {
+                Stop::OutputFull if self.turn.may_transfer() => {}
+                Stop::Starved if self.turn.may_transfer() => match self.poll_read(cx) {
                     Poll::Ready(Ok(0)) => return Poll::Ready(End::ByPeer),
                     Poll::Ready(Ok(_)) => {}
                     Poll::Ready(Err(error)) => return Poll::Ready(End::Io(error)),
@@ -241,6 +239,10 @@ impl Served {
                         return self.sleep(self.reading.map(|_| Owed::Sending));
                     }
                 },
+                Stop::TurnOver | Stop::OutputFull | Stop::Starved => {
+                    cx.waker().wake_by_ref();
+                    return self.sleep(None);
+                }
             }
         }
     }
@@ -267,6 +269,7 @@ impl Served {
         };
         member.requests_held.store(requests_held, Ordering::Relaxed);
         member.replies_held.store(replies_held, Ordering::Relaxed);
+        member.is_polled.store(false, Ordering::Relaxed);
         self.count(memory);
         Poll::Pending
     }
@@ -280,12 +283,12 @@ impl Served {
     }
 
     /// Passes complete requests to the handler; returns the reason for stopping.
-    fn take_requests(&mut self, cx: &mut Context<'_>, turn: &mut usize) -> Stop {
+    fn take_requests(&mut self, cx: &mut Context<'_>) -> Stop {
         loop {
             if self.output.memory() >= OUTPUT_BATCH || self.output.has_file() {
                 return Stop::OutputFull;
             }
-            if *turn == 0 {
+            if !self.turn.may_handle() {
                 return Stop::TurnOver;
             }
             if self.sealed || self.is_full() || self.is_muted(cx) || self.lacks_reply_memory(cx) {
@@ -293,7 +296,7 @@ impl Served {
             }
             match self.next_request(cx) {
                 Ok(Some((head, frame, charge))) => {
-                    *turn -= 1;
+                    self.turn.requests += 1;
                     self.call(cx, head, frame, charge);
                 }
                 Ok(None) if self.held.is_waiting() => return Stop::Blocked,
@@ -545,7 +548,7 @@ impl Served {
         }
         let began = self.stopwatch();
         let (member, counters) = (&self.registration.member, self.registration.counters());
-        let sent = self.output.poll_send(cx, &mut self.writer, |count| {
+        let sent = self.output.poll_send(cx, &mut self.writer, &mut self.turn, |count| {
             member.moved.add(count as u64);
             counters.bytes_out.add(count as u64);
         });
@@ -572,6 +575,7 @@ impl Served {
         self.add_transfer(began);
         if let Poll::Ready(Ok(count)) = read {
             self.registration.member.moved.add(count as u64);
+            self.turn.bytes += count;
             self.counters().bytes_in.add(count as u64);
             self.arrived = self.tick();
         }

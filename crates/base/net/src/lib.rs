@@ -27,6 +27,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod times;
+mod turn;
 mod unauthenticated;
 mod unordered;
 

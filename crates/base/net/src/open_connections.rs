@@ -49,7 +49,6 @@ impl Registration {
         Self { shard: Arc::clone(shard), member, id, admitted: Some(admitted) }
     }
 
-    /// For use on the connection's own thread.
     pub(crate) fn counters(&self) -> &Counters {
         &self.shard.counters[self.member.listener]
     }
@@ -72,6 +71,8 @@ pub(crate) struct Member {
     pub(crate) moved: Counter,
     /// A request is waiting, so the connection is silent because of the server.
     pub(crate) waiting: AtomicBool,
+    /// The connection is in a turn. If that stalls, it is not the fault of the client.
+    pub(crate) is_polled: AtomicBool,
     /// Bytes of request memory held until the client completes a request or reads its replies.
     pub(crate) requests_held: AtomicUsize,
     /// Bytes of reply memory held until the client reads its replies.
@@ -110,6 +111,7 @@ impl Member {
             listener,
             moved,
             waiting: AtomicBool::new(false),
+            is_polled: AtomicBool::new(false),
             requests_held: AtomicUsize::new(0),
             replies_held: AtomicUsize::new(0),
             task: OnceLock::new(),
@@ -219,6 +221,9 @@ impl Shard {
 
     fn look(&self, elapsed: Duration, limits: &Limits, shortage: Shortage) {
         for member in self.members().values() {
+            if member.is_polled.load(Ordering::Relaxed) {
+                continue;
+            }
             let requests_held = member.requests_held.load(Ordering::Relaxed);
             let replies_held = member.replies_held.load(Ordering::Relaxed);
             let mut pace = member.pace();

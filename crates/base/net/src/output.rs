@@ -7,6 +7,8 @@ use std::task::{Context, Poll, ready};
 use env::SocketWriter;
 use wire::{Frame, Piece};
 
+use crate::turn::Turn;
+
 /// The capacity for pieces that an idle connection keeps, so that small replies cost no allocation.
 const KEPT_PIECES: usize = 4;
 /// The maximum number of slices in one vectored write.
@@ -52,11 +54,13 @@ impl Output {
         self.has_file
     }
 
-    /// Ready when everything is written. Calls `sent` with the byte count of each write.
+    /// Ready when everything is written. Calls `sent` with the byte count of each write. Writes
+    /// at least once, and yields when the turn is over.
     pub(crate) fn poll_send(
         &mut self,
         cx: &mut Context<'_>,
         writer: &mut SocketWriter,
+        turn: &mut Turn,
         mut sent: impl FnMut(usize),
     ) -> Poll<io::Result<()>> {
         loop {
@@ -68,6 +72,11 @@ impl Output {
             };
             sent(count);
             self.advance(count);
+            turn.bytes += count;
+            if !turn.may_transfer() && !self.is_empty() {
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
         }
         self.sent = 0;
         self.has_file = false;

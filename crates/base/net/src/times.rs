@@ -93,7 +93,7 @@ impl Default for Times {
 }
 
 impl Times {
-    /// Records a request whose response was sent. Call only on the owning thread.
+    /// Records a request whose response was sent.
     pub(crate) fn record(&self, leaving: &Leaving, sent: Instant) {
         let Leaving { line, turn, mute } = leaving;
         let Some(slot) = usize::try_from(line.api_key).ok().and_then(|key| self.0.get(key)) else {

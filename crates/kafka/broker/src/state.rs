@@ -9,7 +9,7 @@ use config::ServerConfig;
 use coordination::Coordinator;
 use env::Env;
 use metadata::Image;
-use metrics::{Level, Tally};
+use metrics::{Counter, Level};
 use parking_lot::Mutex;
 use peers::Peers;
 use replication::Replicas;
@@ -135,8 +135,8 @@ pub struct Broker {
 /// Numbers of requested partitions that this broker does not have.
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
-    pub(crate) produce: Tally,
-    pub(crate) fetch: Tally,
+    pub(crate) produce: Counter,
+    pub(crate) fetch: Counter,
 }
 
 impl Broker {

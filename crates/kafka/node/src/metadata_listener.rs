@@ -8,7 +8,7 @@ use broker::Broker;
 use config::ServerConfig;
 use env::{Env, Task};
 use metadata::{Image, ResourceType};
-use metrics::Tally;
+use metrics::Counter;
 use net::Server;
 use replication::Replicas;
 use tokio::sync::Notify;
@@ -27,7 +27,7 @@ pub(crate) struct MetadataListener {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) care: LogTasks,
     pub(crate) broker: Arc<Broker>,
-    pub(crate) unclean_elections: Arc<Tally>,
+    pub(crate) unclean_elections: Arc<Counter>,
     /// Told when dynamic settings have changed.
     pub(crate) reconfigured: Arc<Notify>,
 }

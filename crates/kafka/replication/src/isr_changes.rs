@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use metrics::Tally;
+use metrics::Counter;
 use replica::{AlterPartitionAnswer, IsrProposal};
 use wire::Uuid;
 
@@ -39,10 +39,10 @@ impl Proposed {
 /// How often ISRs have changed.
 #[derive(Debug, Default)]
 pub struct IsrChanges {
-    pub shrinks: Tally,
-    pub expands: Tally,
+    pub shrinks: Counter,
+    pub expands: Counter,
     /// Proposals that were rejected or failed.
-    pub refused: Tally,
+    pub refused: Counter,
 }
 
 impl IsrChanges {
@@ -70,20 +70,23 @@ impl Replicas {
             (self.replica_lag_time_max_ms(), self.follower_silence_max_ms());
         let isolation = &self.context.isolation;
         let (look_every, all_every) = ((silence_max / 4).max(1), (lag_max / 2).max(1));
+        // Only periods of whole seconds share their wake-ups.
+        let pause = look_every.min(all_every);
+        let pause = if pause > 1_000 { pause / 1_000 * 1_000 } else { pause };
         let mut looked_at = self.context.elapsed_ms();
         loop {
             let began = self.context.elapsed_ms();
-            let pause = look_every.min(all_every);
             let have_brokers_changed = tokio::select! {
                 biased;
                 () = self.context.brokers_changed.notified() => true,
-                () = self.env().sleep(millis(pause)) => false,
+                () = self.env().tick(millis(pause)) => false,
             };
             let now = self.context.elapsed_ms();
             if now - began > pause + look_every {
                 isolation.excuse_followers(now);
             }
-            let is_due = now - looked_at >= all_every;
+            // Two ticks can be slightly less than a pause apart.
+            let is_due = now - looked_at + pause / 2 >= all_every;
             if !have_brokers_changed
                 && !is_due
                 && !isolation.is_any_silent(now, silence_max, lag_max)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use config::ServerConfig;
 use env::{Env, Instant};
 use metrics::table::identity as table;
-use metrics::{Tally, Text};
+use metrics::{Counter, Text};
 use security::{Asked, Decision, Groups, Operation, Resource, Role, TokenSecrets};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
@@ -41,8 +41,8 @@ struct Sink {
     topic: String,
     level: Level,
     queue: mpsc::Sender<AuditRecord>,
-    written: Arc<Tally>,
-    dropped: Tally,
+    written: Arc<Counter>,
+    dropped: Counter,
     commit_runs: CommitRuns,
     token_secrets: Option<Arc<TokenSecrets>>,
 }
@@ -53,7 +53,7 @@ pub struct AuditQueue {
     pub topic: String,
     pub records: mpsc::Receiver<AuditRecord>,
     /// Counts the records whose write was acknowledged.
-    pub written: Arc<Tally>,
+    pub written: Arc<Counter>,
 }
 
 /// An event as the value of a record.
@@ -100,7 +100,7 @@ impl AuditLog {
             "ALL" => Level::All,
             _ => Level::Changes,
         };
-        let ((queue, records), written) = (mpsc::channel(QUEUE_MAX), Arc::<Tally>::default());
+        let ((queue, records), written) = (mpsc::channel(QUEUE_MAX), Arc::<Counter>::default());
         let sink = Sink {
             env: env.clone(),
             node_id: config.node.node_id,
@@ -108,7 +108,7 @@ impl AuditLog {
             level,
             queue,
             written: Arc::clone(&written),
-            dropped: Tally::default(),
+            dropped: Counter::default(),
             commit_runs: CommitRuns::default(),
             token_secrets: crate::delegation_tokens::secrets(config),
         };

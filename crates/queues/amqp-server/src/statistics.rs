@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use amqp_core::Code;
 use amqp_core::dead_letter::Reason;
 use metrics::table::amqp as table;
-use metrics::{Tally, Text};
+use metrics::{Counter, Text};
 use parking_lot::Mutex;
 
 use crate::node::Node;
@@ -66,20 +66,20 @@ pub(crate) struct Statistics {
     pub(crate) connections: Gauge,
     pub(crate) channels: Gauge,
     pub(crate) consumers: Gauge,
-    pub(crate) published: Tally,
-    pub(crate) unroutable: Tally,
-    pub(crate) refused: Tally,
-    pub(crate) delivered: Tally,
-    pub(crate) redelivered: Tally,
-    pub(crate) acknowledged: Tally,
-    pub(crate) requeued: Tally,
-    pub(crate) rejected: Tally,
-    pub(crate) delayed: Tally,
-    pub(crate) postponed: Tally,
+    pub(crate) published: Counter,
+    pub(crate) unroutable: Counter,
+    pub(crate) refused: Counter,
+    pub(crate) delivered: Counter,
+    pub(crate) redelivered: Counter,
+    pub(crate) acknowledged: Counter,
+    pub(crate) requeued: Counter,
+    pub(crate) rejected: Counter,
+    pub(crate) delayed: Counter,
+    pub(crate) postponed: Counter,
     dropped: Mutex<BTreeMap<&'static str, u64>>,
     /// When the log may next tell of each kind of loss.
     warnings: Mutex<BTreeMap<&'static str, i64>>,
-    dead_letters: [Tally; Reason::ALL.len()],
+    dead_letters: [Counter; Reason::ALL.len()],
     errors: Mutex<BTreeMap<Code, u64>>,
 }
 

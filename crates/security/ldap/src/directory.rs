@@ -7,7 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use env::{Backoff, Env, Instant};
 use metrics::table::identity as table;
-use metrics::{Tally, Text};
+use metrics::{Counter, Text};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::active_directory;
@@ -39,10 +39,10 @@ pub struct Directory {
     snapshot: ArcSwap<Snapshot>,
     lookups: Lookups,
     logins: Semaphore,
-    accepted: Tally,
-    refused: Tally,
-    unavailable: Tally,
-    failed_reloads: Tally,
+    accepted: Counter,
+    refused: Counter,
+    unavailable: Counter,
+    failed_reloads: Counter,
 }
 
 struct Snapshot {
@@ -69,10 +69,10 @@ impl Directory {
             }),
             lookups: Lookups::default(),
             logins: Semaphore::new(LOGINS_MAX),
-            accepted: Tally::default(),
-            refused: Tally::default(),
-            unavailable: Tally::default(),
-            failed_reloads: Tally::default(),
+            accepted: Counter::default(),
+            refused: Counter::default(),
+            unavailable: Counter::default(),
+            failed_reloads: Counter::default(),
         });
         if has_groups {
             let (attempted, first) = oneshot::channel();

@@ -21,6 +21,22 @@ fn timers_and_clocks_agree() {
 }
 
 #[test]
+fn periods_of_whole_seconds_end_together_and_never_late() {
+    let (env, ms) = (Env::sim(1), Duration::from_millis);
+    let started = env.now();
+    env.block_on(async {
+        env.sleep(ms(300)).await;
+        assert_eq!(env.next_tick(ms(2_000)), started + ms(2_000));
+        env.sleep(ms(1_400)).await;
+        assert_eq!(env.next_tick(ms(1_000)), started + ms(2_000));
+        assert_eq!(env.next_tick(ms(1_500)), env.now() + ms(1_500));
+        assert_eq!(env.next_tick(ms(0)), env.now());
+        env.tick(ms(1_000)).await;
+        assert_eq!(env.next_tick(ms(1_000)), started + ms(3_000));
+    });
+}
+
+#[test]
 fn tasks_give_results_and_tell_their_end() {
     on_both(|env| async move {
         assert_eq!(env.spawn("sum", async { 1 + 1 }).await.unwrap(), 2);

@@ -10,11 +10,18 @@ pub struct OpenOptions {
     pub(super) truncate: bool,
     /// Whether a new file is for its owner only.
     pub(super) private: bool,
+    pub(super) direct: bool,
 }
 
 impl OpenOptions {
-    const READ: Self =
-        Self { write: false, create: false, create_new: false, truncate: false, private: false };
+    const READ: Self = Self {
+        write: false,
+        create: false,
+        create_new: false,
+        truncate: false,
+        private: false,
+        direct: false,
+    };
 
     /// Opens an existing file for reading only.
     #[must_use]
@@ -50,5 +57,12 @@ impl OpenOptions {
     #[must_use]
     pub const fn truncate() -> Self {
         Self { write: true, create: true, truncate: true, ..Self::READ }
+    }
+
+    /// Bypasses the page cache on Linux (`O_DIRECT`). Opening fails with `InvalidInput` if the file
+    /// system cannot do that, and so does a transfer that is not aligned to its blocks.
+    #[must_use]
+    pub const fn direct(self) -> Self {
+        Self { direct: true, ..self }
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn sync(call: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
 }
 
 pub(super) fn open(path: &Path, options: OpenOptions) -> io::Result<std::fs::File> {
-    let OpenOptions { write, create, create_new, truncate, private } = options;
+    let OpenOptions { write, create, create_new, truncate, private, direct } = options;
     std::fs::OpenOptions::new()
         .read(true)
         .write(write)
@@ -32,6 +32,7 @@ pub(super) fn open(path: &Path, options: OpenOptions) -> io::Result<std::fs::Fil
         .create_new(create_new)
         .truncate(truncate)
         .mode(if private { 0o600 } else { 0o666 })
+        .custom_flags(if direct { platform::files::DIRECT_IO } else { 0 })
         .open(path)
 }
 

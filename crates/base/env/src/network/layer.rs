@@ -40,6 +40,19 @@ pub trait Layer: fmt::Debug + Send {
         &mut self,
         cx: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
+        more: bool,
+    ) -> Poll<io::Result<usize>>;
+
+    /// As [`poll_write`](Self::poll_write), for `len` bytes that are not in memory. `read` fills a
+    /// buffer from a position within them.
+    ///
+    /// # Errors
+    /// The connection or `read` failed.
+    fn poll_write_from(
+        &mut self,
+        cx: &mut Context<'_>,
+        len: u64,
+        read: &dyn Fn(u64, &mut [u8]) -> io::Result<()>,
     ) -> Poll<io::Result<usize>>;
 
     /// # Errors

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Buf, BytesMut};
+use bytes::BytesMut;
 use file_range::FileRange;
 use tokio::io::AsyncWrite;
 use tokio::net::TcpStream;
@@ -243,7 +243,7 @@ impl SocketWriter {
             WriterKind::Os(writer) => os::poll_send(writer.as_ref(), cx, pieces, more),
             #[cfg(feature = "sim")]
             WriterKind::Sim(writer) => writer.poll_write_vectored(cx, pieces),
-            WriterKind::Layered(shared) => shared.lock().poll_write(cx, pieces),
+            WriterKind::Layered(shared) => shared.lock().poll_write(cx, pieces, more),
         }
     }
 
@@ -280,8 +280,8 @@ impl SocketWriter {
                 writer.poll_write_vectored(cx, &[IoSlice::new(&copy)])
             }
             WriterKind::Layered(shared) => {
-                let copy = copied(range, offset, len)?;
-                shared.lock().poll_write(cx, &[IoSlice::new(&copy)])
+                let read = |at: u64, buf: &mut [u8]| range.source.read_range(offset + at, buf);
+                shared.lock().poll_write_from(cx, len, &read)
             }
         }
     }
@@ -329,11 +329,7 @@ impl SocketWriter {
 /// Reads the next bytes of a range into a buffer of limited size, for sockets to which the kernel
 /// cannot send a file directly.
 fn copied(range: &FileRange, offset: u64, len: u64) -> io::Result<BytesMut> {
-    /// TLS copies the bytes behind a header of five, in buffers that are aligned like this one. AMD's
-    /// Zen 3 copies many times slower if the target is just ahead of the source within a page.
-    const SHIFT: usize = 512;
-    let mut buf = BytesMut::zeroed(SHIFT + len.min(64 * 1024) as usize);
-    buf.advance(SHIFT);
+    let mut buf = BytesMut::zeroed(len.min(64 * 1024) as usize);
     range.source.read_range(offset, &mut buf)?;
     Ok(buf)
 }

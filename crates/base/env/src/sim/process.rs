@@ -64,9 +64,9 @@ impl SimProcess {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        let task = Task::new(name, self.core.runtime().spawn(self.pause.apply(future)));
-        self.track(task.abort_handle());
-        task
+        let handle = self.core.runtime().spawn(self.pause.apply(future));
+        self.track(handle.abort_handle());
+        Task::new(name, handle)
     }
 
     pub(crate) fn blocking<F, T>(&self, work: F) -> Blocking<T>

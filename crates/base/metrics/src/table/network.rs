@@ -42,6 +42,9 @@ metrics! {
     /// Idle fraction of the data threads (request handling) since the last scrape.
     HANDLER_IDLE: Gauge "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent"
         in "0 to 1" [];
+    /// Times that a spare thread took over a data thread's connections, because a request waited for
+    /// the disk or a lock, or ran for 50 ms.
+    THREAD_STALLS: Counter "ottla_data_thread_stalls_total" in "stalls" ["networkProcessor"];
     /// Busy time of a data thread.
     THREAD_BUSY: Counter "ottla_data_thread_busy_seconds_total" in "s" ["networkProcessor"];
 }

@@ -6,4 +6,5 @@ mod order;
 mod random;
 mod replies;
 mod rig;
+mod turns;
 mod unauthenticated;

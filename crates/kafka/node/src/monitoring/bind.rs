@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions, Listener, Task};
-use metrics::Tally;
+use metrics::Counter;
 use web::Options;
 
 use super::health::Life;
@@ -24,7 +24,7 @@ const SETTING: &str = "metrics.listeners";
 pub(crate) struct Monitoring {
     pub(crate) port: MetricsPort,
     selection: Selection,
-    unclean_elections: Arc<Tally>,
+    unclean_elections: Arc<Counter>,
     addresses: Vec<SocketAddr>,
     tasks: Vec<Task<()>>,
 }
@@ -81,7 +81,7 @@ impl Monitoring {
     }
 
     /// Where leaders that were elected uncleanly are counted.
-    pub(crate) fn unclean_elections(&self) -> Arc<Tally> {
+    pub(crate) fn unclean_elections(&self) -> Arc<Counter> {
         Arc::clone(&self.unclean_elections)
     }
 

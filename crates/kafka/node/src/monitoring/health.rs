@@ -38,7 +38,8 @@ impl Life {
                 () = self.env.sleep_until(deadline) => return Some(number),
             }
         }
-        None
+        // A spare thread answers in place of one that is stuck in a request.
+        threads.iter().position(|thread| thread.stalled_for() >= LIVENESS_TIMEOUT)
     }
 
     /// Waits.

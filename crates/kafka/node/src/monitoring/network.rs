@@ -77,6 +77,10 @@ fn write_listeners(counts: &[ThreadCounts], text: &mut Text) {
 
 /// The data threads serve all listeners, those of controllers too.
 fn write_threads(sources: &Sources, text: &mut Text) {
+    let mut stalls = text.family(&table::THREAD_STALLS);
+    for (thread, executor) in sources.parts.executors.iter().enumerate() {
+        stalls.sample([&thread.to_string()], executor.stalls());
+    }
     let busy: Vec<Duration> = sources.parts.executors.iter().map(Executor::busy).collect();
     let mut family = text.family(&table::THREAD_BUSY);
     for (thread, busy) in busy.iter().enumerate() {

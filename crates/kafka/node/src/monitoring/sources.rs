@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use broker::Broker;
 use env::{Env, Executor};
-use metrics::{Distribution, Tally};
+use metrics::{Counter, Distribution};
 use net::{Meter, RequestTimes};
 use parking_lot::{Mutex, MutexGuard};
 use quorum_node::Status;
@@ -36,7 +36,7 @@ pub(crate) struct Sources {
     pub(crate) env: Env,
     pub(crate) parts: Parts,
     pub(crate) selection: Selection,
-    pub(crate) unclean_elections: Arc<Tally>,
+    pub(crate) unclean_elections: Arc<Counter>,
     earlier: Mutex<Earlier>,
 }
 
@@ -62,7 +62,7 @@ impl Sources {
         env: &Env,
         parts: Parts,
         selection: Selection,
-        unclean_elections: Arc<Tally>,
+        unclean_elections: Arc<Counter>,
     ) -> Self {
         let now = env.now();
         let busy = parts.executors.iter().map(Executor::busy).sum();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use log::{CleaningSummary, Survey};
-use metrics::Tally;
+use metrics::Counter;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
@@ -39,9 +39,9 @@ pub struct CleanerFigures {
 /// The counters behind [`CleanerFigures`].
 #[derive(Debug)]
 pub(super) struct Done {
-    cleanings: Tally,
-    bytes_before: Tally,
-    bytes_after: Tally,
+    cleanings: Counter,
+    bytes_before: Counter,
+    bytes_after: Counter,
     last: Mutex<Last>,
 }
 
@@ -59,9 +59,9 @@ struct Last {
 impl Done {
     pub(super) fn new(now: Instant) -> Self {
         Self {
-            cleanings: Tally::default(),
-            bytes_before: Tally::default(),
-            bytes_after: Tally::default(),
+            cleanings: Counter::default(),
+            bytes_before: Counter::default(),
+            bytes_after: Counter::default(),
             last: Mutex::new(Last {
                 look: now,
                 dirtiest_ratio: 0.0,

@@ -15,7 +15,7 @@ use std::time::Duration;
 use env::Env;
 use log::{FlushJob, Log};
 use metrics::{Distribution, Histogram};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 
 use crate::partition::{Partition, State};
 pub(crate) use new_logs::{ONE_BY_ONE, flush_together};
@@ -120,14 +120,14 @@ impl Flushing {
 pub(crate) struct Flusher {
     env: Env,
     /// How long flushes took, in microseconds.
-    times: Mutex<Histogram>,
+    times: Histogram,
     /// Approximate bytes by which the recovery points are ahead of their checkpoints.
     unwritten_bytes: AtomicU64,
 }
 
 impl Flusher {
     pub(crate) fn new(env: Env) -> Self {
-        Self { env, times: Mutex::default(), unwritten_bytes: AtomicU64::new(0) }
+        Self { env, times: Histogram::default(), unwritten_bytes: AtomicU64::new(0) }
     }
 
     /// Starts what [`State::next_flush`] found, once the partition's lock is released.
@@ -172,7 +172,7 @@ impl Flusher {
         let began = self.env.now();
         let result = job.run();
         let took = self.env.now().saturating_duration_since(began).as_micros();
-        self.lock_times().record(u64::try_from(took).unwrap_or(u64::MAX));
+        self.times.record(u64::try_from(took).unwrap_or(u64::MAX));
         self.done(partition, job, result, now_ms);
     }
 
@@ -270,12 +270,8 @@ impl Flusher {
     /// How long flushes took, in microseconds.
     pub(crate) fn times(&self) -> Distribution {
         let mut times = Distribution::default();
-        self.lock_times().add_to(&mut times);
+        self.times.add_to(&mut times);
         times
-    }
-
-    fn lock_times(&self) -> MutexGuard<'_, Histogram> {
-        self.times.lock()
     }
 }
 

@@ -1,13 +1,12 @@
 //! Partition traffic metrics (Kafka's `BrokerTopicMetrics`).
 //!
-//! Each partition has its own counters. Appends are counted under its lock, by a single writer, so
-//! they cost a few plain additions. Totals per topic are computed on demand.
+//! Each partition has its own counters. Totals per topic are computed on demand.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::AddAssign;
 use std::sync::OnceLock;
 
-use metrics::{Counter, Tally};
+use metrics::Counter;
 use wire::Str;
 
 use super::Partition;
@@ -24,12 +23,12 @@ struct Counters {
     bytes_in: Counter,
     replication_bytes_in: Counter,
     produced: Counter,
-    bytes_out: Tally,
-    replication_bytes_out: Tally,
-    fetched: Tally,
-    failed_produces: Tally,
-    failed_fetches: Tally,
-    bytes_rejected: Tally,
+    bytes_out: Counter,
+    replication_bytes_out: Counter,
+    fetched: Counter,
+    failed_produces: Counter,
+    failed_fetches: Counter,
+    bytes_rejected: Counter,
 }
 
 macro_rules! counts {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use metadata::Image;
-use metrics::Tally;
+use metrics::Counter;
 use parking_lot::Mutex;
 use tier::SegmentState;
 use wire::Str;
@@ -57,8 +57,8 @@ pub struct TieringFigures {
 #[derive(Default)]
 pub(super) struct Counters {
     by_topic: Mutex<BTreeMap<Str, RemoteCounts>>,
-    pub(super) cleanings: Tally,
-    pub(super) swept_objects: Tally,
+    pub(super) cleanings: Counter,
+    pub(super) swept_objects: Counter,
 }
 
 impl Counters {

@@ -15,7 +15,7 @@ use amqp_core::bridge::Bridge;
 use client_core::Header;
 use env::Task;
 use metrics::table::amqp as table;
-use metrics::{Tally, Text};
+use metrics::{Counter, Text};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 use wire::Uuid;
@@ -56,10 +56,10 @@ pub(crate) struct Bridges {
     /// Lock it before the catalog, never after.
     state: Mutex<State>,
     changed: Notify,
-    read: Tally,
-    written: Tally,
-    skipped: Tally,
-    looped: Tally,
+    read: Counter,
+    written: Counter,
+    skipped: Counter,
+    looped: Counter,
 }
 
 /// The bridge as the topology has it now, perhaps with another owner.

@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use metrics::table::console as table;
-use metrics::{Tally, Text};
+use metrics::{Counter, Text};
 use web::Response;
 
 #[derive(Default)]
 pub(crate) struct Usage {
-    requests_ok: Tally,
-    requests_failed: Tally,
-    request_ms: Tally,
-    pub(super) prompt_tokens: Tally,
-    pub(super) completion_tokens: Tally,
-    calls_ok: Tally,
-    calls_failed: Tally,
-    pub(super) calls_declined: Tally,
+    requests_ok: Counter,
+    requests_failed: Counter,
+    request_ms: Counter,
+    pub(super) prompt_tokens: Counter,
+    pub(super) completion_tokens: Counter,
+    calls_ok: Counter,
+    calls_failed: Counter,
+    pub(super) calls_declined: Counter,
 }
 
 impl Usage {
@@ -34,7 +34,7 @@ impl Usage {
     /// The metrics in the Prometheus format.
     pub(crate) fn page(&self) -> Response {
         let mut text = Text::default();
-        let mut write = |metric, samples: &[(&str, &Tally)]| {
+        let mut write = |metric, samples: &[(&str, &Counter)]| {
             let mut family = text.family::<1>(metric);
             for (label, counter) in samples {
                 family.sample([label], counter.get());

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::files::mounts::entries;
 
+pub(crate) const DIRECT_IO: i32 = rustix::fs::OFlags::DIRECT.bits().cast_signed();
 /// `f_type` of ext4.
 const EXT4: rustix::fs::FsWord = 0xEF53;
 const MOUNTS: &str = "/proc/self/mounts";

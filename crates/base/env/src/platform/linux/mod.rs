@@ -1,5 +1,6 @@
 //! Linux's own system calls, and `/proc`.
 
+pub(crate) mod executable;
 pub(crate) mod files;
 pub(crate) mod memory;
 pub(crate) mod network;

@@ -29,7 +29,43 @@ pub(crate) fn lower_thread_priority() {
     _ = rustix::process::nice(NICENESS);
 }
 
+/// Since Linux 6.12, a thread with a shorter time slice preempts others when it wakes. Its share of
+/// the processor stays the same. Older kernels ignore the slice.
+#[allow(unsafe_code, reason = "neither rustix nor libc has a function for these calls")]
+pub(crate) fn shorten_time_slice() {
+    /// The kernel's default is at least 0.7 ms.
+    const SLICE_NANOS: u64 = 500_000;
+    // SAFETY: `sched_attr` consists of integers, so zeros are valid. The kernel writes at most the
+    // given size, and reads at most the size that it wrote. Thread 0 is the caller.
+    unsafe {
+        let mut attributes: libc::sched_attr = std::mem::zeroed();
+        let size = size_of_val(&attributes);
+        if libc::syscall(libc::SYS_sched_getattr, 0, &raw mut attributes, size, 0) == 0
+            && attributes.sched_policy == libc::SCHED_OTHER as u32
+        {
+            attributes.sched_runtime = SLICE_NANOS;
+            libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0);
+        }
+    }
+}
+
 /// When memory is short, the system then kills that process rather than the node.
 pub(crate) fn prefer_for_oom_kill(id: u32) {
     _ = std::fs::write(format!("/proc/{id}/oom_score_adj"), "500");
+}
+
+/// Lets other threads see whether a thread is blocked.
+pub(crate) struct ThreadState(PathBuf);
+
+impl ThreadState {
+    pub(crate) fn current() -> Option<Self> {
+        let thread = std::fs::read_link("/proc/thread-self").ok()?;
+        Some(Self(PathBuf::from("/proc").join(thread).join("stat")))
+    }
+
+    pub(crate) fn is_blocked(&self) -> bool {
+        // The state follows the thread's name, which is in parentheses.
+        let stat = std::fs::read_to_string(&self.0).unwrap_or_default();
+        stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with(['D', 'S']))
+    }
 }

@@ -25,8 +25,24 @@ pub(crate) fn all() -> Vec<Process> {
 /// Does nothing: POSIX's `nice` would lower the priority of the whole process.
 pub(crate) fn lower_thread_priority() {}
 
+/// Does nothing: only Linux lets a thread choose its time slice.
+pub(crate) fn shorten_time_slice() {}
+
 /// Does nothing: only Linux has an OOM score.
 pub(crate) fn prefer_for_oom_kill(_id: u32) {}
+
+/// POSIX cannot tell whether another thread is blocked.
+pub(crate) enum ThreadState {}
+
+impl ThreadState {
+    pub(crate) fn current() -> Option<Self> {
+        None
+    }
+
+    pub(crate) fn is_blocked(&self) -> bool {
+        match *self {}
+    }
+}
 
 #[cfg(test)]
 #[cfg(target_os = "linux")]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metrics::Tally;
+use metrics::Counter;
 use replication::{Partition, ReadAsk, ReadOutcome, RemoteState, ReplicaFetch, Visibility};
 use requests::{Operation, Resource};
 use wire::messages::FetchRequest;
@@ -125,16 +125,13 @@ impl Plan {
         Self { entries: entries.collect(), visibility, follower, from_any_replica, rack: None }
     }
 
-    /// Enables rack-aware selection of a preferred read replica, if the broker is configured to.
-    pub(super) fn prefer(mut self, request: &Request, rack: Str) -> Self {
-        if rack.is_empty() || !self.from_any_replica {
-            return self;
-        }
-        let selector = &request.broker.config().replication.replica_selector_class;
-        if selector.as_ref().is_some_and(|class| class.ends_with(BY_RACK)) {
-            self.rack = Some(rack);
-        }
-        self
+    /// Enables the selection of a preferred read replica for a consumer's [`rack`].
+    pub(super) fn prefer(self, rack: Option<Str>) -> Self {
+        Self { rack: rack.filter(|_| self.from_any_replica), ..self }
+    }
+
+    pub(super) fn follower(&self) -> Option<(i32, i64)> {
+        self.follower
     }
 
     pub(super) fn is_of_follower(&self) -> bool {
@@ -178,7 +175,7 @@ impl Plan {
 
     /// Counts the fetch for the metrics of each partition. Client errors do not count as failed
     /// fetches (Kafka's `failedFetchRequestRate`).
-    pub(super) fn count(&self, unplaced: &Tally, outcomes: &[Outcome]) {
+    pub(super) fn count(&self, unplaced: &Counter, outcomes: &[Outcome]) {
         for (entry, outcome) in self.entries.iter().zip(outcomes) {
             match (&entry.replica, outcome) {
                 (Ok(replica), Outcome::Failed(error)) if is_failure(*error) => {
@@ -266,6 +263,15 @@ impl Plan {
             Err(error) => Outcome::Failed(error_map::read(&error)),
         }
     }
+}
+
+/// The client's rack, if the broker is configured to select a preferred read replica by it.
+pub(super) fn rack(request: &Request, rack: &Str) -> Option<Str> {
+    if rack.is_empty() {
+        return None;
+    }
+    let selector = &request.broker.config().replication.replica_selector_class;
+    selector.as_ref().is_some_and(|class| class.ends_with(BY_RACK)).then(|| rack.detach())
 }
 
 fn is_failure(error: ErrorCode) -> bool {
