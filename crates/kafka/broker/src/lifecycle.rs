@@ -174,10 +174,10 @@ impl Lifecycle {
         let mut leaving: Option<oneshot::Sender<()>> = None;
         let mut is_answered = true;
         loop {
-            let wait = match is_answered {
-                _ if leaving.is_some() => BACKOFF,
-                true => self.interval,
-                false => self.interval.min(UNANSWERED_PAUSE),
+            let due = match is_answered {
+                _ if leaving.is_some() => env.now() + BACKOFF,
+                true => env.next_tick(self.interval),
+                false => env.now() + self.interval.min(UNANSWERED_PAUSE),
             };
             tokio::select! {
                 biased;
@@ -186,7 +186,7 @@ impl Lifecycle {
                     None => return,
                 },
                 () = self.broker.heartbeat_due.notified() => {}
-                () = env.sleep(wait) => {}
+                () = env.sleep_until(due) => {}
             }
             let answer = self.beat(leaving.is_some()).await;
             let was_answered = is_answered;

@@ -63,8 +63,10 @@ impl ControllerTask {
 
     /// Runs until the node stops.
     pub(crate) async fn run(mut self) {
+        let mut status = self.quorum.status();
         loop {
-            let deadline = self.next_deadline();
+            let is_alone = status.borrow().is_alone;
+            let deadline = self.next_deadline(is_alone);
             // A full queue must not keep brokers from being fenced.
             let is_late = deadline.is_some_and(|deadline| deadline <= self.env.now());
             let early = if self.is_activating() { None } else { self.early.pop_front() };
@@ -76,6 +78,11 @@ impl ControllerTask {
                     event = self.events.recv() => event.map(Next::Event),
                     request = self.requests.recv(), if takes_more => request.map(Next::Request),
                     () = wait_until(&self.env, deadline) => Some(Next::Time),
+                    // The first follower starts the timer of no-op records.
+                    Ok(_) = status.wait_for(|status| !status.is_alone), if is_alone => {
+                        self.timers.wrote(self.env.now());
+                        continue;
+                    }
                 },
             };
             let began = self.env.now();
@@ -193,12 +200,12 @@ impl ControllerTask {
         self.active.is_none() && self.quorum.status().borrow().is_leader
     }
 
-    fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, is_alone: bool) -> Option<Instant> {
         let active = self.active.as_ref()?;
         let stale = active.machine.next_stale_broker_at().map(|at| self.stopwatch.instant(at));
         let returning = active.machine.is_anyone_returning();
         let return_at = self.timers.next_return().filter(|_| returning);
-        [self.timers.next(), stale, return_at].into_iter().flatten().min()
+        [self.timers.next(is_alone), stale, return_at].into_iter().flatten().min()
     }
 
     /// Runs the periodic tasks that are due.

@@ -65,10 +65,10 @@ impl Timers {
         self.tokens_at = now + self.tokens;
     }
 
-    /// When the next periodic task is due.
-    pub(crate) fn next(&self) -> Option<Instant> {
+    /// When the next periodic task is due. A controller that is alone writes no no-op records.
+    pub(crate) fn next(&self, is_alone: bool) -> Option<Instant> {
         let all = [
-            (self.idle, self.no_op_at),
+            (if is_alone { Duration::ZERO } else { self.idle }, self.no_op_at),
             (self.balance, self.balance_at),
             (self.unclean, self.unclean_at),
             (self.tokens, self.tokens_at),

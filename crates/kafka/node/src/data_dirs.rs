@@ -30,7 +30,7 @@ impl DataDirs {
     /// Waits until all of them have failed, and says so (kafka-semantics 211).
     pub(crate) async fn all_failed(&self) -> String {
         while !self.dirs.iter().all(LogDir::is_offline) {
-            self.env.sleep(self.interval).await;
+            self.env.tick(self.interval).await;
         }
         let paths: Vec<String> =
             self.dirs.iter().map(|dir| dir.path().display().to_string()).collect();

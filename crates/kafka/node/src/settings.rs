@@ -214,7 +214,7 @@ pub fn acceptor(
     let (renewed, own, name) = (Arc::downgrade(&acceptor), env.clone(), listener.to_owned());
     drop(env.spawn("renew certificates", async move {
         loop {
-            own.sleep(RENEWAL).await;
+            own.tick(RENEWAL).await;
             let Some(acceptor) = renewed.upgrade() else { return };
             renew(&acceptor, &name);
         }

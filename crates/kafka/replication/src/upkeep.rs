@@ -28,14 +28,14 @@ const REMOVAL: Duration = Duration::from_secs(1);
 impl Replicas {
     /// Does the upkeep until the task is dropped.
     pub async fn upkeep(self: Arc<Self>, intervals: UpkeepIntervals) {
-        let now = self.env().now();
+        let after = |period| self.env().next_tick(period);
         let mut due = [
             (OffsetCheckpoint::HighWatermark, intervals.high_watermarks),
             (OffsetCheckpoint::RecoveryPoint, intervals.recovery_points),
             (OffsetCheckpoint::LogStartOffset, intervals.log_start_offsets),
         ]
-        .map(|(checkpoint, every)| (checkpoint, every, now + every));
-        let (mut sweep, mut removal) = (now + SWEEP, now + REMOVAL);
+        .map(|(checkpoint, every)| (checkpoint, every, after(every)));
+        let (mut sweep, mut removal) = (after(SWEEP), after(REMOVAL));
         loop {
             let next = due.iter().map(|(_, _, at)| *at).min().unwrap_or(sweep);
             let next = next.min(sweep).min(removal);
@@ -43,16 +43,16 @@ impl Replicas {
             let now = self.env().now();
             for (checkpoint, every, at) in &mut due {
                 if *at <= now {
-                    *at = now + *every;
+                    *at = after(*every);
                     self.write_if_behind(*checkpoint).await;
                 }
             }
             if sweep <= now {
-                sweep = now + SWEEP;
+                sweep = after(SWEEP);
                 self.in_background(|replicas| replicas.dirs().close_unused_files()).await;
             }
             if removal <= now {
-                removal = now + REMOVAL;
+                removal = after(REMOVAL);
                 self.remove_deleted().await;
                 // Avoid waking a blocking thread on an idle node.
                 if !self.context.new_logs().is_empty() {
@@ -72,7 +72,7 @@ impl Replicas {
     /// rebuild can be slow, and nothing else waits for it.
     pub async fn mend_indexes(self: Arc<Self>) {
         loop {
-            self.env().sleep(SWEEP).await;
+            self.env().tick(SWEEP).await;
             // `count` clears every directory's flag, so that none triggers a second pass.
             let distrusted = self.dirs().dirs().iter().filter(|dir| dir.take_distrusted());
             if distrusted.count() > 0 {

@@ -13,8 +13,12 @@ const PERIOD: Duration = Duration::from_secs(8);
 
 /// Runs until it is dropped.
 pub(crate) async fn give_back(env: &Env, threads: Vec<Executor>) -> Infallible {
+    // Most of them were needed only for the start, such as 6 MB of relocations.
+    if let Err(error) = env.release_executable_pages() {
+        tracing::debug!("cannot release the pages of the executable: {error}");
+    }
     loop {
-        env.sleep(PERIOD).await;
+        env.tick(PERIOD).await;
         // A thread that has ended holds no pages.
         for thread in &threads {
             _ = thread.spawn("free memory", async { collect(Purge::Later) }).await;
