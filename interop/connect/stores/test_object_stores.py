@@ -152,6 +152,9 @@ def test_s3(harness: Harness) -> None:
     worker.sink("shorter", {**locked, "flush.size": 2})
     worker.expect_committed("shorter", 2)
     assert rows("", minio.get(versions[0]["Key"], "locked")["Body"].read()) == ROWS[:2]
+    worker.sink("locked-parts", {**minio.anonymous, **minio.keys, **BYTES, "s3.bucket.name": "locked"})
+    worker.expect_committed("locked-parts", len(LARGE))
+    assert minio.get(f"{first('topics', 'large')}.bin", "locked")["Body"].read() == LARGE_BYTES
 
 
 @pytest.mark.requires("micromamba", "curl")

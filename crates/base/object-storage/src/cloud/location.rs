@@ -16,6 +16,7 @@ use web::Proxy;
 
 use super::assume_role::{AssumeRole, Role};
 use super::credentials::Source;
+use super::part_checksum::PartChecksum;
 use super::signer::{Signer, escape};
 use super::transport::Transport;
 
@@ -170,6 +171,7 @@ impl Location {
                 region: s3.region.clone(),
                 acl: s3.acl,
                 completes_if_new,
+                part_checksum: PartChecksum::default(),
             };
             Ok(Arc::new(builder.clone().with_http_connector(signer).build()?))
         };

@@ -6,6 +6,8 @@ use std::fmt::Write as _;
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 use md5::{Digest as _, Md5};
 use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
@@ -15,6 +17,7 @@ use object_store::client::{
 use object_store::{ClientOptions, HeaderValue};
 
 use super::failure::NoCredentials;
+use super::part_checksum::PartChecksum;
 use super::transport::{Transport, collect, failed};
 
 /// A private-use character. In a `Path` it stands for `%`, or with `--` for an empty segment.
@@ -48,6 +51,27 @@ pub(super) struct Signer {
     pub(super) acl: Option<&'static str>,
     /// Whether an upload completes only if no object has its key.
     pub(super) completes_if_new: bool,
+    pub(super) part_checksum: PartChecksum,
+}
+
+impl Signer {
+    async fn send(
+        &self,
+        mut head: Parts,
+        body: Bytes,
+        with_md5: bool,
+    ) -> Result<HttpResponse, HttpError> {
+        if with_md5 {
+            // Object Lock requires a checksum, and this is the one that all servers know.
+            let digest = BASE64_STANDARD.encode(Md5::digest(&body));
+            head.headers.insert("content-md5", digest.try_into().map_err(failed)?);
+        }
+        let mut request = HttpRequest::from_parts(head, body.into());
+        if let Some(provider) = &self.credentials {
+            sign(&mut request, provider, "s3", &self.region).await?;
+        }
+        self.transport.call(request).await
+    }
 }
 
 #[async_trait]
@@ -66,16 +90,15 @@ impl HttpService for Signer {
         if completes && self.completes_if_new {
             head.headers.insert("if-none-match", HeaderValue::from_static("*"));
         }
-        if head.method == Method::PUT {
-            // Object Lock requires a checksum, and this is the one that all servers know.
-            let digest = BASE64_STANDARD.encode(Md5::digest(&body));
-            head.headers.insert("content-md5", digest.try_into().map_err(failed)?);
-        }
-        let mut request = HttpRequest::from_parts(head, body.into());
-        if let Some(provider) = &self.credentials {
-            sign(&mut request, provider, "s3", &self.region).await?;
-        }
-        let response = self.transport.call(request).await?;
+        let is_put = head.method == Method::PUT;
+        // Not every S3-compatible server verifies the signed SHA-256, so TLS is required too.
+        let is_protected = self.credentials.is_some() && head.uri.scheme_str() == Some("https");
+        let send = |with_md5| self.send(head.clone(), body.clone(), with_md5);
+        let response = if is_put && has_upload && is_protected {
+            self.part_checksum.send(send).await?
+        } else {
+            send(is_put).await?
+        };
         if completes && response.status().is_success() {
             completion(response).await
         } else {
