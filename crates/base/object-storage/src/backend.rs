@@ -1,6 +1,7 @@
 //! The requests that every kind of store implements.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -46,6 +47,11 @@ pub trait Backend: Send + Sync {
     async fn list(&self, prefix: &str, next: Option<String>) -> Result<Page, Error>;
 
     async fn delete(&self, key: &str) -> Result<(), Error>;
+
+    /// Returns a backend for the same objects that bypasses the page cache, if this one uses it.
+    fn uncached(&self) -> Option<Arc<dyn Backend>> {
+        None
+    }
 
     /// The size of the parts of an upload. With S3's limit of 10,000 parts, an object can have
     /// 160 GiB.

@@ -3,12 +3,13 @@
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use env::{Env, Files, OpenOptions};
 
-use crate::{Backend, Error, ErrorKind, Object, Page, PutMode};
+use crate::{Backend, Error, ErrorKind, Object, Page, PutMode, direct_io};
 
 /// Holds the files that are being written. Listings leave it out.
 const UPLOADS: &str = ".ottla-uploads";
@@ -19,6 +20,8 @@ const ABANDONED_MS: i64 = 24 * 3_600_000;
 pub(crate) struct Directory {
     pub(crate) env: Env,
     pub(crate) root: PathBuf,
+    /// Whether reads and the parts of uploads use direct I/O.
+    pub(crate) is_direct: bool,
 }
 
 impl Directory {
@@ -66,6 +69,17 @@ impl Directory {
 
     fn write(&self, upload: &str, position: u64, body: &[u8]) -> io::Result<()> {
         self.files().open(self.aside(upload), OpenOptions::write())?.write_all_at(body, position)
+    }
+
+    fn write_part(&self, upload: &str, position: u64, body: &[u8]) -> io::Result<()> {
+        if !self.is_direct {
+            return self.write(upload, position, body);
+        }
+        let written = direct_io::write(self.files(), &self.aside(upload), position, body)?;
+        match &body[written..] {
+            [] => Ok(()),
+            rest => self.write(upload, position + written as u64, rest),
+        }
     }
 
     fn publish(&self, key: &str, upload: &str, mode: PutMode) -> io::Result<()> {
@@ -134,9 +148,15 @@ impl Backend for Directory {
     async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, Error> {
         let path = self.root.join(key);
         self.run(move |this| {
-            let file = this.files().open(path, OpenOptions::read())?;
+            let file = this.files().open(&path, OpenOptions::read())?;
             let Range { start, end } = range.unwrap_or(0..u64::MAX);
-            let mut bytes = vec![0; end.min(file.len()?).saturating_sub(start) as usize];
+            let end = end.min(file.len()?).max(start);
+            if this.is_direct
+                && let Some(bytes) = direct_io::read(this.files(), &path, start..end)?
+            {
+                return Ok(bytes);
+            }
+            let mut bytes = vec![0; (end - start) as usize];
             file.read_exact_at(&mut bytes, start)?;
             Ok(bytes.into())
         })
@@ -170,9 +190,14 @@ impl Backend for Directory {
         .await
     }
 
-    /// Small enough to stay in the processor's cache until it is written.
+    fn uncached(&self) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Directory { is_direct: true, ..self.clone() }))
+    }
+
+    /// Small enough to stay in the processor's cache until it is written. A direct write waits for
+    /// the device, so it is larger.
     fn part_bytes(&self) -> usize {
-        1 << 20
+        if self.is_direct { 4 << 20 } else { 1 << 20 }
     }
 
     async fn begin(&self, _: &str) -> Result<String, Error> {
@@ -188,7 +213,7 @@ impl Backend for Directory {
         body: Bytes,
     ) -> Result<String, Error> {
         let upload = upload.to_owned();
-        self.run(move |this| this.write(&upload, position, &body)).await?;
+        self.run(move |this| this.write_part(&upload, position, &body)).await?;
         Ok(index.to_string())
     }
 

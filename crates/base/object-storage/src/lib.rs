@@ -8,6 +8,7 @@
 mod backend;
 mod check;
 pub mod cloud;
+mod direct_io;
 mod directory;
 mod error;
 mod open;

@@ -104,6 +104,14 @@ impl Store {
         Store { attempts, ..self }
     }
 
+    /// Returns the same store for data that is read rarely, or that the caller caches. In a
+    /// directory, reads and multipart uploads then bypass the page cache.
+    #[must_use]
+    pub fn uncached(&self) -> Self {
+        let backend = self.backend.uncached().unwrap_or_else(|| Arc::clone(&self.backend));
+        Store { backend, ..self.clone() }
+    }
+
     pub fn requests(&self) -> Requests {
         let [writes, reads, lists, deletes] =
             self.requests.each_ref().map(|count| count.load(Ordering::Relaxed));

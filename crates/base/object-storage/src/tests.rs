@@ -57,6 +57,28 @@ fn a_directory_and_the_simulated_store_behave_alike() {
     let env = Env::sim(1);
     env.block_on(conformance(&SimStore::new().store(&env)));
     env.block_on(conformance(&open(&env, "file:///backups/one", &[]).unwrap()));
+    env.block_on(conformance(&open(&env, "file:///backups/two", &[]).unwrap().uncached()));
+}
+
+#[test]
+fn direct_io_on_a_real_directory_handles_any_alignment() {
+    let (env, dir) = (Env::os(&env::OsOptions::default()).unwrap(), env::TempDir::new().unwrap());
+    let cached = open(&env, &format!("file://{}", dir.path().display()), &[]).unwrap();
+    let content: Vec<u8> = (0..30_001_u32).map(|at| (at % 251) as u8).collect();
+    env.block_on(async {
+        let store = cached.uncached();
+        // With the second size, the file system rejects the positions.
+        for part_bytes in [8_192, 5_001] {
+            let mut upload = store.upload("a").with_part_bytes(part_bytes);
+            upload.write(&content).await.unwrap();
+            upload.finish().await.unwrap();
+            for (start, end) in [(0, 4_096), (4_095, 4_097), (5, 30_001), (30_000, 30_001)] {
+                let found = store.get_range("a", start..end).await.unwrap();
+                assert_eq!(found, content[start as usize..end as usize]);
+            }
+            assert_eq!(cached.get("a").await.unwrap(), content);
+        }
+    });
 }
 
 #[test]
@@ -217,6 +239,8 @@ fn every_new_object_has_the_storage_class_and_the_kms_key_and_is_signed_by_the_r
         assert_eq!(request.headers["x-amz-server-side-encryption-aws-kms-key-id"], "alias/k");
         assert!(request.headers["authorization"].contains("Credential=role/"));
     }
+    // Without TLS, a part keeps its checksum.
+    assert!(seen[3].line.contains("partNumber=1") && seen[3].headers.contains_key("content-md5"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 
 use crate::store::Verb;
-use crate::{Error, Store};
+use crate::{Error, Store, direct_io};
 
 /// An object that is being written. It appears when [`Upload::finish`] succeeds. Up to the part
 /// size it is one plain put.
@@ -42,7 +42,9 @@ impl Upload {
             }
             let (now, later) = bytes.split_at(bytes.len().min(self.part_bytes - self.buffer.len()));
             // Only the pages that are written count, and a buffer that grows is copied each time.
-            self.buffer.reserve(self.part_bytes - self.buffer.len());
+            if self.buffer.capacity() == 0 {
+                self.buffer = direct_io::buffer(self.part_bytes);
+            }
             self.buffer.extend_from_slice(now);
             bytes = later;
         }

@@ -71,7 +71,7 @@ fn directory(env: &Env, path: &str) -> Result<Store, Error> {
     let root = std::path::absolute(PathBuf::from(path));
     let root = root.map_err(|error| Error::invalid(format!("directory {path:?}: {error}")))?;
     let url = format!("file://{}", root.display());
-    Ok(Store::new(env, &url, Arc::new(Directory { env: env.clone(), root })))
+    Ok(Store::new(env, &url, Arc::new(Directory { env: env.clone(), root, is_direct: false })))
 }
 
 /// `hint` says how to choose instance credentials.

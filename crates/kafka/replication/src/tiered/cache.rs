@@ -302,7 +302,7 @@ impl Tiering {
             };
             self.take_fetch_quota(range.end - range.start).await;
             let key = self.bucket.key(segment, ObjectKind::Log);
-            let stored = self.bucket.store.get_range(&key, range).await?;
+            let stored = self.bucket.store.uncached().get_range(&key, range).await?;
             let (index, bytes) = (Arc::clone(index), bytes.clone());
             let verify = move || {
                 let compressed = index.compressed.as_ref().filter(|_| !bytes.is_empty());

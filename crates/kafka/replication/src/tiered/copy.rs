@@ -95,7 +95,8 @@ impl Tiering {
         if segments.get(segment.id).is_none_or(|it| it.state != SegmentState::CopyStarted) {
             return Err(Failure::Superseded);
         }
-        let mut upload = self.bucket.store.upload(&self.bucket.key(&segment, ObjectKind::Log));
+        let mut upload =
+            self.bucket.store.uncached().upload(&self.bucket.key(&segment, ObjectKind::Log));
         let writer = match self.send_batches(partition, term, &source, stream, &mut upload).await {
             Ok(writer) => writer,
             Err(failure) => {
