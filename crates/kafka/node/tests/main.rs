@@ -10,6 +10,7 @@ mod client;
 mod connection_limits;
 mod coordinators;
 mod encryption;
+mod fetch_sessions;
 mod full_disk;
 mod groups;
 mod identity;

@@ -5,7 +5,7 @@ use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use env::Random;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use wire::ErrorCode;
 
 use super::{
@@ -52,6 +52,8 @@ impl Slot {
 struct Slots {
     by_id: HashMap<i32, Slot>,
     partitions: usize,
+    /// Dropped outside the lock, since a session unsubscribes from each of its partitions.
+    removed: Vec<Slot>,
 }
 
 impl Slots {
@@ -63,6 +65,7 @@ impl Slots {
     fn remove(&mut self, id: i32) {
         if let Some(slot) = self.by_id.remove(&id) {
             self.partitions -= slot.partitions;
+            self.removed.push(slot);
         }
     }
 }
@@ -90,7 +93,7 @@ impl FetchSessions {
     pub(crate) fn begin(&self, ask: FetchAsk, now_ms: i64) -> Result<FetchContext, ErrorCode> {
         if ask.session_epoch == INITIAL_EPOCH || ask.session_epoch == FINAL_EPOCH {
             if ask.session_id != NO_SESSION {
-                self.slots().remove(ask.session_id);
+                self.with_slots(|slots| slots.remove(ask.session_id));
             }
             return Ok(if ask.session_epoch == FINAL_EPOCH {
                 FetchContext::Sessionless { interests: ask.interests }
@@ -102,11 +105,15 @@ impl FetchSessions {
                 }
             });
         }
-        self.step(ask, now_ms)
+        self.with_slots(|slots| self.step(slots, ask, now_ms))
     }
 
-    fn step(&self, ask: FetchAsk, now_ms: i64) -> Result<FetchContext, ErrorCode> {
-        let mut slots = self.slots();
+    fn step(
+        &self,
+        slots: &mut Slots,
+        ask: FetchAsk,
+        now_ms: i64,
+    ) -> Result<FetchContext, ErrorCode> {
         let id = ask.session_id;
         let slot = slots.by_id.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let shared = Arc::clone(&slot.session);
@@ -148,21 +155,22 @@ impl FetchSessions {
         if interests.is_empty() {
             return NO_SESSION;
         }
-        let mut slots = self.slots();
-        if !self.make_room(&mut slots, privileged, interests.len(), now_ms) {
-            return NO_SESSION;
-        }
-        let id = self.fresh_id(&slots);
-        let session = Session::new(id, uses_topic_ids, privileged, interests, answers);
-        let slot = Slot {
-            partitions: session.len(),
-            session: Arc::new(Mutex::new(session)),
-            privileged,
-            created_ms: now_ms,
-            last_used_ms: now_ms,
-        };
-        slots.insert(id, slot);
-        id
+        self.with_slots(|slots| {
+            if !self.make_room(slots, privileged, interests.len(), now_ms) {
+                return NO_SESSION;
+            }
+            let id = self.fresh_id(slots);
+            let session = Session::new(id, uses_topic_ids, interests, answers);
+            let slot = Slot {
+                partitions: session.len(),
+                session: Arc::new(Mutex::new(session)),
+                privileged,
+                created_ms: now_ms,
+                last_used_ms: now_ms,
+            };
+            slots.insert(id, slot);
+            id
+        })
     }
 
     /// Makes room for a session by evicting stale or lower-value ones. Consumer sessions rank below
@@ -211,7 +219,12 @@ impl FetchSessions {
         }
     }
 
-    fn slots(&self) -> MutexGuard<'_, Slots> {
-        self.slots.lock()
+    fn with_slots<T>(&self, act: impl FnOnce(&mut Slots) -> T) -> T {
+        let mut slots = self.slots.lock();
+        let result = act(&mut slots);
+        let removed = std::mem::take(&mut slots.removed);
+        drop(slots);
+        drop(removed);
+        result
     }
 }

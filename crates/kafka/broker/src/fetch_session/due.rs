@@ -1,21 +1,41 @@
-//! Tracks which partitions of a follower's session its next fetch must read.
+//! Tracks which partitions of a session its next fetch must read.
 //!
-//! **Invariant:** the cost of a follower fetch scales with the changes, not the session size.
+//! **Invariant:** the cost of a fetch scales with the changes, not the session size.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use replication::{Changes, Partition, Subscription};
+use replication::{Changes, Partition, Subscription, Visibility};
+
+/// All partitions of a consumer are due this often, so that it learns of changes that wake no fetch,
+/// such as a revoked ACL of an idle topic. Records are authorized whenever they are read.
+const SWEEP_PERIOD_MS: u64 = 500;
 
 /// The positions of partitions that were in the last request, have changed, or are not settled (the
-/// follower has more records to fetch, is out of sync, or got an error).
-#[derive(Debug, Default)]
+/// reader has more records to fetch, is out of sync, or got an error).
+#[derive(Debug)]
 pub(super) struct Due {
     pub(super) changes: Arc<Changes>,
     pub(super) places: BTreeSet<u64>,
+    pub(super) visibility: Visibility,
+    /// When all partitions were last due.
+    swept_ms: i64,
 }
 
 impl Due {
+    /// Earlier changes were not tracked, so `all` partitions are due.
+    pub(super) fn new(visibility: Visibility, all: impl Iterator<Item = u64>, now_ms: i64) -> Self {
+        Self { changes: Arc::default(), places: all.collect(), visibility, swept_ms: now_ms }
+    }
+
+    /// Makes `all` partitions of a consumer due, once in [`SWEEP_PERIOD_MS`].
+    pub(super) fn sweep(&mut self, all: impl Iterator<Item = u64>, now_ms: i64) {
+        let is_of_consumer = self.visibility != Visibility::LogEnd;
+        if is_of_consumer && now_ms.abs_diff(self.swept_ms) >= SWEEP_PERIOD_MS {
+            (self.places, self.swept_ms) = (all.collect(), now_ms);
+        }
+    }
+
     /// Adds the partitions that have changed since the last call.
     pub(super) fn collect(&mut self) {
         self.places.extend(self.changes.take());
@@ -30,8 +50,8 @@ pub(super) struct Watched {
 }
 
 impl Watched {
-    pub(super) fn new(partition: &Arc<Partition>, changes: &Arc<Changes>, place: u64) -> Self {
-        let subscription = Subscription::new(changes, place);
+    pub(super) fn new(partition: &Arc<Partition>, due: &Due, place: u64) -> Self {
+        let subscription = Subscription::new(&due.changes, due.visibility, place);
         partition.subscribe(&subscription);
         Self { partition: Arc::downgrade(partition), subscription }
     }

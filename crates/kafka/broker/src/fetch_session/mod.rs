@@ -13,7 +13,7 @@ pub(crate) use session::{Answer, FetchKey, Interest, Session, TopicRef};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use replication::{Changes, Partition};
+use replication::{Changes, Partition, Visibility};
 use wire::ErrorCode;
 
 pub(crate) const NO_SESSION: i32 = 0;
@@ -74,12 +74,21 @@ impl FetchContext {
         }
     }
 
-    /// Notifies a follower fetch when partitions of its session change, which adds them to
-    /// [`interests`](Self::interests). `None` if the fetch reads all its partitions.
-    pub(crate) fn changes(&self) -> Option<Arc<Changes>> {
+    /// The number of the client's partitions, including those that need no read.
+    pub(crate) fn partitions(&self) -> usize {
+        match self {
+            Self::Sessionless { interests } | Self::Full { interests, .. } => interests.len(),
+            Self::Incremental { session, .. } => session.lock().len(),
+        }
+    }
+
+    /// Limits [`interests`](Self::interests) to the partitions that have changed for `reader`, and
+    /// returns the notifier of further changes. Without a reader, and without a session that is
+    /// worth tracking, the result is `None` and the fetch reads all its partitions.
+    pub(crate) fn track(&self, reader: Option<Visibility>, now_ms: i64) -> Option<Arc<Changes>> {
         match self {
             Self::Sessionless { .. } | Self::Full { .. } => None,
-            Self::Incremental { session, .. } => session.lock().changes(),
+            Self::Incremental { session, .. } => session.lock().track(reader, now_ms),
         }
     }
 

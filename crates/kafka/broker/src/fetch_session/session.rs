@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use replication::{Changes, Partition};
+use replication::{Changes, Partition, Visibility};
 use wire::{Str, Uuid};
 
 use super::due::{Due, Watched};
+
+/// A consumer with fewer partitions reads them all, which is cheaper than tracking their changes.
+const TRACKED_PARTITIONS_MIN: usize = 4;
 
 /// A topic as the request names it: by id from Fetch 13 on, by name before.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -47,7 +50,7 @@ pub(crate) struct Answer {
     pub log_start_offset: i64,
     /// Set if an error, a preferred read replica or a diverging epoch must be returned.
     pub must_tell: bool,
-    /// Whether the follower needs nothing more until the partition changes.
+    /// Whether the reader needs nothing more until the partition changes.
     pub is_settled: bool,
 }
 
@@ -57,7 +60,7 @@ struct Entry {
     interest: Interest,
     told_high_watermark: i64,
     told_log_start_offset: i64,
-    /// Only for followers.
+    /// Only while the session tracks changes.
     watched: Option<Watched>,
 }
 
@@ -71,7 +74,7 @@ pub(crate) struct Session {
     next_place: u64,
     places: HashMap<FetchKey, u64>,
     entries: BTreeMap<u64, Entry>,
-    /// Only for followers, which have many partitions; consumer fetches read all of theirs.
+    /// `None` if each fetch reads all partitions.
     due: Option<Due>,
 }
 
@@ -80,7 +83,6 @@ impl Session {
     pub(super) fn new(
         id: i32,
         uses_topic_ids: bool,
-        is_of_follower: bool,
         interests: &[(FetchKey, Interest)],
         answers: &[(FetchKey, Answer)],
     ) -> Self {
@@ -97,11 +99,6 @@ impl Session {
             session.put(key.clone(), *interest);
         }
         session.select(answers);
-        if is_of_follower {
-            // Changes since the first read were not tracked, so every partition is due.
-            let places = session.entries.keys().copied().collect();
-            session.due = Some(Due { places, ..Due::default() });
-        }
         session
     }
 
@@ -140,7 +137,7 @@ impl Session {
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
     }
 
-    /// The partitions to read, in session order: the due ones for a follower, otherwise all.
+    /// The partitions to read, in session order: the due ones, or all if none are tracked.
     pub(super) fn interests(&mut self) -> Vec<(FetchKey, Interest)> {
         let interest = |entry: &Entry| (entry.key.clone(), entry.interest);
         let Some(due) = &mut self.due else {
@@ -151,9 +148,21 @@ impl Session {
         due.places.iter().filter_map(|place| self.entries.get(place)).map(interest).collect()
     }
 
-    /// The change notifier; only follower sessions have one.
-    pub(super) fn changes(&self) -> Option<Arc<Changes>> {
-        self.due.as_ref().map(|due| Arc::clone(&due.changes))
+    /// See [`FetchContext::track`](super::FetchContext::track).
+    pub(super) fn track(
+        &mut self,
+        reader: Option<Visibility>,
+        now_ms: i64,
+    ) -> Option<Arc<Changes>> {
+        let is_large = self.len() >= TRACKED_PARTITIONS_MIN;
+        let reader = reader.filter(|reader| is_large || *reader == Visibility::LogEnd);
+        if reader != self.due.as_ref().map(|due| due.visibility) {
+            self.entries.values_mut().for_each(|entry| entry.watched = None);
+            self.due = reader.map(|reader| Due::new(reader, self.entries.keys().copied(), now_ms));
+        }
+        let due = self.due.as_mut()?;
+        due.sweep(self.entries.keys().copied(), now_ms);
+        Some(Arc::clone(&due.changes))
     }
 
     /// Subscribes to changes of a partition's local replica; `None` unsubscribes.
@@ -161,9 +170,11 @@ impl Session {
         let (Some(due), Some(place)) = (&self.due, self.places.get(key)) else { return };
         let Some(entry) = self.entries.get_mut(place) else { return };
         match (partition, &entry.watched) {
-            (Some(partition), Some(watched)) if watched.is_of(partition) => {}
+            (Some(partition), Some(watched)) if watched.is_of(partition) => {
+                partition.subscribe(&watched.subscription);
+            }
             (partition, _) => {
-                let watch = |partition| Watched::new(partition, &due.changes, *place);
+                let watch = |partition| Watched::new(partition, due, *place);
                 entry.watched = partition.map(watch);
             }
         }
@@ -188,7 +199,7 @@ impl Session {
         if let Some(due) = self.due.as_mut().filter(|_| answer.is_settled) {
             due.places.remove(&place);
         }
-        if answer.bytes > 0 {
+        if answer.bytes > 0 && place + 1 < self.next_place {
             self.move_to_end(place);
         }
         news

@@ -174,6 +174,28 @@ fn who_gets_no_session_pushes_nobody_out() {
 }
 
 #[test]
+fn a_consumer_reads_idle_partitions_only_twice_a_second() {
+    let sessions = cache(10);
+    let (id, mut epoch) = (open(&sessions), 0);
+    let mut reads = |named: &[i32], reader, now_ms| {
+        epoch += 1;
+        let context = sessions.begin(ask(id, epoch, named), now_ms).unwrap();
+        context.track(reader, now_ms);
+        let answers: Vec<_> = context.interests().into_iter().map(|it| (it.0, quiet(5))).collect();
+        context.finish(&sessions, &answers, now_ms).unwrap();
+        answers.len()
+    };
+    let (uncommitted, committed) = (Some(Visibility::HighWatermark), Some(Visibility::LastStable));
+    assert_eq!(reads(&[3, 4], uncommitted, 0), 5);
+    assert_eq!(reads(&[1], uncommitted, 1), 1);
+    assert_eq!(reads(&[], uncommitted, 499), 0);
+    assert_eq!(reads(&[], uncommitted, 500), 5);
+    assert_eq!(reads(&[], committed, 501), 5);
+    assert_eq!(reads(&[], committed, 502), 0);
+    assert_eq!(reads(&[], None, 503), 5);
+}
+
+#[test]
 fn a_follower_looks_only_at_what_is_due() {
     let sessions = cache(10);
     let of_follower = |epoch, id, partitions: &[i32]| FetchAsk {
@@ -184,6 +206,7 @@ fn a_follower_looks_only_at_what_is_due() {
     let answers: Vec<_> = (0..4).map(|p| (key(p), quiet(5))).collect();
     let (id, _) = context.finish(&sessions, &answers, 0).unwrap();
     let looked_at = |context: &FetchContext| -> Vec<_> {
+        assert!(context.track(Some(Visibility::LogEnd), 0).is_some());
         context.interests().into_iter().map(|(key, _)| key.partition).collect()
     };
     // Changes were not tracked during the first read, so every partition is due.

@@ -1,13 +1,15 @@
 //! Tracks which of a reader's partitions have changed since its last fetch.
 //!
-//! A follower fetches thousands of partitions repeatedly, and few of them change. Each partition
+//! A reader fetches up to thousands of partitions repeatedly, and few of them change. Each partition
 //! reports changes to its [`Subscription`]s, so a fetch pays only for the changed partitions.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
+
+use super::waiters::Visibility;
 
 /// The partitions of one reader that have changed.
 #[derive(Debug, Default)]
@@ -19,10 +21,16 @@ pub struct Changes {
 /// One reader's subscription to the changes of one partition.
 #[derive(Debug)]
 pub struct Subscription {
-    changes: Arc<Changes>,
+    /// Weak, because the list of changes holds the subscription.
+    changes: Weak<Changes>,
+    visibility: Visibility,
     /// The reader's number for the partition.
     number: AtomicU64,
     is_noted: AtomicBool,
+    /// Whether records have become visible since the reader last took its changes.
+    has_records: AtomicBool,
+    /// Whether the partition reports to this subscription. Changed under the lock of its waiters.
+    is_listed: AtomicBool,
 }
 
 impl Changes {
@@ -31,6 +39,7 @@ impl Changes {
     pub fn take(&self) -> Vec<u64> {
         let changed = std::mem::take(&mut *self.lock());
         let number = |subscription: Arc<Subscription>| {
+            subscription.has_records.store(false, Ordering::Relaxed);
             // Acquires what was written to the partition before the change was noted.
             subscription.is_noted.swap(false, Ordering::AcqRel);
             subscription.number.load(Ordering::Relaxed)
@@ -43,6 +52,10 @@ impl Changes {
         self.wake.notified().await;
     }
 
+    pub(super) fn wake(&self) {
+        self.wake.notify_one();
+    }
+
     fn lock(&self) -> MutexGuard<'_, Vec<Arc<Subscription>>> {
         self.changed.lock()
     }
@@ -50,9 +63,15 @@ impl Changes {
 
 impl Subscription {
     /// Creates a subscription that reports to `changes` under the reader's `number`.
-    pub fn new(changes: &Arc<Changes>, number: u64) -> Arc<Self> {
-        let (changes, number) = (Arc::clone(changes), AtomicU64::new(number));
-        Arc::new(Self { changes, number, is_noted: AtomicBool::new(false) })
+    pub fn new(changes: &Arc<Changes>, visibility: Visibility, number: u64) -> Arc<Self> {
+        Arc::new(Self {
+            changes: Arc::downgrade(changes),
+            visibility,
+            number: AtomicU64::new(number),
+            is_noted: AtomicBool::new(false),
+            has_records: AtomicBool::new(false),
+            is_listed: AtomicBool::new(false),
+        })
     }
 
     /// Gives the partition another number. The reader must not take changes at the same time.
@@ -60,32 +79,77 @@ impl Subscription {
         self.number.store(number, Ordering::Relaxed);
     }
 
-    /// Marks the partition as changed, and wakes the reader if `wakes`.
-    pub(super) fn note(self: &Arc<Self>, wakes: bool) {
+    pub(super) fn is_listed(&self) -> bool {
+        self.is_listed.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_listed(&self, is_listed: bool) {
+        self.is_listed.store(is_listed, Ordering::Relaxed);
+    }
+
+    /// Reports that the end offset for `moved` has advanced. Returns the reader if it is to be woken.
+    ///
+    /// A reader that has not taken the previous change is no longer listed afterwards. A session
+    /// outlives its client, and would otherwise slow down every append.
+    pub(super) fn on_visible(self: &Arc<Self>, moved: Visibility) -> Option<Arc<Changes>> {
+        if moved == self.visibility {
+            if self.has_records.swap(true, Ordering::Relaxed) {
+                // Noting the change afterwards makes the reader see this, and subscribe again.
+                self.set_listed(false);
+            }
+            return self.note();
+        }
+        if moved == Visibility::HighWatermark {
+            // Every reader receives the high watermark with its next response.
+            self.note();
+        }
+        None
+    }
+
+    /// Marks the partition as changed. Returns the reader, unless it is gone.
+    pub(super) fn note(self: &Arc<Self>) -> Option<Arc<Changes>> {
+        let changes = self.changes.upgrade()?;
         if !self.is_noted.swap(true, Ordering::AcqRel) {
-            self.changes.lock().push(Arc::clone(self));
+            changes.lock().push(Arc::clone(self));
         }
-        if wakes {
-            self.changes.wake.notify_one();
-        }
+        Some(changes)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Visibility::{HighWatermark, LastStable, LogEnd};
     use super::*;
 
     #[test]
     fn a_change_is_told_once_and_under_the_latest_number() {
         let changes = Arc::new(Changes::default());
-        let (one, two) = (Subscription::new(&changes, 1), Subscription::new(&changes, 2));
-        one.note(false);
-        one.note(true);
-        two.note(false);
+        let [one, two] = [1, 2].map(|number| Subscription::new(&changes, LogEnd, number));
+        one.note();
+        one.note();
+        two.note();
         two.renumber(7);
         assert_eq!(changes.take(), [1, 7]);
         assert_eq!(changes.take(), [0; 0]);
-        two.note(false);
+        two.note();
         assert_eq!(changes.take(), [7]);
+    }
+
+    #[test]
+    fn a_reader_is_woken_only_for_records_that_it_may_see() {
+        let changes = Arc::new(Changes::default());
+        let committed = Subscription::new(&changes, LastStable, 1);
+        let effects = [LogEnd, HighWatermark, LastStable]
+            .map(|moved| (committed.on_visible(moved).is_some(), changes.take().len()));
+        assert_eq!(effects, [(false, 0), (false, 1), (true, 1)]);
+    }
+
+    #[test]
+    fn changes_that_were_never_taken_are_freed() {
+        let changes = Arc::new(Changes::default());
+        Subscription::new(&changes, LogEnd, 1).note();
+        let weak = Arc::downgrade(&changes);
+        drop(changes);
+        assert!(weak.upgrade().is_none());
     }
 }

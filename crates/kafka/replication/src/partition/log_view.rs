@@ -62,7 +62,8 @@ pub struct ReadOutcome {
     pub diverging_epoch: Option<EpochEndOffset>,
     /// For `read_committed` consumers: the aborted transactions in the range.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
-    /// Whether the follower is caught up and in the ISR, so it needs no read until the next change.
+    /// Whether no read is needed until the next change: the reader is caught up and, if it is a
+    /// follower, in the ISR.
     pub is_settled: bool,
     /// For a consumer at the end of what it may see: the partition's event count before the read.
     pub(super) caught_up_at: Option<u64>,

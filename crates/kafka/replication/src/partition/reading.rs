@@ -31,7 +31,7 @@ impl Partition {
             outcome.is_settled = is_in_sync && ask.offset >= offsets.log_end_offset;
             self.throttle_leader(is_in_sync, &mut outcome);
         } else if outcome.range.is_none() && ask.offset == self.view.end_for(ask.visibility) {
-            outcome.caught_up_at = Some(events);
+            (outcome.caught_up_at, outcome.is_settled) = (Some(events), true);
         }
         Ok(outcome)
     }

@@ -14,7 +14,7 @@ use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
 use tokio::sync::Notify;
 
-use super::changes::Subscription;
+use super::changes::{Changes, Subscription};
 use super::state::Published;
 
 /// How far a reader may read, and so which offset's movement wakes it.
@@ -83,7 +83,7 @@ struct Lists {
     for_offset: Vec<ForOffset>,
     for_sync: Vec<ForOffset>,
     for_data: BTreeMap<u64, ForData>,
-    /// The followers' subscriptions, which persist across fetches.
+    /// The subscriptions of fetch sessions, which persist across fetches.
     subscriptions: Vec<Arc<Subscription>>,
 }
 
@@ -93,11 +93,6 @@ impl Lists {
             && self.for_sync.is_empty()
             && self.for_data.is_empty()
             && self.subscriptions.is_empty()
-    }
-
-    /// Reports a change to the followers' subscriptions, and wakes their fetches if `wakes`.
-    fn note_change(&self, wakes: bool) {
-        self.subscriptions.iter().for_each(|subscription| subscription.note(wakes));
     }
 }
 
@@ -180,7 +175,12 @@ impl Waiters {
     }
 
     pub(crate) fn subscribe(&self, subscription: &Arc<Subscription>) {
-        self.register(|lists| lists.subscriptions.push(Arc::clone(subscription)));
+        if !subscription.is_listed() {
+            self.register(|lists| {
+                subscription.set_listed(true);
+                lists.subscriptions.push(Arc::clone(subscription));
+            });
+        }
     }
 
     pub(crate) fn unsubscribe(&self, subscription: &Arc<Subscription>) {
@@ -208,12 +208,19 @@ impl Waiters {
         let bytes = bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or(i64::MAX);
         // Wake outside the lock: a woken thread may preempt this one and then need the lock.
         let mut parked = SmallVec::<[Arc<Parked>; 4]>::new();
-        if let Some(lists) = self.lock().as_ref() {
+        let mut readers = SmallVec::<[Arc<Changes>; 4]>::new();
+        let mut guard = self.lock();
+        if let Some(lists) = guard.as_mut() {
             let waiters = lists.for_data.values().filter(|waiter| waiter.visibility == visibility);
             parked.extend(waiters.map(|waiter| Arc::clone(&waiter.parked)));
-            // Followers receive the high watermark with their next fetch response.
-            lists.note_change(visibility == Visibility::LogEnd);
+            lists.subscriptions.retain(|subscription| {
+                readers.extend(subscription.on_visible(visibility));
+                subscription.is_listed()
+            });
         }
+        self.settle(&mut guard);
+        drop(guard);
+        readers.iter().for_each(|reader| reader.wake());
         parked.iter().for_each(|parked| parked.arrived(bytes));
     }
 
@@ -260,7 +267,7 @@ impl Waiters {
             let waiters = lists.for_offset.iter().chain(&lists.for_sync);
             waiters.for_each(|waiter| waiter.parked.notify.notify_one());
             lists.for_data.values().for_each(|waiter| waiter.parked.notify.notify_one());
-            lists.note_change(true);
+            lists.subscriptions.iter().filter_map(Subscription::note).for_each(|it| it.wake());
         }
     }
 
@@ -299,6 +306,24 @@ impl Waiters {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_abandoned_session_costs_appends_nothing_until_it_reads_again() {
+        let (waiters, changes) = (Waiters::default(), Arc::new(Changes::default()));
+        let subscription = Subscription::new(&changes, Visibility::LastStable, 3);
+        let append = || {
+            waiters.data_visible(Visibility::HighWatermark, None);
+            waiters.data_visible(Visibility::LastStable, None);
+        };
+        for _ in 0..2 {
+            waiters.subscribe(&subscription);
+            append();
+            assert!(waiters.any());
+            append();
+            assert!(!waiters.any());
+            assert_eq!(changes.take(), [3]);
+        }
+    }
 
     #[test]
     fn an_operation_that_ends_early_leaves_nothing_behind() {

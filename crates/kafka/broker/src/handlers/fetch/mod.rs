@@ -52,7 +52,7 @@ pub(crate) fn handle(
     }
     let limits = Limits::new(&request, &message, follower.is_some());
     let wait = Wait::new(&request, message.max_wait_ms, follower.is_some());
-    let rack = message.rack_id.detach();
+    let rack = plan::rack(&request, &message.rack_id);
     let explains = read_failure::from_tags(&message.unknown_tagged_fields).is_some();
     let ask = plan::ask(request.version, message, follower.is_some());
     let now_ms = request.broker.env.clock().wall_ms();
@@ -64,24 +64,27 @@ pub(crate) fn handle(
             return Handled::Done(Reply::Send(refused));
         }
     };
-    let changes = context.changes();
     let mut fetch = Fetch { request, context, limits, wait, explains };
+    let is_tracked = follower.is_some() || rack.is_none() && fetch.may_skip_idle_partitions();
+    let changes = fetch.context.track(is_tracked.then_some(visibility), now_ms);
     let (plan, outcomes) = match &changes {
-        Some(_) => fetch.read_changes(follower),
+        Some(_) => fetch.read_changes(visibility, follower),
         None => {
             let plan = Plan::new(&fetch.request, &fetch.context, visibility, follower);
-            let plan = plan.prefer(&fetch.request, rack);
+            let plan = plan.prefer(rack);
             let outcomes = plan.read(fetch.limits.max_bytes);
             (plan, outcomes)
         }
     };
-    if fetch.is_over(&outcomes) || changes.is_none() && plan.replicas().next().is_none() {
+    let has_no_replica = plan.replicas().next().is_none()
+        && (changes.is_none() || follower.is_none() && plan.len() == fetch.context.partitions());
+    if fetch.is_over(&outcomes) || has_no_replica {
         return Handled::Done(fetch.reply(plan, outcomes));
     }
     Handled::Waits(async move {
         match changes {
             Some(changes) => {
-                let (plan, outcomes) = fetch.await_changes(&changes, follower).await;
+                let (plan, outcomes) = fetch.await_changes(&changes, &plan, &outcomes).await;
                 fetch.reply(plan, outcomes)
             }
             None => {
@@ -176,6 +179,12 @@ struct Fetch {
 }
 
 impl Fetch {
+    /// Whether a consumer's session may read only changed partitions. Every change then wakes the
+    /// fetch, so one byte must complete it. An isolated broker judges by all partitions' errors.
+    fn may_skip_idle_partitions(&self) -> bool {
+        self.limits.min_bytes == 1 && !self.request.broker.replicas.are_isolated()
+    }
+
     /// Whether the fetch completes with these outcomes.
     fn is_over(&mut self, outcomes: &[Outcome]) -> bool {
         if is_enough(outcomes, &self.limits) {
@@ -217,11 +226,12 @@ impl Fetch {
         }
     }
 
-    /// Like `await_records`, for a follower session, which reads only changed partitions.
+    /// Like `await_records`, for a session that reads only changed partitions.
     async fn await_changes(
         &mut self,
         changes: &Changes,
-        follower: Option<(i32, i64)>,
+        first_plan: &Plan,
+        first_outcomes: &[Outcome],
     ) -> (Plan, Vec<Outcome>) {
         let broker = Arc::clone(&self.request.broker);
         let _waiting = broker.waiting_fetches.enter();
@@ -232,15 +242,21 @@ impl Fetch {
                 () = changes.woken() => {}
                 () = self.wait.over(&self.request.connection, deadline) => {}
             }
-            let (plan, outcomes) = self.read_changes(follower);
-            if self.is_over(&outcomes) {
+            let (plan, outcomes) =
+                self.read_changes(first_plan.visibility(), first_plan.follower());
+            // A partition that was deleted during the wait is reported at once.
+            if self.is_over(&outcomes) || unknown(&outcomes) > unknown(first_outcomes) {
                 return (plan, outcomes);
             }
         }
     }
 
-    fn read_changes(&self, follower: Option<(i32, i64)>) -> (Plan, Vec<Outcome>) {
-        let plan = Plan::new(&self.request, &self.context, Visibility::LogEnd, follower);
+    fn read_changes(
+        &self,
+        visibility: Visibility,
+        follower: Option<(i32, i64)>,
+    ) -> (Plan, Vec<Outcome>) {
+        let plan = Plan::new(&self.request, &self.context, visibility, follower);
         // Subscribe first, so that later changes are recorded whether or not the read sees them.
         self.context.watch(plan.watched());
         let outcomes = plan.read(self.limits.max_bytes);
@@ -279,6 +295,10 @@ fn is_enough(outcomes: &[Outcome], limits: &Limits) -> bool {
         || outcomes.iter().any(Outcome::must_tell)
 }
 
+fn unknown(outcomes: &[Outcome]) -> usize {
+    outcomes.iter().filter(|outcome| matches!(outcome, Outcome::Unknown(_))).count()
+}
+
 fn bytes_found(outcomes: &[Outcome]) -> i64 {
     outcomes.iter().map(Outcome::bytes_found).sum::<u64>() as i64
 }
@@ -303,12 +323,6 @@ impl Drop for Registered<'_> {
     }
 }
 
-/// Turns outcomes into the form that the session compares.
-fn session_answers(plan: &Plan, outcomes: &[Outcome]) -> Vec<crate::fetch_session::Answer> {
-    debug_assert_eq!(plan.len(), outcomes.len());
-    outcomes.iter().map(Outcome::session_answer).collect()
-}
-
 /// The partitions that the context has chosen for the response.
 fn selection(
     request: &Request,
@@ -316,7 +330,9 @@ fn selection(
     plan: &Plan,
     outcomes: &[Outcome],
 ) -> Result<(i32, Vec<bool>), ErrorCode> {
-    let answers = plan.keys().cloned().zip(session_answers(plan, outcomes)).collect::<Vec<_>>();
+    debug_assert_eq!(plan.len(), outcomes.len());
+    let answers = outcomes.iter().map(Outcome::session_answer);
+    let answers: Vec<_> = plan.keys().cloned().zip(answers).collect();
     let now_ms = request.broker.env.clock().wall_ms();
     context.finish(&request.broker.fetch_sessions, &answers, now_ms)
 }
