@@ -41,7 +41,7 @@ pub use consumer::{
     AcknowledgeType, Acknowledged, CommittedOffset, CommittedOffsets, ConsumedRecord, Consumer,
     ConsumerConfig, ConsumerEvent, ConsumerProtocol, GroupMetadata, Isolation, OffsetReset,
     PartitionRecords, Rebalance, RecordId, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
-    TopicPartition, commit_offsets, committed_offsets,
+    TopicPartition, commit_offsets, committed_offsets, end_of_epoch,
 };
 pub use error::{Error, Failover, check};
 pub use foreign::{Speaks, probe};

@@ -4,14 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client_core::{Cluster, Error, ErrorCode, TopicPartition, check};
-use wire::messages::OffsetForLeaderEpochRequest;
-use wire::messages::offset_for_leader_epoch_request::{
-    OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
-
-/// The replica ID of a consumer.
-const CONSUMER: i32 = -1;
+use client_core::{Cluster, Error, TopicPartition, end_of_epoch};
 
 /// A store has no record from `end` on, and the log had all of its records in leader epoch `epoch`.
 /// An epoch that is too old is safe: the store is then restored without need.
@@ -45,27 +38,7 @@ pub(crate) async fn has_diverged(
     at: &TopicPartition,
     extent: Extent,
 ) -> Result<bool, Error> {
-    let end = cluster.retrying(|| end_of(cluster, at, extent.epoch)).await?;
+    let end = end_of_epoch(cluster, at, extent.epoch).await?.end_offset;
     // The end is negative if the log has only earlier epochs.
     Ok((0..extent.end).contains(&end))
-}
-
-async fn end_of(cluster: &Cluster, at: &TopicPartition, leader_epoch: i32) -> Result<i64, Error> {
-    let no_leader = || Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
-    let partitions = cluster.partitions(&at.0, false).await?;
-    let led = partitions.iter().find(|it| it.partition_index == at.1 && it.leader_id >= 0);
-    let led = led.ok_or_else(no_leader)?;
-    let partitions = vec![OffsetForLeaderPartition {
-        partition: at.1,
-        current_leader_epoch: led.leader_epoch,
-        leader_epoch,
-        ..Default::default()
-    }];
-    let topics =
-        vec![OffsetForLeaderTopic { topic: at.0.clone(), partitions, ..Default::default() }];
-    let request =
-        OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics, ..Default::default() };
-    let response = cluster.broker(led.leader_id).await?.call(&request).await?;
-    let end = response.topics.first().and_then(|it| it.partitions.first()).ok_or_else(no_leader)?;
-    check(end.error_code, None).map(|()| end.end_offset)
 }

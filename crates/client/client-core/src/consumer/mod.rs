@@ -34,6 +34,7 @@ pub use record::{ConsumedRecord, PartitionRecords, RecordId};
 pub use share::{
     AcknowledgeType, Acknowledged, ShareConsumer, ShareEvent, ShareHandle, ShareStream,
 };
+pub use truncation::end_of_epoch;
 
 use crate::CallFuture;
 use crate::cluster::Cluster;

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use wire::Str;
 use wire::messages::OffsetForLeaderEpochRequest;
 use wire::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use wire::messages::offset_for_leader_epoch_response::EpochEndOffset;
+use wire::{ErrorCode, Str};
 
 use super::Consumer;
 use super::config::OffsetReset;
 use super::offsets::TopicPartition;
 use crate::error::{Error, check};
+use crate::{CallFuture, Cluster};
 
 /// The replica id of a consumer.
 const CONSUMER: i32 = -1;
@@ -83,4 +84,41 @@ impl Consumer {
         tracing::warn!("{error}; resetting the position");
         Ok(())
     }
+}
+
+/// Asks a partition's leader for its last epoch up to `epoch`, and where that ends. Both are -1 if its
+/// log has only earlier epochs.
+///
+/// # Errors
+/// The partition has no leader, or the client may not describe its topic.
+pub fn end_of_epoch<'a>(
+    cluster: &'a Cluster,
+    at: &'a TopicPartition,
+    epoch: i32,
+) -> CallFuture<'a, EpochEndOffset> {
+    Box::pin(async move { cluster.retrying(|| ask_leader(cluster, at, epoch)).await })
+}
+
+async fn ask_leader(
+    cluster: &Cluster,
+    at: &TopicPartition,
+    leader_epoch: i32,
+) -> Result<EpochEndOffset, Error> {
+    let no_leader = || Error::refused(ErrorCode::LeaderNotAvailable.code(), None);
+    let partitions = cluster.partitions(&at.0, false).await?;
+    let led = partitions.iter().find(|it| it.partition_index == at.1 && it.leader_id >= 0);
+    let led = led.ok_or_else(no_leader)?;
+    let partitions = vec![OffsetForLeaderPartition {
+        partition: at.1,
+        current_leader_epoch: led.leader_epoch,
+        leader_epoch,
+        ..Default::default()
+    }];
+    let topics =
+        vec![OffsetForLeaderTopic { topic: at.0.clone(), partitions, ..Default::default() }];
+    let request =
+        OffsetForLeaderEpochRequest { replica_id: CONSUMER, topics, ..Default::default() };
+    let response = cluster.broker(led.leader_id).await?.call(&request).await?;
+    let end = response.topics.first().and_then(|it| it.partitions.first()).ok_or_else(no_leader)?;
+    check(end.error_code, None).map(|()| end.clone())
 }
