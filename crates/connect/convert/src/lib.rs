@@ -5,6 +5,7 @@
 //! people have in their JSON, in tables: [`CONVERTERS`], [`TRANSFORMS`] and [`PREDICATES`]. Nothing
 //! here waits or connects: a converter that needs a schema from a registry says which one.
 
+mod allowance;
 mod avro;
 mod binary_data;
 mod bytes_and_text;
@@ -27,6 +28,7 @@ mod text;
 mod transform;
 mod transforms;
 
+pub use allowance::Allowance;
 pub use converter::{
     CONVERTERS, Converter, ConverterPlugin, Error, MakeConverter, SchemaRequest, SchemaResponse,
     SchemaType, Side, names_class, registry_settings,

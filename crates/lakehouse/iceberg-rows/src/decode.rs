@@ -14,6 +14,8 @@ use crate::{Format, Record, Unmapped};
 
 /// Beyond this many, all schemas are looked up and compiled again.
 pub(crate) const SCHEMAS_MAX: usize = 256;
+/// A parsed JSON value takes up to about 256 bytes.
+const JSON_VALUES_MAX: usize = 1_000_000;
 
 pub(crate) enum Decoded {
     Null,
@@ -136,6 +138,7 @@ impl Decoder {
         };
         if matches!(known.schema.schema_type, SchemaType::Json) {
             reject_window(part, content)?;
+            limit_values(part, content)?;
         }
         let payload = known.payload(part, message)?;
         let (value, rest) =
@@ -147,6 +150,7 @@ impl Decoder {
     fn json(&mut self, bytes: &Bytes) -> Result<Decoded, Unmapped> {
         let part = self.part;
         reject_window(part, bytes)?;
+        limit_values(part, bytes)?;
         let mut enveloped = || {
             let data = self.json.read(bytes)?;
             let schema = data.schema.ok_or("the schema is null")?;
@@ -196,6 +200,26 @@ impl Registered {
 fn reject_window(part: Part, json: &[u8]) -> Result<(), Unmapped> {
     if part == Part::Key && matches!(json.last_chunk::<8>(), Some([0, 0, ..])) {
         return Err(bad(part, &"it ends with bytes that are not JSON"));
+    }
+    Ok(())
+}
+
+/// Counts the values of a large JSON text, before the parser allocates them.
+fn limit_values(part: Part, json: &[u8]) -> Result<(), Unmapped> {
+    if json.len() <= JSON_VALUES_MAX {
+        return Ok(());
+    }
+    let (mut bytes, mut is_in_string, mut count) = (json.iter(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'[' | b'{' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    if count > JSON_VALUES_MAX {
+        return Err(bad(part, &format!("it has more than {JSON_VALUES_MAX} JSON values")));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::mem::replace;
 use std::sync::Arc;
 
 use connector::Value;
+use convert::Allowance;
 use iceberg::Type;
 
 use crate::encode_key;
@@ -16,8 +17,9 @@ const SMALL_MAP: usize = 16;
 pub(crate) enum Plan {
     Keep,
     Cast(Cast, Type),
-    List(Box<Plan>),
-    Map(Box<Plan>, Box<Plan>),
+    /// With the number of columns in an item. Even a null item takes room in each of them.
+    List(Box<Plan>, usize),
+    Map(Box<Plan>, Box<Plan>, usize),
     /// With the number of fields that the column has.
     Struct(Slots, usize),
 }
@@ -35,32 +37,37 @@ pub(crate) struct Slot {
 
 impl Slot {
     #[inline]
-    pub(crate) fn convert(&self, value: &mut Value) -> Result<(), String> {
+    pub(crate) fn convert(&self, value: &mut Value, memory: &mut Allowance) -> Result<(), String> {
         match self.plan {
             Plan::Keep => Ok(()),
-            _ => self.plan.convert(value).map_err(|reason| format!("{}: {reason}", self.name)),
+            _ => self
+                .plan
+                .convert(value, memory)
+                .map_err(|reason| format!("{}: {reason}", self.name)),
         }
     }
 }
 
 impl Plan {
-    fn convert(&self, value: &mut Value) -> Result<(), String> {
+    fn convert(&self, value: &mut Value, memory: &mut Allowance) -> Result<(), String> {
         match (self, value) {
             (Plan::Keep, _) | (_, Value::Null) => {}
             (Plan::Cast(cast, ty), value) => {
                 let invalid = || format!("the value is invalid, or out of range for the type {ty}");
                 *value = cast.apply(value).ok_or_else(invalid)?;
             }
-            (Plan::List(plan), Value::Array(items)) => {
-                items.iter_mut().try_for_each(|item| plan.convert(item))?;
+            (Plan::List(plan, columns), Value::Array(items)) => {
+                memory.take(items.len() * columns).map_err(|error| error.to_string())?;
+                items.iter_mut().try_for_each(|item| plan.convert(item, memory))?;
             }
-            (Plan::Map(keys, values), Value::Map(pairs)) => {
+            (Plan::Map(keys, values, columns), Value::Map(pairs)) => {
+                memory.take(pairs.len() * columns).map_err(|error| error.to_string())?;
                 for (key, value) in &mut *pairs {
                     if key.is_null() {
                         return Err("a map has a null key".to_owned());
                     }
-                    keys.convert(key)?;
-                    values.convert(value)?;
+                    keys.convert(key, memory)?;
+                    values.convert(value, memory)?;
                 }
                 keep_last_of_each_key(pairs);
             }
@@ -69,12 +76,12 @@ impl Plan {
                     |(at, slot): (_, &Option<Slot>)| matches!(slot, Some(it) if it.at == at);
                 if slots.iter().enumerate().all(stays) {
                     for (slot, field) in slots.iter().flatten().zip(&mut *fields) {
-                        slot.convert(field)?;
+                        slot.convert(field, memory)?;
                     }
                     fields.resize_with(*width, || Value::Null);
                 } else {
                     let source = replace(fields, nulls(*width));
-                    fill(slots, source, fields)?;
+                    fill(slots, source, fields, memory)?;
                 }
             }
             _ => return Err("the value does not match its schema".to_owned()),
@@ -88,10 +95,15 @@ pub(crate) fn nulls(count: usize) -> Vec<Value> {
 }
 
 /// Converts the fields of a source struct, and moves them to their columns.
-pub(crate) fn fill(slots: &Slots, source: Vec<Value>, row: &mut [Value]) -> Result<(), String> {
+pub(crate) fn fill(
+    slots: &Slots,
+    source: Vec<Value>,
+    row: &mut [Value],
+    memory: &mut Allowance,
+) -> Result<(), String> {
     for (slot, mut value) in slots.iter().zip(source) {
         if let Some(slot) = slot {
-            slot.convert(&mut value)?;
+            slot.convert(&mut value, memory)?;
             row[slot.at] = value;
         }
     }

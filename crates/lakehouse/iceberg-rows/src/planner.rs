@@ -153,11 +153,13 @@ impl Planner<'_> {
         }
         Ok(match (&source.kind, &mut column.ty) {
             (Kind::Array(item), Type::List(element)) => {
-                Plan::List(self.column(element, item)?.into())
+                Plan::List(self.column(element, item)?.into(), count(element))
             }
-            (Kind::Map(key, value), Type::Map(keys, values)) => {
-                Plan::Map(self.column(keys, key)?.into(), self.column(values, value)?.into())
-            }
+            (Kind::Map(key, value), Type::Map(keys, values)) => Plan::Map(
+                self.column(keys, key)?.into(),
+                self.column(values, value)?.into(),
+                count(keys) + count(values),
+            ),
             (Kind::Struct(_), Type::Struct(fields)) => {
                 let before = fields.len();
                 let slots = self.fields(column.id, fields, Role::Field, source)?;

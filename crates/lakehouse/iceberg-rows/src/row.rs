@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use connector::{Kind, Schema, Value};
+use convert::Allowance;
 use iceberg::Field;
 
 use crate::columns::{Columns, KAFKA, REST, Role, WHOLE_KEY, position};
@@ -134,6 +135,7 @@ impl RowPlan {
         json: &JsonColumns,
     ) -> Result<Change, Rejected> {
         let (mut row, mut unavailable) = (nulls(self.width), Vec::new());
+        let memory = &mut Allowance::default();
         let is_delete = matches!(content.value, Decoded::Null);
         // Debezium's placeholders remain when a transform removes the envelope.
         let is_upsert = !self.key.is_empty();
@@ -152,7 +154,7 @@ impl RowPlan {
                         unavailable.extend(slot.as_ref().map(|slot| slot.at));
                     }
                 }
-                fill(&self.value, values, &mut row)?;
+                fill(&self.value, values, &mut row, memory)?;
                 rest
             }
         };
@@ -161,11 +163,11 @@ impl RowPlan {
         }
         let key = content.key.map(|(_, key)| key);
         if let Some(key) = key.as_ref().filter(|_| is_upsert) {
-            self.fill_key(key.clone(), &mut row)?;
+            self.fill_key(key.clone(), &mut row, memory)?;
         }
         if let Some(slot) = &self.kafka {
             row[slot.at] = kafka::value(record, key);
-            slot.convert(&mut row[slot.at])?;
+            slot.convert(&mut row[slot.at], memory)?;
         }
         if !is_upsert {
             return Ok(Change::Append(row));
@@ -179,9 +181,14 @@ impl RowPlan {
         })
     }
 
-    fn fill_key(&self, key: Value, row: &mut [Value]) -> Result<(), Rejected> {
+    fn fill_key(
+        &self,
+        key: Value,
+        row: &mut [Value],
+        memory: &mut Allowance,
+    ) -> Result<(), Rejected> {
         for (slot, mut value) in self.key.iter().flatten().zip(fields_of(key)) {
-            slot.convert(&mut value)?;
+            slot.convert(&mut value, memory)?;
             let shared = &row[slot.at];
             // A NaN is equal to itself only when it is encoded.
             if !shared.is_null() && *shared != value && encode_key([shared]) != encode_key([&value])

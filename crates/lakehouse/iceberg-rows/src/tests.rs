@@ -377,3 +377,57 @@ fn an_unknown_schema_is_looked_up_again_for_the_next_record() {
         assert!(matches!(mapper.map(&record), Err(Unmapped::Bad(_))));
     }
 }
+
+#[test]
+fn a_small_record_that_would_fill_the_memory_is_bad() {
+    let fields = |separator: &str, field: fn(usize) -> String| {
+        (1..=1_000).map(field).collect::<Vec<_>>().join(separator)
+    };
+    let avro = fields(",", |n| format!("{{'name':'f{n}','type':'int'}}"));
+    let avro = format!(
+        "{{'type':'array','items':['null',{{'type':'record','name':'I','fields':[{avro}]}}]}}"
+    );
+    let union = fields(",", |n| format!("{{'name':'f{n}','type':'fixed','size':1}}"));
+    let union = format!("{{'type':'array','items':['int',{union}]}}");
+    let protobuf = fields(" ", |n| format!("int32 f{n} = {n};"));
+    let protobuf =
+        format!("syntax = 'proto3'; message M {{ repeated I a = 1; }} message I {{ {protobuf} }}");
+    let json = fields(",", |n| format!("'f{n}':{{'type':'integer'}}"));
+    let json = format!("{{'type':'array','items':{{'type':'object','properties':{{{json}}}}}}}");
+    // Each has 10,000 items of 1,000 fields.
+    let items = |bytes: usize| [vec![0xa0_u8, 0x9c, 1], vec![0; 10_000 * bytes + 1]].concat();
+    let mut lake = Lake::new(Format::Registry, Mode::Append);
+    for (value, fails_to_decode) in [
+        (lake.avro(&[("a", &union)], &items(2)), true),
+        (
+            lake.framed(
+                SchemaType::Protobuf,
+                &protobuf,
+                &[vec![0], [10_u8, 0].repeat(10_000)].concat(),
+            ),
+            true,
+        ),
+        (
+            lake.framed(
+                SchemaType::Json,
+                &json,
+                format!("[{}{{}}]", "{},".repeat(9_999)).as_bytes(),
+            ),
+            true,
+        ),
+        (lake.avro(&[("a", &avro)], &items(1)), false),
+    ] {
+        let Err(Unmapped::Bad(reason)) = lake.map(b"", &value) else {
+            panic!("the record is not bad")
+        };
+        assert!(reason.contains("more than 256 MiB"), "{reason}");
+        assert_eq!(reason.contains("cannot be decoded"), fails_to_decode, "{reason}");
+    }
+}
+
+#[test]
+fn json_is_limited_by_its_values_and_not_by_its_strings() {
+    let (mut lake, list) = (Lake::new(Format::Json, Mode::Append), "0,".repeat(1_000_000));
+    assert!(lake.map(b"", format!(r#"{{"a":"\"{list}"}}"#).as_bytes()).is_ok());
+    assert!(lake.show(b"", format!(r#"{{"a":[{list}0]}}"#).as_bytes()).contains("JSON values"));
+}

@@ -6,7 +6,7 @@ use connector::{Kind, Schema, Value};
 use super::Options;
 use super::read_schema::{Form, Node, UNION};
 use super::write_schema::{fixed_size, is_map_key, symbols};
-use crate::Error;
+use crate::{Allowance, Error};
 
 /// Items that one value may announce without having bytes for them, such as nulls.
 const EMPTY_ITEMS_MAX: i64 = 1_000_000;
@@ -163,11 +163,18 @@ pub(super) fn number(out: &mut BytesMut, number: i64) {
 
 /// Takes a value from the beginning of `rest`.
 pub(super) fn read(rest: &mut Bytes, node: &Node) -> Result<Value, Error> {
-    read_counting(rest, node, &mut 0)
+    read_counting(rest, node, &mut Counts::default())
 }
 
-/// `empty` counts the items so far that took no bytes.
-fn read_counting(rest: &mut Bytes, node: &Node, empty: &mut i64) -> Result<Value, Error> {
+/// What a value has needed so far.
+#[derive(Default)]
+struct Counts {
+    /// The items that took no bytes.
+    empty_items: i64,
+    memory: Allowance,
+}
+
+fn read_counting(rest: &mut Bytes, node: &Node, counts: &mut Counts) -> Result<Value, Error> {
     Ok(match &node.form {
         Form::Null => Value::Null,
         Form::Boolean => match fixed::<1>(rest)?[0] {
@@ -199,25 +206,28 @@ fn read_counting(rest: &mut Bytes, node: &Node, empty: &mut i64) -> Result<Value
         }
         Form::Array(element) => {
             let mut values = Vec::new();
-            blocks(rest, empty, |rest, empty| {
-                values.push(read_counting(rest, element, empty)?);
+            blocks(rest, counts, |rest, counts| {
+                counts.memory.take(1)?;
+                values.push(read_counting(rest, element, counts)?);
                 Ok(())
             })?;
             Value::Array(values)
         }
         Form::Map(key, element) => {
             let mut pairs = Vec::new();
-            blocks(rest, empty, |rest, empty| {
-                let key = read_counting(rest, key, empty)?;
-                pairs.push((key, read_counting(rest, element, empty)?));
+            blocks(rest, counts, |rest, counts| {
+                counts.memory.take(2)?;
+                let key = read_counting(rest, key, counts)?;
+                pairs.push((key, read_counting(rest, element, counts)?));
                 Ok(())
             })?;
             Value::Map(pairs)
         }
         Form::Record(fields) => {
+            counts.memory.take(fields.len())?;
             let mut values = Vec::with_capacity(fields.len());
             for field in fields {
-                values.push(read_counting(rest, field, empty)?);
+                values.push(read_counting(rest, field, counts)?);
             }
             Value::Struct(values)
         }
@@ -225,22 +235,23 @@ fn read_counting(rest: &mut Bytes, node: &Node, empty: &mut i64) -> Result<Value
             let at = usize::try_from(take_number(rest)?).ok();
             let node = at.and_then(|at| nodes.get(at));
             let node = node.ok_or_else(|| Error::data("the union branch is not in the schema"))?;
-            read_counting(rest, node, empty)?
+            read_counting(rest, node, counts)?
         }
-        Form::Union(nodes) => read_union(rest, nodes, empty)?,
-        Form::Recursive(record) => record.take(rest)?,
+        Form::Union(nodes) => read_union(rest, nodes, counts)?,
+        Form::Recursive(record) => counts.memory.take_text(record.take(rest)?)?,
     })
 }
 
 /// A union of several types is a struct with one field for each branch but null; only the one that
 /// is there has a value.
-fn read_union(rest: &mut Bytes, nodes: &[Node], empty: &mut i64) -> Result<Value, Error> {
+fn read_union(rest: &mut Bytes, nodes: &[Node], counts: &mut Counts) -> Result<Value, Error> {
     let at = usize::try_from(take_number(rest)?).ok().filter(|at| *at < nodes.len());
     let at = at.ok_or_else(|| Error::data("the union branch is not in the schema"))?;
-    let value = read_counting(rest, &nodes[at], empty)?;
+    let value = read_counting(rest, &nodes[at], counts)?;
     if matches!(nodes[at].form, Form::Null) {
         return Ok(Value::Null);
     }
+    counts.memory.take(nodes.len())?;
     let fields = nodes.iter().enumerate().filter(|(_, node)| !matches!(node.form, Form::Null));
     let mut value = Some(value);
     let values =
@@ -252,8 +263,8 @@ fn read_union(rest: &mut Bytes, nodes: &[Node], empty: &mut i64) -> Result<Value
 
 fn blocks(
     rest: &mut Bytes,
-    empty: &mut i64,
-    mut item: impl FnMut(&mut Bytes, &mut i64) -> Result<(), Error>,
+    counts: &mut Counts,
+    mut item: impl FnMut(&mut Bytes, &mut Counts) -> Result<(), Error>,
 ) -> Result<(), Error> {
     loop {
         let mut count = take_number(rest)?;
@@ -267,9 +278,9 @@ fn blocks(
         }
         for _ in 0..count {
             let before = rest.len();
-            item(rest, empty)?;
-            *empty += i64::from(rest.len() == before);
-            if *empty > EMPTY_ITEMS_MAX {
+            item(rest, counts)?;
+            counts.empty_items += i64::from(rest.len() == before);
+            if counts.empty_items > EMPTY_ITEMS_MAX {
                 return Err(Error::data(
                     "invalid Avro data: an array has too many zero-length items",
                 ));

@@ -7,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use connector::{Decimal, Kind, Schema, Value, logical};
 
 use super::Options;
-use crate::Error;
+use crate::{Allowance, Error};
 
 /// Returns the value that JSON stands for; `None` is a field that is missing.
 pub(crate) fn value(
@@ -15,6 +15,16 @@ pub(crate) fn value(
     json: Option<&Json>,
     options: Options,
 ) -> Result<Value, Error> {
+    within(schema, json, options, &mut Allowance::default())
+}
+
+fn within(
+    schema: Option<&Schema>,
+    json: Option<&Json>,
+    options: Options,
+    memory: &mut Allowance,
+) -> Result<Value, Error> {
+    memory.take(1)?;
     let Some(schema) = schema else { return json.map_or(Ok(Value::Null), schemaless) };
     let json = match json {
         Some(json) if json.value != JsonValue::Null => json,
@@ -44,14 +54,16 @@ pub(crate) fn value(
         }
         (Kind::Bytes, JsonValue::Number(number)) => decimal(schema, number),
         (Kind::Array(element), JsonValue::Array(values)) => {
-            let values = values.iter().map(|json| value(Some(element), Some(json), options));
+            let values =
+                values.iter().map(|json| within(Some(element), Some(json), options, memory));
             Some(Value::Array(values.collect::<Result<_, _>>()?))
         }
-        (Kind::Map(key, element), _) => Some(map(key, element, json, options)?),
+        (Kind::Map(key, element), _) => Some(map(key, element, json, options, memory)?),
         (Kind::Struct(fields), JsonValue::Object(object)) => {
             let values = fields.iter().map(|field| {
                 let json = object.get(&*field.name);
-                value(Some(&field.schema), json, options).map_err(|error| error.inside(&field.name))
+                within(Some(&field.schema), json, options, memory)
+                    .map_err(|error| error.inside(&field.name))
             });
             Some(Value::Struct(values.collect::<Result<_, _>>()?))
         }
@@ -60,20 +72,29 @@ pub(crate) fn value(
     found.ok_or_else(wrong)
 }
 
-fn map(key: &Schema, element: &Schema, json: &Json, options: Options) -> Result<Value, Error> {
+fn map(
+    key: &Schema,
+    element: &Schema,
+    json: &Json,
+    options: Options,
+    memory: &mut Allowance,
+) -> Result<Value, Error> {
     let pairs = match (&json.value, &key.kind) {
         (JsonValue::Object(object), Kind::String) => object
             .iter()
             .map(|(name, json)| {
-                Ok((Value::text(name.as_str()), value(Some(element), Some(json), options)?))
+                Ok((
+                    Value::text(name.as_str()),
+                    within(Some(element), Some(json), options, memory)?,
+                ))
             })
             .collect::<Result<_, Error>>()?,
         (JsonValue::Array(pairs), _) if key.kind != Kind::String => pairs
             .iter()
             .map(|pair| match pair.as_array() {
                 Some([name, json]) => {
-                    let name = value(Some(key), Some(name), options)?;
-                    Ok((name, value(Some(element), Some(json), options)?))
+                    let name = within(Some(key), Some(name), options, memory)?;
+                    Ok((name, within(Some(element), Some(json), options, memory)?))
                 }
                 _ => Err(Error::data("a map entry is not a key-value pair")),
             })

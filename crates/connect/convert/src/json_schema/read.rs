@@ -6,8 +6,8 @@ use connector::{Field, Kind, Schema, Value};
 
 use super::read_schema::is_union;
 use super::write::has_texts_as_keys;
-use crate::Error;
 use crate::json::{Options, read as json};
+use crate::{Allowance, Error};
 
 /// Returns the value that JSON stands for; `None` is a property that is missing.
 pub(super) fn value(
@@ -15,6 +15,16 @@ pub(super) fn value(
     json: Option<&Json>,
     options: Options,
 ) -> Result<Value, Error> {
+    within(schema, json, options, &mut Allowance::default())
+}
+
+fn within(
+    schema: &Schema,
+    json: Option<&Json>,
+    options: Options,
+    memory: &mut Allowance,
+) -> Result<Value, Error> {
+    memory.take(1)?;
     let json = match json {
         Some(json) if json.value != JsonValue::Null => json,
         missing => {
@@ -26,22 +36,22 @@ pub(super) fn value(
         }
     };
     match (&schema.kind, &json.value) {
-        (Kind::Struct(fields), _) if is_union(schema) => union(fields, json, options),
+        (Kind::Struct(fields), _) if is_union(schema) => union(fields, json, options, memory),
         (Kind::String, _) if schema.is(crate::table::JSON) => Ok(Value::text(json.to_string())),
         (Kind::Struct(fields), JsonValue::Object(object)) => {
             let values = fields.iter().map(|field| {
-                value(&field.schema, object.get(&*field.name), options)
+                within(&field.schema, object.get(&*field.name), options, memory)
                     .map_err(|error| error.inside(&field.name))
             });
             Ok(Value::Struct(values.collect::<Result<_, _>>()?))
         }
         (Kind::Array(element), JsonValue::Array(values)) => {
-            let values = values.iter().map(|json| value(element, Some(json), options));
+            let values = values.iter().map(|json| within(element, Some(json), options, memory));
             Ok(Value::Array(values.collect::<Result<_, _>>()?))
         }
         (Kind::Map(key, element), JsonValue::Object(object)) if has_texts_as_keys(key) => {
             let pairs = object.iter().map(|(name, json)| {
-                Ok((Value::text(name.as_str()), value(element, Some(json), options)?))
+                Ok((Value::text(name.as_str()), within(element, Some(json), options, memory)?))
             });
             Ok(Value::Map(pairs.collect::<Result<_, Error>>()?))
         }
@@ -52,7 +62,10 @@ pub(super) fn value(
                 let (name, json) = parts.ok_or_else(|| {
                     Error::data("a map entry is not an object with key and value")
                 })?;
-                Ok((value(key, Some(name), options)?, value(element, Some(json), options)?))
+                Ok((
+                    within(key, Some(name), options, memory)?,
+                    within(element, Some(json), options, memory)?,
+                ))
             });
             Ok(Value::Map(pairs.collect::<Result<_, Error>>()?))
         }
@@ -61,7 +74,12 @@ pub(super) fn value(
 }
 
 /// The first simple type that fits counts, else the struct that has most of the properties.
-fn union(fields: &[Field], json: &Json, options: Options) -> Result<Value, Error> {
+fn union(
+    fields: &[Field],
+    json: &Json,
+    options: Options,
+    memory: &mut Allowance,
+) -> Result<Value, Error> {
     let simple = fields.iter().position(|field| is_of(&field.schema, &json.value));
     let best = || {
         let structs = fields.iter().enumerate();
@@ -74,8 +92,9 @@ fn union(fields: &[Field], json: &Json, options: Options) -> Result<Value, Error
     let at = simple.or_else(best);
     let at =
         at.ok_or_else(|| Error::Data(format!("{} matches no type of the union", json.kind())))?;
+    memory.take(fields.len())?;
     let mut values = vec![Value::Null; fields.len()];
-    values[at] = value(&fields[at].schema, Some(json), options)?;
+    values[at] = within(&fields[at].schema, Some(json), options, memory)?;
     Ok(Value::Struct(values))
 }
 

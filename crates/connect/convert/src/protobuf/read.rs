@@ -8,10 +8,10 @@ use connector::Value;
 
 use super::read_schema::{Count, Field, Message, Of, Record};
 use super::scalar::Scalar;
-use crate::Error;
+use crate::{Allowance, Error};
 
 pub(super) fn record(record: &Record, message: &Bytes) -> Result<Value, Error> {
-    value(&record.of, message)
+    value(&record.of, message, &mut Allowance::default())
 }
 
 fn no_message() -> Error {
@@ -19,14 +19,14 @@ fn no_message() -> Error {
 }
 
 /// Reads a message of any kind.
-pub(super) fn value(of: &Of, bytes: &Bytes) -> Result<Value, Error> {
+pub(super) fn value(of: &Of, bytes: &Bytes, memory: &mut Allowance) -> Result<Value, Error> {
     match of {
-        Of::Message(message) => Ok(Value::Struct(self::message(message, bytes)?)),
+        Of::Message(message) => Ok(Value::Struct(self::message(message, bytes, memory)?)),
         Of::Special(special, scale) => special.read(bytes, Some(*scale)),
         Of::Exact(special) => special.read(bytes, None),
         Of::Json(schema, name) => {
             let json = schema.record_to_json(name, bytes, ::schema::Style::Readable);
-            json.map(Value::text).map_err(|error| Error::data(error.to_string()))
+            memory.take_text(json.map(Value::text).map_err(|error| Error::data(error.to_string()))?)
         }
         Of::Wrapper(scalar, kind) => {
             let mut value = scalar.zero(kind);
@@ -41,7 +41,8 @@ pub(super) fn value(of: &Of, bytes: &Bytes) -> Result<Value, Error> {
     }
 }
 
-fn message(message: &Message, source: &Bytes) -> Result<Vec<Value>, Error> {
+fn message(message: &Message, source: &Bytes, memory: &mut Allowance) -> Result<Vec<Value>, Error> {
+    memory.take(message.empty.len())?;
     let mut values = message.empty.clone();
     // A message that comes in parts is what all the parts say: it is read once they are together.
     let mut parts: Vec<(&Field, Cow<'_, [u8]>)> = Vec::new();
@@ -67,14 +68,14 @@ fn message(message: &Message, source: &Bytes) -> Result<Vec<Value>, Error> {
                 }
             }
             (Count::One, raw, slot) => {
-                if let Some(value) = item(&field.of, raw, source)? {
-                    set(slot, field, value);
+                if let Some(value) = item(&field.of, raw, source, memory)? {
+                    set(slot, field, value, memory)?;
                     parts.retain(|(of, _)| of.at != field.at);
                 }
             }
-            (Count::Many, raw, Value::Array(items)) => many(items, &field.of, raw, source)?,
+            (Count::Many, raw, Value::Array(items)) => many(items, &field.of, raw, source, memory)?,
             (Count::Map, Raw::Bytes(bytes), Value::Map(pairs)) => {
-                if let Value::Struct(entry) = value(&field.of, &source.slice_ref(bytes))?
+                if let Value::Struct(entry) = value(&field.of, &source.slice_ref(bytes), memory)?
                     && let Ok([key, value]) = <[Value; 2]>::try_from(entry)
                 {
                     pairs.push((key, value));
@@ -89,24 +90,31 @@ fn message(message: &Message, source: &Bytes) -> Result<Vec<Value>, Error> {
             Cow::Borrowed(bytes) => source.slice_ref(bytes),
             Cow::Owned(bytes) => bytes.into(),
         };
-        set(&mut values[field.at], field, value(&field.of, &whole)?);
+        set(&mut values[field.at], field, value(&field.of, &whole, memory)?, memory)?;
     }
     Ok(values)
 }
 
-fn set(slot: &mut Value, field: &Field, value: Value) {
+fn set(slot: &mut Value, field: &Field, value: Value, memory: &mut Allowance) -> Result<(), Error> {
     *slot = match field.member {
         None => value,
         Some((place, size)) => {
+            memory.take(size)?;
             let mut members = vec![Value::Null; size];
             members[place] = value;
             Value::Struct(members)
         }
     };
+    Ok(())
 }
 
 /// Reads a value that is a scalar, an enum or an item of a list; `None` if it has another type.
-fn item(of: &Of, raw: Raw<'_>, source: &Bytes) -> Result<Option<Value>, Error> {
+fn item(
+    of: &Of,
+    raw: Raw<'_>,
+    source: &Bytes,
+    memory: &mut Allowance,
+) -> Result<Option<Value>, Error> {
     match (of, raw) {
         (Of::Scalar(scalar, kind), raw) => scalar.read(raw, kind, source),
         (Of::Enum(of, is_number), Raw::Number(_)) => {
@@ -116,22 +124,29 @@ fn item(of: &Of, raw: Raw<'_>, source: &Bytes) -> Result<Option<Value>, Error> {
                 return Ok(Some(Value::Int32(number)));
             }
             let known = of.constants.iter().find(|(_, known)| *known == number);
-            Ok(Some(match known {
+            let name = match known {
                 Some((name, _)) => Value::text(name.as_str()),
                 None => {
                     let simple = of.full_name.rsplit('.').next().unwrap_or_default();
                     Value::text(format!("UNKNOWN_ENUM_VALUE_{simple}_{number}"))
                 }
-            }))
+            };
+            memory.take_text(name).map(Some)
         }
         (Of::Enum(..), _) => Ok(None),
-        (of, Raw::Bytes(bytes)) => value(of, &source.slice_ref(bytes)).map(Some),
+        (of, Raw::Bytes(bytes)) => value(of, &source.slice_ref(bytes), memory).map(Some),
         _ => Ok(None),
     }
 }
 
 /// Adds a value of a repeated field. Numbers may stand one after another in one piece.
-fn many(items: &mut Vec<Value>, of: &Of, raw: Raw<'_>, source: &Bytes) -> Result<(), Error> {
+fn many(
+    items: &mut Vec<Value>,
+    of: &Of,
+    raw: Raw<'_>,
+    source: &Bytes,
+    memory: &mut Allowance,
+) -> Result<(), Error> {
     let packed = match (of, raw) {
         (Of::Scalar(scalar, _), Raw::Bytes(bytes)) => Some((*scalar, bytes)),
         (Of::Enum(..), Raw::Bytes(bytes)) => Some((Scalar::Int32, bytes)),
@@ -139,12 +154,14 @@ fn many(items: &mut Vec<Value>, of: &Of, raw: Raw<'_>, source: &Bytes) -> Result
     };
     let packed = packed.filter(|(scalar, _)| !matches!(scalar, Scalar::String | Scalar::Bytes));
     let Some((scalar, mut bytes)) = packed else {
-        items.extend(item(of, raw, source)?);
+        memory.take(1)?;
+        items.extend(item(of, raw, source, memory)?);
         return Ok(());
     };
     while !bytes.is_empty() {
+        memory.take(1)?;
         let raw = scalar.take(&mut bytes).ok_or_else(no_message)?;
-        items.extend(item(of, raw, source)?);
+        items.extend(item(of, raw, source, memory)?);
     }
     Ok(())
 }

@@ -199,7 +199,8 @@ impl Reader {
             _ if !self.options.struct_for_null || field.oneof.is_some() => Value::Null,
             (Count::One, Of::Scalar(..) | Of::Enum(..)) => default(&of, field),
             // A date has no value without content.
-            _ => read::value(&of, &Bytes::new()).unwrap_or(Value::Null),
+            _ => read::value(&of, &Bytes::new(), &mut crate::Allowance::default())
+                .unwrap_or(Value::Null),
         };
         let (number, at) = (field.number, made.schemas.len());
         let has_presence = knows_null || !message.is_proto3;
