@@ -119,3 +119,26 @@ def test_a_table_is_rebuilt_after_a_restore_without_its_warehouse(stack, directo
     new.wait(ORDERS, "stopped", "rebuild")
     new("table rebuild orders")
     wait_for_numbers(lakes[1].pyiceberg, ORDERS, range(9))
+
+
+def test_a_restore_that_loses_records_of_a_compacted_topic_stops_the_table(stack, directory):
+    (old, old_reader), (new, new_reader) = site(stack, directory, "old"), site(stack, directory, "new")
+    backups = (directory / "backups").as_uri()
+
+    def put(cli, n):
+        cli(f"record write orders --partition {n % 3} --key {n}", f'{{"n": {n}}}\n')
+
+    old(f"topic create orders {JSON_TABLE} --set cleanup.policy=compact")
+    for n in range(3):
+        put(old, n)
+    wait_for_numbers(old_reader, ORDERS, range(3))
+    old(f"backup create {backups}")
+    put(old, 3)
+    wait_for_numbers(old_reader, ORDERS, range(4))
+    new(f"backup restore {backups} --execute")
+    new.wait(ORDERS, "stopped", "--take-over")
+    new.error("table resume orders --take-over")
+    new.wait(ORDERS, "stopped", "partition 0 lacks")
+    new("table resume orders --skip")
+    put(new, 4)
+    wait_for_numbers(new_reader, ORDERS, range(5))

@@ -72,6 +72,7 @@ impl CatalogTopic {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::built_in::versions::Version;
 
     #[test]
     fn the_oldest_record_of_a_name_counts() {
@@ -84,5 +85,17 @@ mod tests {
         assert_eq!(entries.apply(b"table/b", Some(b"{")), None);
         assert_eq!(entries.find(&TableName::new("kafka", "t")).unwrap().location, "b");
         assert_eq!(Vec::from_iter(entries.tables().iter().map(|it| &it.location)), ["b"]);
+    }
+
+    #[test]
+    fn the_catalog_of_format_13_is_read() {
+        let mut entries = Entries::default();
+        let entry = r#"{"table":{"namespace":"kafka","name":"t"},"topic":"t"}"#;
+        entries.apply(b"table/s3://ottla/t", Some(entry.as_bytes())).unwrap();
+        assert_eq!(entries.find(&TableName::new("kafka", "t")).unwrap().location, "s3://ottla/t");
+        let version =
+            r#"{"metadata_location":"s3://ottla/t/m","source":{"topic":"t","topic_id":"a"}}"#;
+        let read: Version = serde_json::from_str(version).unwrap();
+        assert_eq!(serde_json::to_string(&read).unwrap(), version);
     }
 }

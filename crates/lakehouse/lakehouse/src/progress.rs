@@ -24,6 +24,12 @@ pub(crate) struct Progress {
     /// For partitions that may still have records from before a TRUNCATE: its timestamp.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) truncated: BTreeMap<i32, i64>,
+    /// By partition: a leader epoch in which this topic's log had the records before the position.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) epochs: BTreeMap<i32, i32>,
+    /// By field ID: the timestamp of the newest update that left the column out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) copied: BTreeMap<i32, i64>,
 }
 
 /// Stored as `[next, next - last.offset, last.hash]`, since every snapshot has all of them.
@@ -126,6 +132,15 @@ pub(crate) fn stored(metadata: &TableMetadata) -> Result<Option<&str>, Error> {
     tagged.map(offsets).ok_or_else(lost)
 }
 
+/// Returns the tag if only it has the progress. The metadata then does not show whether the current
+/// snapshot descends from it.
+pub(crate) fn unlinked_tag(metadata: &TableMetadata) -> Option<&Snapshot> {
+    let chain = || metadata.ancestors(metadata.current_snapshot().map(|it| it.snapshot_id));
+    let has_offsets = |snapshot: &Snapshot| snapshot.summary.contains_key(OFFSETS);
+    let is_cut = !chain().any(has_offsets) && chain().last()?.parent_snapshot_id.is_some();
+    metadata.snapshot_of(TAG).filter(|tag| is_cut && has_offsets(tag))
+}
+
 /// Whether the expired parent of `oldest` can be newer than the tag. If not, the tag was rolled back.
 fn may_descend(metadata: &TableMetadata, oldest: &Snapshot, tag: &Snapshot) -> bool {
     let between = tag.sequence_number.saturating_add(1)..oldest.sequence_number;
@@ -174,11 +189,17 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_form_is_stable() {
+    fn the_progress_of_format_13_is_read_and_written_unchanged() {
         let json = r#"{"topic_id":"a","positions":[[7,2,99],[3,0,0]],"complete_ms":5,"truncated":{"1":4}}"#;
         let progress: Progress = serde_json::from_str(json).unwrap();
         let last = Some(Fingerprint { offset: 5, hash: 99 });
         assert_eq!(progress.positions, [Position { next: 7, last }, Position::at(3)]);
         assert_eq!(progress.to_json(), json);
+    }
+
+    #[test]
+    fn the_progress_of_format_14_is_stable() {
+        let json = r#"{"topic_id":"a","positions":[[7,2,99]],"complete_ms":5,"epochs":{"0":3},"copied":{"2":4}}"#;
+        assert_eq!(serde_json::from_str::<Progress>(json).unwrap().to_json(), json);
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use env::Env;
 use iceberg::{
     Commit, Content, DataFile, Entry, FileChanges, FileFormat, FileKind, LiveFiles, Manifest,
-    SnapshotProducer, Step, TableMetadata, Value,
+    Snapshot, SnapshotProducer, Step, TableMetadata, Value,
 };
 use iceberg_catalog::{Catalog, CommitError, TableName, Warehouse};
 use iceberg_files::{Layout, Positions, Reader};
@@ -63,7 +63,7 @@ impl Table {
             files: LiveFiles::default(),
             topic,
         };
-        table.files = table.read_files(&table.metadata).await?;
+        table.files = table.read_files(table.metadata.current_snapshot()).await?;
         Ok(table)
     }
 
@@ -89,15 +89,21 @@ impl Table {
         match known {
             Some((id, files)) if current(&loaded.metadata) == Some(id) => self.files = files,
             _ if current(&loaded.metadata) == current(&self.metadata) => {}
-            _ => self.files = self.read_files(&loaded.metadata).await?,
+            // A writer compares the rows when it starts.
+            _ if progress::unlinked_tag(&loaded.metadata).is_some() => {
+                return Err(Error::Retry(
+                    "another program has changed the table and expired its history".to_owned(),
+                ));
+            }
+            _ => self.files = self.read_files(loaded.metadata.current_snapshot()).await?,
         }
         (self.metadata, self.metadata_location) = (loaded.metadata, loaded.metadata_location);
         Ok(())
     }
 
-    async fn read_files(&self, metadata: &TableMetadata) -> Result<LiveFiles, Error> {
+    pub(crate) async fn read_files(&self, snapshot: Option<&Snapshot>) -> Result<LiveFiles, Error> {
         let mut files = LiveFiles::default();
-        let Some(snapshot) = metadata.current_snapshot() else { return Ok(files) };
+        let Some(snapshot) = snapshot else { return Ok(files) };
         for file in iceberg::read_manifest_list(&self.get(&snapshot.manifest_list).await?)? {
             if let Some(known) = self.files.manifest(&file.path) {
                 files.manifests.push(Arc::clone(known));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use client_core::end_of_epoch;
 use wire::offset_spec::LATEST;
 
 use super::Log;
@@ -21,7 +22,7 @@ pub(crate) enum Finding {
     Plausible,
     /// The log starts after the position.
     Expired,
-    /// Another record, or the log ends before it.
+    /// Another record, or nothing shows that the log ever had that one.
     Diverged,
 }
 
@@ -57,16 +58,22 @@ impl Continuity {
                 ranges.insert(at as i32, last.offset..last.offset + 1);
             }
         }
+        let mut compacted = Vec::new();
         log.read(ranges, &mut |fetched| {
             let at = fetched.partition.1 as usize;
             match fetched.records.first().map(Fingerprint::of) {
                 found if found == progress.positions[at].last => findings[at] = Finding::Confirmed,
-                // A restore also leaves a hole, where the records after its backup were.
-                None if fetched.has_holes && (log.settings.is_compacted || !has_other_id) => {}
+                // In a copy, the hole may be where a restore or a failover has lost records.
+                None if fetched.has_holes && !has_other_id => compacted.push(at),
                 _ => findings[at] = Finding::Diverged,
             }
         })
         .await?;
+        for at in compacted {
+            if was_truncated(log, progress, at).await? {
+                findings[at] = Finding::Diverged;
+            }
+        }
         let starts_at_positions = starts.iter().any(|start| *start > 0)
             && progress.positions.iter().map(|it| &it.next).eq(&starts);
         let is_copy = findings.contains(&Finding::Confirmed) || starts_at_positions;
@@ -85,7 +92,7 @@ impl Continuity {
         let mut gaps = self.findings.iter().zip(positions).enumerate().filter_map(|(at, (finding, Position { next, .. }))| match finding {
             Finding::Confirmed | Finding::Plausible => None,
             Finding::Expired => Some(format!("offsets {next} to {} of partition {at} were deleted, as by retention, before the table had them", self.starts[at] - 1)),
-            Finding::Diverged => Some(format!("partition {at} lacks the table's last record before offset {next}: its log was truncated, or restored to an earlier state")),
+            Finding::Diverged => Some(format!("partition {at} lacks the table's last record before offset {next}: its log was truncated, or restored to an earlier state, or is a compacted copy or new replica that cannot show it had the record")),
         });
         let first = gaps.next()?;
         Some(match gaps.count() {
@@ -93,4 +100,16 @@ impl Continuity {
             more => format!("{first} ({} partitions have gaps)", more + 1),
         })
     }
+}
+
+/// Tells by leader epochs whether the last record was gone before its offset was compacted away.
+async fn was_truncated(log: Log<'_>, progress: &Progress, at: usize) -> Result<bool, Error> {
+    let partition = (log.settings.topic.clone(), at as i32);
+    let (Some(&epoch), Some(last)) =
+        (progress.epochs.get(&partition.1), progress.positions[at].last)
+    else {
+        return Ok(false);
+    };
+    let end = end_of_epoch(log.cluster, &partition, epoch).await?;
+    Ok(end.leader_epoch != epoch || end.end_offset <= last.offset)
 }

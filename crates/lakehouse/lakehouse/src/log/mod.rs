@@ -3,6 +3,7 @@
 mod continuity;
 mod divergence;
 mod group;
+mod ranges;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,6 +18,7 @@ use wire::offset_spec::{EARLIEST, LATEST};
 pub(crate) use continuity::{Continuity, Finding, SKIP_OR_REBUILD};
 pub(crate) use divergence::last_common;
 pub(crate) use group::Group;
+pub(crate) use ranges::RangeReader;
 
 use crate::error::Error;
 use crate::settings::TableSettings;
@@ -68,6 +70,11 @@ impl<'a> Log<'a> {
         self.offsets(EARLIEST, false).await
     }
 
+    /// The offsets of the first records with a later timestamp; negative where there is none.
+    pub(crate) async fn first_after(self, timestamp: i64) -> Result<Vec<i64>, Error> {
+        self.offsets(timestamp.saturating_add(1).max(0), false).await
+    }
+
     /// The last stable offsets.
     pub(crate) async fn ends(self) -> Result<Vec<i64>, Error> {
         self.offsets(LATEST, true).await
@@ -113,31 +120,12 @@ impl<'a> Log<'a> {
     /// Reads ranges of offsets, none of which is empty.
     async fn read(
         self,
-        mut ranges: BTreeMap<i32, Range<i64>>,
+        ranges: BTreeMap<i32, Range<i64>>,
         each: &mut (dyn FnMut(&PartitionRecords) + Send),
     ) -> Result<(), Error> {
-        let mut consumer = self.consumer(
-            ranges.iter().map(|(partition, range)| (*partition, range.start)).collect(),
-            1,
-        );
-        let env = self.cluster.env();
-        let mut deadline = env.now() + STALL_TIMEOUT;
-        while !ranges.is_empty() {
-            if env.now() >= deadline {
-                return Err(stalled());
-            }
-            for mut fetched in self.poll(&mut consumer, Duration::from_secs(1)).await? {
-                let Some(end) = ranges.get(&fetched.partition.1).map(|range| range.end) else {
-                    continue;
-                };
-                fetched.records.retain(|record| record.offset < end);
-                each(&fetched);
-                if fetched.next_offset >= end {
-                    ranges.remove(&fetched.partition.1);
-                    consumer.release(&fetched.partition);
-                }
-                deadline = env.now() + STALL_TIMEOUT;
-            }
+        let mut reader = RangeReader::new(self, ranges);
+        while let Some(polled) = reader.next().await? {
+            polled.iter().for_each(&mut *each);
         }
         Ok(())
     }

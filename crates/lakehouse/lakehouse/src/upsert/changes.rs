@@ -8,12 +8,13 @@ use client_core::Record;
 use iceberg::{Schema, Value};
 use iceberg_files::{Layout, Positions};
 
+use super::copies::Copies;
 use super::keys::{Key, Slot};
 use super::{Deletes, Index, Origin};
 use crate::budget::{Account, Budget};
 use crate::error::Error;
 use crate::output::Output;
-use crate::table::{ROWS_PER_TURN, Table};
+use crate::table::{Lake, ROWS_PER_TURN, Table};
 
 /// What a change needs besides its row: its key, its place in the tree, and later a [`Written`].
 const CHANGE_BYTES: usize = 256;
@@ -22,6 +23,8 @@ const BLOCK_BYTES: usize = 32;
 
 struct Change {
     origin: Origin,
+    /// Of the first change in the buffer that it has taken values from, or its own.
+    base: Origin,
     /// `None` deletes the key.
     row: Option<Vec<Value>>,
     unavailable: Option<Box<Unavailable>>,
@@ -30,8 +33,9 @@ struct Change {
 /// Columns that an update left out, and that no earlier change in the buffer has.
 struct Unavailable {
     columns: Vec<usize>,
-    /// Whether the key was deleted before, so that the table's row is not the previous one.
-    follows_delete: bool,
+    /// Those that no earlier change in the buffer has deleted or set to null, so that the table's row
+    /// has their previous values.
+    unchanged: Vec<usize>,
     record: Record,
 }
 
@@ -41,20 +45,21 @@ impl Change {
         CHANGE_BYTES + record + self.row.as_deref().map_or(0, memory_of)
     }
 
+    fn unchanged(&self) -> &[usize] {
+        self.unavailable.as_ref().map(|it| it.unchanged.as_slice()).unwrap_or_default()
+    }
+
     /// Takes the unavailable values from the change that this one replaces.
     fn inherit(&mut self, earlier: &Change) {
         let (Some(row), Some(unavailable)) = (&mut self.row, &mut self.unavailable) else { return };
-        let Some(earlier_row) = &earlier.row else {
-            unavailable.follows_delete = true;
-            return;
-        };
+        self.base = earlier.base;
+        unavailable.unchanged.retain(|column| earlier.unchanged().contains(column));
+        let Some(earlier_row) = &earlier.row else { return };
         for column in &unavailable.columns {
             row[*column] = earlier_row[*column].clone();
         }
-        let missing = earlier.unavailable.as_deref();
         // An event never leaves out a null, so a null is still missing.
         unavailable.columns.retain(|column| row[*column].is_null());
-        unavailable.follows_delete = missing.is_some_and(|it| it.follows_delete);
         if unavailable.columns.is_empty() {
             self.unavailable = None;
         }
@@ -104,18 +109,25 @@ pub(crate) struct Outcome {
     pub(crate) deletes: Deletes,
     /// The records whose unavailable values were found nowhere, with partition and reason.
     pub(crate) incomplete: Vec<(i32, Record, String)>,
+    pub(crate) copies: Copies,
 }
 
 pub(crate) struct Changes {
     by_key: BTreeMap<Key, Change>,
     /// Whether a change refers to a fetch response, so that those count as well.
     holds_records: bool,
+    copies: Copies,
     pub(crate) account: Account,
 }
 
 impl Changes {
     pub(crate) fn new(budget: &Arc<Budget>) -> Self {
-        Changes { by_key: BTreeMap::new(), holds_records: false, account: budget.account() }
+        Changes {
+            by_key: BTreeMap::new(),
+            holds_records: false,
+            copies: Copies::default(),
+            account: budget.account(),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -132,15 +144,16 @@ impl Changes {
         columns: Vec<usize>,
     ) {
         row.iter_mut().flatten().for_each(detach);
+        self.copies.add(&columns, record.timestamp);
         let unavailable = (!columns.is_empty()).then(|| {
-            Box::new(Unavailable { columns, follows_delete: false, record: record.clone() })
+            Box::new(Unavailable { unchanged: columns.clone(), columns, record: record.clone() })
         });
         self.holds_records |= unavailable.is_some();
         if self.holds_records {
             self.account.add(crate::log::size_of_record(record));
         }
-        let mut change =
-            Change { origin: Origin { partition, timestamp: record.timestamp }, row, unavailable };
+        let origin = Origin { partition, timestamp: record.timestamp };
+        let mut change = Change { origin, base: origin, row, unavailable };
         match self.by_key.entry(Key::new(key)) {
             Entry::Vacant(entry) => self.account.add(entry.insert(change).memory()),
             Entry::Occupied(mut entry) if change.origin.replaces(entry.get().origin) => {
@@ -148,8 +161,34 @@ impl Changes {
                 self.account.set(self.account.used() + change.memory() - entry.get().memory());
                 entry.insert(change);
             }
+            Entry::Occupied(entry) if entry.get().row.is_some() => {
+                self.copies.add_late(partition, change.unchanged(), entry.get().origin.timestamp);
+            }
             Entry::Occupied(_) => {}
         }
+    }
+
+    /// Returns the oldest timestamp of a row whose key the table lacks, but at most `oldest`.
+    pub(crate) async fn oldest_insert(
+        &self,
+        lake: &Lake,
+        index: &mut Index,
+        mut oldest: i64,
+    ) -> Result<i64, Error> {
+        let mut lookups = 0_usize;
+        for (key, change) in &self.by_key {
+            if change.row.is_none() || change.origin.timestamp >= oldest {
+                continue;
+            }
+            if index.find(key)?.is_none_or(|slot| slot.file == Slot::DELETED) {
+                oldest = change.origin.timestamp;
+            }
+            lookups += 1;
+            if lookups.is_multiple_of(ROWS_PER_TURN) {
+                lake.give_way().await;
+            }
+        }
+        Ok(oldest)
     }
 
     /// Writes the rows in key order, and finds the ones that they replace. The caller clears the
@@ -161,27 +200,47 @@ impl Changes {
         index: &mut Index,
         output: &mut Output,
     ) -> Result<Outcome, Error> {
-        let mut outcome =
-            Outcome { written: Vec::with_capacity(self.by_key.len()), ..Outcome::default() };
+        let mut outcome = Outcome {
+            written: Vec::with_capacity(self.by_key.len()),
+            copies: std::mem::take(&mut self.copies),
+            ..Outcome::default()
+        };
         let mut partial: BTreeMap<u64, Vec<Partial>> = BTreeMap::new();
         self.holds_records = false;
-        for (count, (key, Change { origin, row, unavailable })) in
-            std::mem::take(&mut self.by_key).into_iter().enumerate()
-        {
+        for (count, (key, change)) in std::mem::take(&mut self.by_key).into_iter().enumerate() {
             if count.is_multiple_of(ROWS_PER_TURN) {
                 table.lake.give_way().await;
             }
             let old = index.find(&key)?;
-            if old.is_some_and(|old| !origin.replaces(old.origin)) {
-                continue;
+            match old {
+                Some(old) if !change.origin.replaces(old.origin) => {
+                    if old.file != Slot::DELETED {
+                        outcome.copies.add_late(
+                            change.origin.partition,
+                            change.unchanged(),
+                            old.origin.timestamp,
+                        );
+                    }
+                    continue;
+                }
+                // The table's row belongs between two changes of the buffer.
+                Some(old) if !change.base.replaces(old.origin) => {
+                    outcome.copies.add_late(
+                        change.base.partition,
+                        change.unchanged(),
+                        change.origin.timestamp,
+                    );
+                }
+                _ => {}
             }
+            let Change { origin, row, unavailable, .. } = change;
             let old = old.filter(|old| old.file != Slot::DELETED);
             if let Some(old) = old {
                 index.delete(&mut outcome.deletes, old.file, old.position);
             }
             let mut written = Written { key, origin, place: None, had_row: old.is_some() };
             match (row, unavailable, old) {
-                (Some(row), Some(unavailable), Some(old)) if !unavailable.follows_delete => {
+                (Some(row), Some(unavailable), Some(old)) if !unavailable.unchanged.is_empty() => {
                     let row = Partial { position: old.position, row, unavailable, written };
                     partial.entry(old.file).or_default().push(row);
                     continue;
@@ -230,18 +289,18 @@ async fn complete(
 ) -> Result<(), Error> {
     rows.sort_unstable_by_key(|it| it.position);
     let needed: BTreeSet<usize> =
-        rows.iter().flat_map(|it| &it.unavailable.columns).copied().collect();
+        rows.iter().flat_map(|it| &it.unavailable.unchanged).copied().collect();
     let ids: Vec<i32> = needed.iter().map(|column| schema.fields[*column].id).collect();
     let mut scan = table.scan(file, &Layout::select(schema, &ids)?, Positions::default())?;
     for Partial { position, mut row, unavailable, mut written } in rows {
-        let Unavailable { columns, record, .. } = *unavailable;
+        let Unavailable { columns, unchanged, record } = *unavailable;
         scan.reader.seek(position);
         let (_, old) = scan
             .next()
             .await?
             .ok_or_else(|| Error::Stop(format!("{} has no row {position}", file.path)))?;
         for (column, value) in needed.iter().zip(old) {
-            if columns.contains(column) {
+            if unchanged.contains(column) {
                 row[*column] = value;
             }
         }

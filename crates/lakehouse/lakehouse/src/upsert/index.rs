@@ -35,6 +35,15 @@ pub(crate) struct Deletes {
     written: BTreeMap<u64, Arc<str>>,
 }
 
+/// How far back an index knows the deletes.
+#[derive(Clone)]
+pub(crate) struct Horizon {
+    /// It has all with a later timestamp.
+    pub(crate) timestamp: i64,
+    /// By partition: it has all from this offset on.
+    pub(crate) offsets: Vec<i64>,
+}
+
 pub(crate) struct Index {
     store: Arc<KeyStore>,
     /// The field IDs of `_kafka.partition`, `_kafka.timestamp` and the key columns.
@@ -45,6 +54,8 @@ pub(crate) struct Index {
     next_number: u64,
     /// About how many slots have no row.
     deleted_keys: u64,
+    /// `None` if it may lack any delete that is committed.
+    pub(crate) horizon: Option<Horizon>,
 }
 
 impl Index {
@@ -56,6 +67,7 @@ impl Index {
             files: BTreeMap::new(),
             next_number: Slot::DELETED + 1,
             deleted_keys: 0,
+            horizon: None,
         }
     }
 
@@ -180,6 +192,17 @@ impl Index {
                     .get(&slot.file)
                     .is_some_and(|file| !file.deleted.contains(slot.position))
         }))
+    }
+
+    /// Takes a delete that the table has already applied.
+    pub(crate) async fn learn_delete(&mut self, key: &[u8], origin: Origin) -> Result<(), Error> {
+        let key = Key::new(key);
+        let known = self.find(&key)?;
+        if known.is_none_or(|it| it.file == Slot::DELETED && it.origin.timestamp < origin.timestamp)
+        {
+            self.keys.insert(key, Slot { file: Slot::DELETED, position: 0, origin }).await?;
+        }
+        Ok(())
     }
 
     /// Adds a row to `deletes`. [`Slot::DELETED`] adds none.

@@ -1,6 +1,7 @@
 //! Upserts: the last change of each key becomes a new row, and a position delete of the old one.
 
 mod changes;
+mod copies;
 mod index;
 mod keys;
 mod truncate;
@@ -8,7 +9,7 @@ mod truncate;
 use iceberg::Value;
 
 pub(crate) use changes::{Changes, Outcome, Written};
-pub(crate) use index::{Deletes, Index};
+pub(crate) use index::{Deletes, Horizon, Index};
 pub(crate) use keys::KeyStore;
 pub(crate) use truncate::{Truncate, unordered};
 

@@ -6,7 +6,7 @@ use iceberg_rows::{Change, Evolution, Mapper, Unmapped};
 
 use super::errors_table::ErrorsTable;
 use super::target::Target;
-use super::{Job, Retained, registry};
+use super::{Job, Retained, registry, tombstones};
 use crate::error::Error;
 use crate::log::{Group, SKIP_OR_REBUILD, size_of_record};
 use crate::progress::{Fingerprint, Position, Progress};
@@ -16,7 +16,7 @@ use crate::upsert::{Changes, Origin, Truncate, unordered};
 /// The bytes of records that are mapped without yielding.
 const BYTES_PER_TURN: usize = 128 << 10;
 /// One record needs at most a few lookups and schema changes.
-const DETOURS_MAX: usize = 32;
+pub(super) const DETOURS_MAX: usize = 32;
 /// Older files are not committed, because orphan removal may soon delete them.
 const AGE_MAX_MS: i64 = 24 * 3_600_000;
 
@@ -36,6 +36,8 @@ pub(super) struct Batch<'a> {
     pub(super) target: Option<Target>,
     pub(super) errors: Option<ErrorsTable>,
     changes: Changes,
+    /// Where `changes` begin. The deletes before a table has key columns are not among them.
+    pub(super) changes_start: Vec<Position>,
     /// Before the batch's records.
     pub(super) committed: Progress,
     /// After them.
@@ -46,7 +48,7 @@ pub(super) struct Batch<'a> {
     pub(super) last_commit: Option<Instant>,
 }
 
-fn view(partition: i32, record: &Record) -> iceberg_rows::Record<'_> {
+pub(super) fn view(partition: i32, record: &Record) -> iceberg_rows::Record<'_> {
     let Record { offset, timestamp, key, value, headers, .. } = record;
     iceberg_rows::Record {
         partition,
@@ -83,6 +85,7 @@ impl<'a> Batch<'a> {
             target,
             errors,
             changes,
+            changes_start: progress.positions.clone(),
             committed,
             progress,
             records: 0,
@@ -101,6 +104,9 @@ impl<'a> Batch<'a> {
             && self.progress.positions[at].next + (records.len() as i64) < fetched.next_offset
         {
             self.check_tombstones(partition)?;
+        }
+        if fetched.leader_epoch >= 0 {
+            self.progress.epochs.insert(partition, fetched.leader_epoch);
         }
         let (lake, mut detours) = (self.job.shared.lake(), 0);
         while !records.is_empty() {
@@ -174,6 +180,7 @@ impl<'a> Batch<'a> {
             }
             bytes += size_of_record(record);
             if bytes >= BYTES_PER_TURN
+                || self.changes.account.must_free()
                 || self.target.as_ref().is_some_and(|it| it.output.needs_upload())
             {
                 return Ok((count + 1, None));
@@ -276,6 +283,10 @@ impl<'a> Batch<'a> {
     }
 
     async fn evolve(&mut self, evolution: Evolution) -> Result<(), Error> {
+        if self.mapper.key_columns().is_empty() {
+            self.retained.index.horizon = None;
+            self.changes_start.clone_from(&self.progress.positions);
+        }
         match &mut self.target {
             None => {
                 self.target = Some(
@@ -335,7 +346,21 @@ impl<'a> Batch<'a> {
             if let Some(target) = &mut self.target
                 && !self.changes.is_empty()
             {
-                let outcome = target.write(&mut self.changes, &mut self.retained.index).await?;
+                let (mapper, index) = (&mut self.mapper, &mut self.retained.index);
+                target.sync(index).await?;
+                Box::pin(tombstones::recall(
+                    self.job,
+                    mapper,
+                    index,
+                    &self.changes,
+                    &self.changes_start,
+                ))
+                .await?;
+                let outcome = target.write(&mut self.changes, index).await?;
+                outcome.copies.check(target.schema(), &mut self.progress.copied, |partition| {
+                    self.retained
+                        .skips(partition, self.committed.positions[partition as usize].next)
+                })?;
                 for (partition, record, reason) in outcome.incomplete {
                     if !self.reject(partition, &record, &reason, true).await? {
                         return Err(stopped_at(partition, &record, &reason));
@@ -367,6 +392,8 @@ impl<'a> Batch<'a> {
     async fn end(&mut self) -> Result<(), Error> {
         self.changes.account.set(0);
         self.committed.clone_from(&self.progress);
+        self.changes_start.clone_from(&self.progress.positions);
+        self.retained.positions.clone_from(&self.progress.positions);
         self.began = None;
         self.last_commit = self.target.is_some().then(|| self.job.shared.env.now());
         self.retained.backoff.reset();

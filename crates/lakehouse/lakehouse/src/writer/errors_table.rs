@@ -94,9 +94,12 @@ impl ErrorsTable {
             return Ok(0);
         }
         let mut progress = main.clone();
-        for (position, covered) in progress.positions.iter_mut().zip(&self.covered) {
+        for (partition, (position, covered)) in
+            (0..).zip(progress.positions.iter_mut().zip(&self.covered))
+        {
             if covered.next > position.next {
                 *position = *covered;
+                progress.epochs.remove(&partition);
             }
         }
         let (files, commit) = (self.output.finish().await?, Commit::new(&self.table.metadata));

@@ -4,11 +4,13 @@
 mod batch;
 mod errors_table;
 mod registry;
+mod rollback;
 mod session;
 mod start;
 mod target;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -22,6 +24,7 @@ use tokio::sync::oneshot;
 use self::session::Session;
 use crate::error::Error;
 use crate::log::{Group, Log};
+use crate::progress::Position;
 use crate::settings::{Request, TableSettings};
 use crate::shared::Shared;
 use crate::status::{SharedStatus, State};
@@ -65,6 +68,8 @@ struct Retained {
     /// By partition: `resume --skip` applies to the records before this offset.
     skip_before: Vec<i64>,
     index: Index,
+    /// Where this writer last started or committed.
+    positions: Vec<Position>,
     backoff: Backoff,
 }
 
@@ -116,6 +121,7 @@ impl Job {
             request,
             skip_before: Vec::new(),
             index: Index::new(&self.shared.keys),
+            positions: Vec::new(),
             backoff,
         };
         loop {

@@ -11,6 +11,7 @@ use super::{Job, LAG_INTERVAL, Retained, start};
 use crate::error::Error;
 use crate::log::{Continuity, Finding, STALL_TIMEOUT, stalled};
 use crate::maintenance::{Maintenance, Turn};
+use crate::progress::unlinked_tag;
 use crate::status::State;
 
 /// The longest wait for records. An idle table then looks whether it has to free memory.
@@ -83,6 +84,7 @@ impl<'a> Session<'a> {
             }
             offsets.push((at as i32, offset));
         }
+        batch.changes_start.clone_from(&batch.progress.positions);
         let (now, mut status) = (job.shared.env.now(), job.status.lock());
         // A failure counts as over only with the next commit, if there is anything to commit.
         if !matches!(status.state, State::Retrying(_)) || batch.progress.lag(&ends) == 0 {
@@ -188,6 +190,10 @@ impl<'a> Session<'a> {
             // Notices a rollback or a takeover, and keeps the group's offsets from expiring.
             if let Some(target) = &mut self.batch.target {
                 target.table.refresh().await?;
+                // This writer has seen the snapshots that have expired, and the next one cannot.
+                if unlinked_tag(&target.table.metadata).is_some() {
+                    Box::pin(target.commit_offsets(&self.batch.committed)).await?;
+                }
             }
             self.batch.commit_group().await;
         }

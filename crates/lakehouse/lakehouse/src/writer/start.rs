@@ -10,10 +10,10 @@ use iceberg_rows::{Format, Mapper, Mode, Options};
 use super::batch::Batch;
 use super::errors_table::ErrorsTable;
 use super::target::{Target, adopt};
-use super::{Job, Retained};
+use super::{Job, Retained, rollback};
 use crate::error::Error;
 use crate::log::{Continuity, Finding, Group, SKIP_OR_REBUILD, last_common};
-use crate::progress::{Fingerprint, Position, Progress};
+use crate::progress::{Fingerprint, Position, Progress, unlinked_tag};
 use crate::settings::Request;
 use crate::table::Table;
 
@@ -50,14 +50,18 @@ pub(super) async fn start<'a>(
     };
     let (progress, continuity, has_skipped) =
         continue_at(job, &stored, target.as_ref(), errors.as_ref(), request.skip).await?;
-    if request.skip && !has_skipped {
+    let is_unlinked = match &target {
+        Some(target) => check_lineage(target, request).await?,
+        None => false,
+    };
+    if request.skip && !has_skipped && !is_unlinked {
         retained.skip_before.clone_from(&continuity.ends);
     }
     if let Some(target) = &mut target {
         if source != job.source() {
             adopt(job, &mut target.table, request).await?;
         }
-        if has_skipped || progress.topic_id != stored.topic_id {
+        if has_skipped || is_unlinked || progress.topic_id != stored.topic_id {
             target.commit_offsets(&progress).await?;
         }
     } else if job.settings.config.start == "latest" {
@@ -69,7 +73,21 @@ pub(super) async fn start<'a>(
         None => None,
     };
     retained.request = Request::default();
+    if retained.positions != progress.positions {
+        // The index lacks the deletes of the commits in between.
+        retained.index.horizon = None;
+        retained.positions.clone_from(&progress.positions);
+    }
     Ok((Batch::new(job, retained, mapper, target, errors, progress), continuity))
+}
+
+/// Returns whether only the tag has the table's offsets.
+async fn check_lineage(target: &Target, request: Request) -> Result<bool, Error> {
+    let Some(tag) = unlinked_tag(&target.table.metadata) else { return Ok(false) };
+    if !request.skip {
+        Box::pin(rollback::check(target, tag)).await?;
+    }
+    Ok(true)
 }
 
 fn mapper(job: &Job) -> Mapper {
@@ -120,7 +138,7 @@ async fn first_progress(job: &Job, request: Request) -> Result<Progress, Error> 
         topic_id: job.source().topic_id,
         positions,
         complete_ms: job.now_ms(),
-        truncated: BTreeMap::new(),
+        ..Progress::default()
     })
 }
 
@@ -139,9 +157,18 @@ async fn continue_at(
             "the table has partitions of the topic that this node does not know yet".to_owned(),
         ));
     }
+    if !skip && progress.positions.iter().skip(partitions).any(|it| it.last.is_some()) {
+        return Err(Error::Stop(format!(
+            "the table has records of partitions that the topic lacks: it was re-created, or restored \
+             to an earlier state; {SKIP_OR_REBUILD}"
+        )));
+    }
     progress.positions.resize(partitions, Position::default());
     let continuity = Continuity::check(job.log(), &progress).await?;
-    progress.topic_id = topic_id;
+    if progress.topic_id != topic_id {
+        progress.topic_id = topic_id;
+        progress.epochs.clear();
+    }
     let Some(gap) = continuity.gap(&progress.positions) else {
         return Ok((progress, continuity, false));
     };
@@ -157,6 +184,7 @@ async fn continue_at(
             diverged
                 .insert(at as i32, continuity.starts[at]..continuity.ends[at].min(position.next));
             *position = Position::at(continuity.starts[at]);
+            progress.epochs.remove(&(at as i32));
         }
     }
     diverged.retain(|_, range| range.start < range.end);

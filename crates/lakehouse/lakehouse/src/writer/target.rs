@@ -221,19 +221,23 @@ impl Target {
         self.binding.kafka_columns.clone().ok_or_else(|| Error::Stop(reason.to_owned()))
     }
 
-    async fn sync(&self, index: &mut Index) -> Result<(), Error> {
+    /// The schema of the next commit.
+    pub(super) fn schema(&self) -> &Schema {
+        &self.binding.schema
+    }
+
+    pub(super) async fn sync(&self, index: &mut Index) -> Result<(), Error> {
         self.stored.check(&self.table.metadata)?;
         let columns = [&self.kafka_columns()?[..2], &self.binding.key_columns].concat();
         Box::pin(index.sync(&self.table, &self.binding.schema, &columns)).await
     }
 
-    /// Moves buffered upserts into data files.
+    /// Moves buffered upserts into data files. The index must be in [sync](Self::sync).
     pub(super) async fn write(
         &mut self,
         changes: &mut Changes,
         index: &mut Index,
     ) -> Result<Outcome, Error> {
-        self.sync(index).await?;
         Box::pin(changes.write(&self.table, &self.binding.schema, index, &mut self.output)).await
     }
 

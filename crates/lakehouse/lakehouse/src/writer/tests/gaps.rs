@@ -3,15 +3,18 @@
 use std::ops::Range;
 
 use client_core::ProducerRecord;
+use iceberg::{Commit, FileChanges};
 use serde_json::json;
+use wire::extension::INITIAL_LEADER_EPOCH;
 
-use super::world::{REBUILD, SECOND, SKIP, record, run, table_config};
+use super::world::{REBUILD, SECOND, SKIP, World, record, run, table_config};
 use crate::Request;
+use crate::progress::{OFFSETS, Progress};
 
 const TAKE_OVER: Request = Request { skip: false, take_over: true, rebuild: false };
 
 /// The same number always gives the same record, as in a restored log.
-fn numbers(range: Range<i64>) -> impl Iterator<Item = ProducerRecord> {
+pub(super) fn numbers(range: Range<i64>) -> impl Iterator<Item = ProducerRecord> {
     range.map(|n| record(n as i32 % 3, n, n, Some(json!({"n": n}).to_string())))
 }
 
@@ -169,5 +172,83 @@ fn skip_searches_far_back_and_repeats_no_bad_record() {
         world.produce(common().chain(numbers(100..130))).await;
         assert_eq!(world.write(SKIP).await, Ok((0..30).chain(100..130).collect()));
         assert_eq!(world.column("t_errors", "_kafka.offset").await, [2]);
+    });
+}
+
+/// Creates a compacted topic with the numbers below 3.
+async fn create_compacted(world: &mut World, epoch: &str) {
+    world.settings.is_compacted = true;
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("segment.ms", "1000"),
+        ("min.cleanable.dirty.ratio", "0"),
+        (INITIAL_LEADER_EPOCH, epoch),
+    ];
+    world.create_topic(&configs).await;
+    world.produce(numbers(0..3)).await;
+}
+
+/// Updates a key in partition 0 until its earlier records are compacted away. Its `n` ends as 13.
+async fn overwrite(world: &World, id: i64) {
+    for n in 10..14 {
+        let value = Some(json!({"n": n}).to_string());
+        world.produce([record(0, world.env.clock().wall_ms(), id, value)]).await;
+        world.env.sleep(30 * SECOND).await;
+    }
+}
+
+async fn edit_progress(world: &World, edit: impl FnOnce(&mut Progress)) {
+    let mut table = world.table("t").await.unwrap();
+    let mut progress = Progress::of(&table.metadata).unwrap();
+    edit(&mut progress);
+    let summary = [(OFFSETS.to_owned(), progress.to_json())].into();
+    let mut changes = FileChanges { summary, ..FileChanges::default() };
+    table.commit_files(Commit::new(&table.metadata), &mut changes).await.unwrap();
+}
+
+#[test]
+fn compaction_of_the_last_record_is_no_gap_also_in_format_13() {
+    for has_epochs in [true, false] {
+        run(10, async |world| {
+            create_compacted(world, "2").await;
+            world.write(Request::default()).await.unwrap();
+            edit_progress(world, |progress| progress.epochs.retain(|_, _| has_epochs)).await;
+            overwrite(world, 0).await;
+            assert_eq!(world.write(Request::default()).await, Ok(vec![1, 2, 13]));
+        });
+    }
+}
+
+#[test]
+fn compaction_hides_no_lost_record() {
+    for is_copy in [true, false] {
+        run(11, async |world| {
+            create_compacted(world, "0").await;
+            world.produce(numbers(3..4)).await;
+            world.write(Request::default()).await.unwrap();
+            create_compacted(world, "1").await;
+            overwrite(world, 9).await;
+            if !is_copy {
+                // To the table, this is its own log after a truncation.
+                let id = world.settings.topic_id.to_string();
+                edit_progress(world, |progress| progress.topic_id = id).await;
+            }
+            let reason = world.write(TAKE_OVER).await.unwrap_err();
+            assert!(reason.contains("partition 0 lacks the table's last record"), "{reason}");
+            assert_eq!(world.write(SKIP).await, Ok(vec![0, 1, 2, 3, 13]));
+        });
+    }
+}
+
+#[test]
+fn a_copy_without_a_partition_is_a_gap() {
+    run(12, async |world| {
+        world.produce(numbers(0..3)).await;
+        world.write(Request::default()).await.unwrap();
+        world.settings.partitions = 2;
+        world.create_topic(&[]).await;
+        world.produce(numbers(0..2)).await;
+        world.stops_with("partitions that the topic lacks").await;
+        assert_eq!(world.write(SKIP).await, Ok(vec![0, 1, 2]));
     });
 }

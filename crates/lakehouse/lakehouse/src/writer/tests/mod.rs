@@ -2,6 +2,7 @@
 
 mod gaps;
 mod model;
+mod rollbacks;
 mod settings;
 mod upserts;
 mod world;

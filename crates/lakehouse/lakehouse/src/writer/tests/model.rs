@@ -115,7 +115,7 @@ impl Model {
 }
 
 /// Moves the rows of one data file, as another program's compaction does.
-async fn rewrite(mut table: Table) -> Result<(), Error> {
+pub(super) async fn rewrite(mut table: Table) -> Result<(), Error> {
     let Some(entry) = table.files.data_files().next().cloned() else { return Ok(()) };
     let deleted = table.deleted(&entry.file, &table.files.deletes().of(&entry)).await?;
     let mut output = Output::new(&table.metadata, &Budget::new(usize::MAX))?;

@@ -101,3 +101,71 @@ fn keys_beyond_the_budget_move_to_the_disk() {
         assert!(world.directory.path().join("writer0/index").exists());
     });
 }
+
+#[test]
+fn a_delete_outlives_its_writer() {
+    run(5, async |world| {
+        world.produce([put(1, 10, 9), record(1, 20, 1, None), record(1, 40, 2, None)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![10]));
+        let writer = world.start(Request::default());
+        world.produce([put(0, 39, 2)]).await;
+        assert_eq!(world.settle(&writer).await, Ok(vec![10]));
+        // An even older record makes the writer look further back.
+        world.produce([put(2, 19, 1), put(2, 41, 2)]).await;
+        assert_eq!(world.settle(&writer).await, Ok(vec![10, 41]));
+    });
+}
+
+#[test]
+fn a_delete_before_the_first_row_counts() {
+    run(6, async |world| {
+        world.produce([record(0, 20, 1, None), put(1, 10, 1), put(1, 11, 2)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![11]));
+    });
+}
+
+/// An update of the key 1 that leaves `doc` as it is.
+fn touch(partition: i32, timestamp: i64) -> ProducerRecord {
+    let row = json!({"id": 1, "n": timestamp, "doc": UNAVAILABLE});
+    record(partition, timestamp, 1, Some(event("u", &row)))
+}
+
+#[test]
+fn a_value_that_was_copied_past_an_unread_change_stops_the_table() {
+    let commits = [
+        [vec![touch(1, 30)], vec![put(0, 20, 1)]],
+        [vec![], vec![touch(1, 30), put(2, 20, 1)]],
+        [vec![put(1, 25, 1)], vec![put(0, 20, 1), touch(1, 30)]],
+    ];
+    for [first, second] in commits {
+        run(7, async move |world| {
+            world.produce([put(0, 10, 1)].into_iter().chain(first)).await;
+            world.write(Request::default()).await.unwrap();
+            world.produce(second).await;
+            world.stops_with("updates leave out column doc").await;
+            assert_eq!(world.write(SKIP).await, Ok(vec![30]));
+        });
+    }
+}
+
+#[test]
+fn a_late_change_that_no_row_has_needed_is_dropped() {
+    run(8, async |world| {
+        world.produce([put(0, 10, 1), touch(1, 30), put(1, 50, 2)]).await;
+        world.write(Request::default()).await.unwrap();
+        world.produce([touch(0, 20), put(0, 40, 2)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![30, 50]));
+    });
+}
+
+#[test]
+fn a_value_is_not_copied_past_a_null_in_the_same_commit() {
+    run(9, async |world| {
+        world.produce([put(0, 1, 1)]).await;
+        world.write(Request::default()).await.unwrap();
+        let null = event("u", &json!({"id": 1, "n": 2, "doc": null}));
+        world.produce([record(0, 2, 1, Some(null)), touch(0, 3)]).await;
+        assert_eq!(world.write(Request::default()).await, Ok(vec![3]));
+        assert_eq!(world.column("t_errors", "_kafka.offset").await, [2]);
+    });
+}

@@ -1,0 +1,55 @@
+//! Finds a rollback whose traces have expired, by comparing the table's rows with those of its tag.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use iceberg::{Entry, LiveFiles, Snapshot};
+use iceberg_files::Layout;
+use twox_hash::XxHash3_64;
+
+use super::target::Target;
+use crate::error::Error;
+use crate::log::SKIP_OR_REBUILD;
+
+/// Data files with their delete files, by the paths of all of these.
+type Parts<'a> = BTreeMap<Vec<Arc<str>>, (&'a Entry, Vec<&'a Entry>)>;
+
+/// Fails unless the current snapshot has the rows of the same records as `tag`.
+pub(super) async fn check(target: &Target, tag: &Snapshot) -> Result<(), Error> {
+    let tagged = target.table.read_files(Some(tag)).await?;
+    let (mut then, mut now) = (parts(&tagged), parts(&target.table.files));
+    then.retain(|paths, _| now.remove(paths).is_none());
+    if checksum(target, &then).await? == checksum(target, &now).await? {
+        return Ok(());
+    }
+    Err(Error::Stop(format!(
+        "another program has removed or added rows since snapshot {}, and has expired the snapshots \
+         that would show whether this was a rollback; {SKIP_OR_REBUILD}",
+        tag.snapshot_id
+    )))
+}
+
+fn parts(files: &LiveFiles) -> Parts<'_> {
+    let (index, mut parts) = (files.deletes(), Parts::new());
+    for data in files.data_files() {
+        let deletes = index.of(data);
+        let paths =
+            deletes.iter().copied().chain([data]).map(|it| Arc::clone(&it.file.path)).collect();
+        parts.insert(paths, (data, deletes));
+    }
+    parts
+}
+
+/// Covers the partition, timestamp and offset of each live row, in any order.
+async fn checksum(target: &Target, parts: &Parts<'_>) -> Result<u64, Error> {
+    let (table, mut sum) = (&target.table, 0_u64);
+    let layout = Layout::select(table.metadata.schema(), &target.kafka_columns()?)?;
+    for (data, deletes) in parts.values() {
+        let deleted = table.deleted(&data.file, deletes).await?;
+        let mut scan = table.scan(&data.file, &layout, deleted)?;
+        while let Some((_, row)) = scan.next().await? {
+            sum = sum.wrapping_add(XxHash3_64::oneshot(&iceberg_rows::encode_key(&row)));
+        }
+    }
+    Ok(sum)
+}
