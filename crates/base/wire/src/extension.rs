@@ -43,6 +43,8 @@ pub mod tag {
     pub const PRINCIPAL_GROUPS: u32 = 10_000;
     /// The principal of an Envelope: the name of the sender's source.
     pub const PRINCIPAL_SOURCE: u32 = 10_001;
+    /// The Envelope response: the offset of the controller's metadata after the request, in eight bytes.
+    pub const METADATA_OFFSET: u32 = 10_000;
     /// DelegationTokenRecord: the name of the source that its owner had logged in from.
     pub const TOKEN_OWNER_SOURCE: u32 = 10_001;
     /// The quorum's messages: the ID of the sender's metadata log, in eight bytes.

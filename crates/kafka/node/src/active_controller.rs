@@ -14,6 +14,8 @@ use crate::error::StartError;
 /// Long enough for a duplicate to see its own registration, and short enough for it to stop before
 /// it becomes a verified voter.
 const DISPLACED_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
+/// How long the response to a forwarded request waits for this node to fetch its changes.
+const METADATA_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Sends requests to the leader of the quorum, which is the active controller.
 pub(crate) struct ActiveController {
@@ -21,12 +23,16 @@ pub(crate) struct ActiveController {
     pub(crate) local: Option<Handle>,
     pub(crate) status: watch::Receiver<Status>,
     pub(crate) remote: ToActiveController,
+    pub(crate) env: Env,
+    /// The offset of this node's metadata.
+    pub(crate) reached: watch::Receiver<i64>,
 }
 
 impl ToController for ActiveController {
     fn send(&self, request: Request, context: RequestContext) -> Answer {
         let local = self.local.clone().filter(|_| self.status.borrow().is_leader);
-        let remote = self.remote.clone();
+        let (remote, env, mut reached) =
+            (self.remote.clone(), self.env.clone(), self.reached.clone());
         Box::pin(async move {
             if !context.is_forwarded {
                 return match local {
@@ -49,7 +55,17 @@ impl ToController for ActiveController {
                 client_id: context.client_id,
                 address: context.client_address.ip(),
             };
-            remote.forward(&request, context.version, &sender).await.map_err(|_| NoController)
+            let (response, offset) = remote
+                .forward(&request, context.version, &sender)
+                .await
+                .map_err(|_| NoController)?;
+            // The client's next request to this broker has to find what this one has changed.
+            tokio::select! {
+                biased;
+                _ = reached.wait_for(|reached| Some(*reached) >= offset) => {}
+                () = env.sleep(METADATA_TIMEOUT) => {}
+            }
+            Ok(response)
         })
     }
 }

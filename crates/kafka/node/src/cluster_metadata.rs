@@ -77,7 +77,13 @@ impl ClusterMetadata {
         } else {
             None
         };
-        let controller = Arc::new(ActiveController { local: local.clone(), status, remote });
+        let controller = Arc::new(ActiveController {
+            local: local.clone(),
+            status,
+            remote,
+            env: env.clone(),
+            reached: metadata.reached(),
+        });
         let (server, tasks) = (None, vec![ending, pinging, checking]);
         let mut this =
             Self { quorum, metadata, liveness, controller, server, is_copy, stopped, tasks };

@@ -40,6 +40,17 @@ async fn start_controller(env: &Env, id: usize, more: &[(&str, &str)]) -> Node {
     start_in(env, "cluster", &settings).await
 }
 
+async fn start_broker(env: &Env, voters: &str) -> Node {
+    let settings = [
+        ("process.roles", "broker"),
+        ("node.id", "4"),
+        ("listeners", "PLAINTEXT://:9092"),
+        ("advertised.listeners", "PLAINTEXT://broker:9092"),
+        ("controller.quorum.voters", voters),
+    ];
+    start_in(env, "cluster", &settings).await
+}
+
 /// What the leader tells of the quorum.
 async fn describe(cluster: &Cluster) -> DescribeQuorumResponse {
     let topic = TopicData {
@@ -78,14 +89,7 @@ fn topics_are_made_while_one_controller_after_the_other_dies() {
         for (host, id) in hosts.iter().zip(1..) {
             controllers.push(start_controller(&host.start(), id, &settings).await);
         }
-        let broker = [
-            ("process.roles", "broker"),
-            ("node.id", "4"),
-            ("listeners", "PLAINTEXT://:9092"),
-            ("advertised.listeners", "PLAINTEXT://broker:9092"),
-            settings[0],
-        ];
-        let _broker = start_in(&broker_host.start(), "cluster", &broker).await;
+        let _broker = start_broker(&broker_host.start(), VOTERS).await;
         let user = user_host.start();
         let cluster = client(&user);
         create_topic(&cluster, "1").await;
@@ -207,6 +211,24 @@ fn a_voter_known_as_localhost_gets_its_real_address() {
             let told = describe(&cluster).await;
             assert_eq!(told.nodes[0].listeners[0].host, *name);
             node.stop().await;
+        }
+    });
+}
+
+#[test]
+fn a_broker_with_a_slow_disk_shows_the_topic_that_it_has_just_created() {
+    let sim = Sim::new(11);
+    let [controller, broker, user] = ["c1", "broker", "user"].map(|name| sim.node(name));
+    sim.block_on(async {
+        let voters = "1@c1:9093";
+        let _controller =
+            start_controller(&controller.start(), 1, &[("controller.quorum.voters", voters)]).await;
+        let _broker = start_broker(&broker.start(), voters).await;
+        broker.set_blocking_delay(Duration::from_millis(50)..=Duration::from_millis(100));
+        let cluster = client(&user.start());
+        for (before, name) in ["a", "b", "c", "d"].into_iter().enumerate() {
+            create_other_topic(&cluster, name).await;
+            assert_eq!(topics(&cluster).await.len(), before + 1);
         }
     });
 }

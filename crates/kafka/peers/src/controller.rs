@@ -5,6 +5,7 @@ use std::time::Duration;
 use client_core::Error;
 use env::{Instant, watch};
 use quorum_node::Destination;
+use wire::extension::tag::METADATA_OFFSET;
 use wire::messages::EnvelopeResponse;
 use wire::{ErrorCode, Request, Response};
 
@@ -56,7 +57,8 @@ impl ToActiveController {
     }
 
     /// Forwards a client's request, and retries across controller failovers. As in Apache Kafka, a
-    /// request whose response was lost is retried too.
+    /// request whose response was lost is retried too. Also returns a metadata offset that includes
+    /// the request's changes, unless the controller is Apache Kafka or an older release.
     ///
     /// # Errors
     /// [`Unanswered`].
@@ -65,7 +67,7 @@ impl ToActiveController {
         request: &Request,
         version: i16,
         sender: &Sender,
-    ) -> Result<Response, Unanswered> {
+    ) -> Result<(Response, Option<i64>), Unanswered> {
         let api = request.api_key();
         let wrapped = wrap(request, version, sender).map_err(|error| {
             tracing::error!("cannot forward {api} to the controller: {error}");
@@ -77,8 +79,9 @@ impl ToActiveController {
             let to = self.leader_until(deadline).await?;
             match self.exchange(&to, Purpose::Forwarding, &wrapped, 0, deadline).await {
                 Ok(Response::Envelope(response)) => {
+                    let offset = metadata_offset(&response);
                     if let Some(answer) = answer_of(api, version, response) {
-                        return answer;
+                        return answer.map(|answer| (answer, offset));
                     }
                 }
                 Ok(_) => return Err(Unanswered),
@@ -129,6 +132,12 @@ impl ToActiveController {
             }
         }
     }
+}
+
+fn metadata_offset(response: &EnvelopeResponse) -> Option<i64> {
+    let mut tags = response.unknown_tagged_fields.as_slice().iter();
+    let (_, bytes) = tags.find(|(tag, _)| *tag == METADATA_OFFSET)?;
+    bytes.first_chunk().copied().map(i64::from_be_bytes)
 }
 
 /// The response in an envelope; `None` on NOT_CONTROLLER.

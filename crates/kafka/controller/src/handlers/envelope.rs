@@ -3,6 +3,7 @@
 use std::pin::Pin;
 
 use requests::{NoController, Principal, RequestContext};
+use wire::extension::tag::METADATA_OFFSET;
 use wire::messages::{EnvelopeRequest, EnvelopeResponse};
 use wire::{ErrorCode, Request, Response};
 
@@ -58,13 +59,16 @@ impl Handle {
             return refuse(ErrorCode::NotController);
         };
         let Some(answer) = answer else { return refuse(ErrorCode::InvalidRequest) };
-        enclosed.answer(&answer).unwrap_or_else(|error| {
+        let mut response = enclosed.answer(&answer).unwrap_or_else(|error| {
             tracing::error!(
                 "cannot encode the response to a forwarded {} request: {error}",
                 answer.api_key()
             );
             refuse(ErrorCode::UnknownServerError)
-        })
+        });
+        let offset = self.metadata().load().provenance.last_contained_offset;
+        response.unknown_tagged_fields.push(METADATA_OFFSET, offset.to_be_bytes().to_vec().into());
+        response
     }
 
     /// Boxed, because dispatch is recursive: Envelope is itself a dispatched request.
