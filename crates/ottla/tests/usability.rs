@@ -92,3 +92,18 @@ fn a_share_group_has_the_lag_that_kafkas_tool_shows() {
     let shown = json("group describe workers {b} --format json");
     assert_eq!((shown[0]["topic"].as_str(), shown[0]["lag"].as_i64()), (Some("jobs"), lag));
 }
+
+#[test]
+fn a_broker_setting_with_a_surprising_effect_has_a_warning() {
+    let node = Process::start("setting-warnings");
+    for (setting, ending) in [
+        ("iceberg.enable=true", "set it with `ottla config set topic`"),
+        ("retention.ms=1", "the default for all topics is log.retention.ms"),
+        ("compression.type=lz4", "set compression.type to lz4"),
+    ] {
+        let line = format!("config set broker all {setting} {{b}}");
+        let output = command(&node, &line).output().expect("ottla runs");
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && text.trim_end().ends_with(ending), "{line}: {text}");
+    }
+}

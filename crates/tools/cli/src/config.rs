@@ -1,7 +1,8 @@
 //! `ottla config`.
 
 use clap::{Subcommand, ValueEnum};
-use client_core::{ConfigChange, ConfigEntry, Error as ClientError};
+use client_core::{Admin, ConfigChange, ConfigEntry, Error as ClientError};
+use config::table::{BROKER, TOPIC, find};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
@@ -270,10 +271,37 @@ async fn alter(
         ConfigChange::Set(value) => format!("set {name} to {value}"),
         _ => format!("reset {name} to its default"),
     });
-    let told: Vec<String> = told.collect();
+    let mut told: Vec<String> = told.collect();
+    for (setting, change) in &changes {
+        if of.kind == Kind::Broker && matches!(change, ConfigChange::Set(_)) {
+            told.extend(topic_setting_warning(setting));
+            told.extend(adoption_warning(&context.admin, setting).await);
+        }
+    }
     context.admin.alter_configs(kind, &name, changes).await.map_err(|error| of.failed(error))?;
     for line in told {
         context.terminal.complain(line);
     }
     Ok(())
+}
+
+/// Like Apache Kafka, a broker stores any name, because a plugin may read it.
+fn topic_setting_warning(name: &str) -> Option<String> {
+    let row = find(TOPIC, name).filter(|_| find(BROKER, name).is_none())?;
+    let advice = match row.synonyms.first() {
+        Some(synonym) => format!("the default for all topics is {}", synonym.name),
+        None => "set it with `ottla config set topic`".to_owned(),
+    };
+    Some(format!("warning: {name} is a topic setting, and has no effect on a broker; {advice}"))
+}
+
+/// The first state of a tenant creates it, without the checks of `ottla tenant create`.
+async fn adoption_warning(admin: &Admin, name: &str) -> Option<String> {
+    let (tenant, _) = config::tenant::split(name).filter(|it| it.1 == config::tenant::STATE)?;
+    tenant_admin::find(admin, tenant).await.ok()?.is_none().then(|| {
+        format!(
+            "warning: the new tenant {tenant} owns all topics, groups, users and Iceberg tables with \
+             its prefix, as after `ottla tenant create --adopt`"
+        )
+    })
 }

@@ -40,7 +40,14 @@ impl Creation {
         let example = match contents.example() {
             // A table outlives its topic.
             None if state.is_none() && !new.adopts => {
-                tables(admin, name).await?.first().map(|table| format!("the table {table}"))
+                let tables = tables(admin, name).await.map_err(|error| {
+                    Error::Rejected(format!(
+                        "cannot create tenant {name}: cannot check whether an Iceberg table would \
+                         belong to it: {error}; try again, or {}",
+                        new.adopt_advice
+                    ))
+                })?;
+                tables.first().map(|table| format!("the table {table}"))
             }
             example => example,
         };
