@@ -106,14 +106,20 @@ def started(name: str, count: int) -> Iterator[Sequence[Server]]:
                 yield rabbits
 
 
+def compare(count: int, quick: bool) -> dict[str, Figures]:
+    columns = {}
+    for name in (amqp_servers.Ottla.name, amqp_servers.RabbitMq.name):
+        with started(name, count) as cluster:
+            columns[name] = traffic(cluster, *((10_000, 5) if quick else (100_000, 10)))
+    return columns
+
+
 def measure(quick: bool) -> dict[str, Figures]:
     scale = 10 if quick else 1
     columns: dict[str, Figures] = {amqp_servers.Ottla.name: {}, amqp_servers.RabbitMq.name: {}}
     for count, label in {1: "one node", 3: "three nodes"}.items():
-        for name, figures in columns.items():
-            with started(name, count) as cluster:
-                measured = traffic(cluster, 100_000 // scale, 5 if quick else 10)
-            figures |= {f"{label}, {row}": value for row, value in measured.items()}
+        for name, measured in compare(count, quick).items():
+            columns[name] |= {f"{label}, {row}": value for row, value in measured.items()}
     # RabbitMQ would take many minutes to store them.
     with started(amqp_servers.Ottla.name, 1) as (server,):
         columns[server.name] |= backlog(server, [1_000_000 // scale, 10_000_000 // scale])

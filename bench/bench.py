@@ -1,16 +1,11 @@
 """Ottla and Apache Kafka side by side in one run, with the same clients and settings.
 
-bench.py [--quick] [--only ottla|apache] [--page [TABLE ...]] [--amqp] [--queues] [--budget] [--many] [--compaction] [--cluster] [--gaps] [--groups [PART]] [--http [PART]] [--changes] [--connectors [PART]] [--disk [PIECE]] [--security [PART]] [--size] [--tails] [--tiered] [--tools] [--transactions N] [--workloads [PART]] [--second BINARY] [--direct]
-
-Prints one table, or writes the page of figures with --page. The other switches measure something else each: three
-nodes, compaction, groups, HTTP, changes of databases, connectors for files and programs, what the disk does, what
-security costs, what the slowest records wait for, and the command line tools. Figures of broker CPU are user and system
-time of the broker's process; ratios matter, not the figures, which depend on the machine.
+Prints one table, or writes docs/benchmarks.md with --page. bench/README.md has the method.
 """
 
 import argparse
 import pathlib
-import subprocess
+import signal
 import sys
 import time
 
@@ -32,86 +27,23 @@ import http_load  # noqa: E402
 import many  # noqa: E402
 import mirroring  # noqa: E402
 from harness import nodes  # noqa: E402
-import page  # noqa: E402
+import page.parts  # noqa: E402
+import page.run  # noqa: E402
+import real_clients  # noqa: E402
+import results  # noqa: E402
 import security  # noqa: E402
 import size  # noqa: E402
 import sql_server  # noqa: E402
+import startup  # noqa: E402
+import sustained  # noqa: E402
 import tails  # noqa: E402
 import three_nodes  # noqa: E402
 import tiering  # noqa: E402
+import transaction_load  # noqa: E402
 import workloads  # noqa: E402
 from harness.nodes import CACHE  # noqa: E402
-from paced import create  # noqa: E402
 
-from confluent_kafka import Producer  # noqa: E402
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
-
-
-def transactions(node, count):
-    """Transactions of 100 records of 1 KB by one Java producer: broker CPU in µs each, transactions per second,
-    median and 99th percentile of the commit in ms."""
-    create(node, "transactions")
-    command = nodes.java_program("TransactionLoad", node.bootstrap, "transactions", str(count // 2), str(count), "100", "1000")
-    load = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-    cpu = 0.0
-    for line in load.stdout:
-        if line.startswith("begin"):
-            cpu = node.cpu_seconds()
-        elif line.startswith("end"):
-            rate, median, late = map(float, line.split()[1:])
-            return (node.cpu_seconds() - cpu) * 1e6 / count, rate, median, late
-    raise RuntimeError(f"the producer ended with {load.wait()}")
-
-
-def first_record(node_class, folder):
-    """Seconds from the start of the process to the first acknowledged record, on an empty folder.
-
-    The program was started before, so that the disk has no part in it.
-    """
-    node_class(nodes.fresh(folder)).start().wait_ready().stop()
-    node = node_class(nodes.fresh(folder))
-    producer = Producer({"bootstrap.servers": node.bootstrap, "reconnect.backoff.ms": 5, "reconnect.backoff.max.ms": 10,
-                         "retry.backoff.ms": 5, "log_level": 0, "topic.metadata.refresh.fast.interval.ms": 10,
-                         "message.timeout.ms": 60000})
-    done = []
-    began = time.perf_counter()
-    node.start()
-    producer.produce("first", b"x", on_delivery=lambda e, m: done.append(e))
-    while not done and time.perf_counter() < began + 60:
-        producer.poll(0.01)
-    took = time.perf_counter() - began
-    node.wait_ready()
-    return node, took
-
-
-def idle(node, seconds):
-    ran = node.running_ms()
-    time.sleep(seconds)
-    return (node.running_ms() - ran) / seconds
-
-
-def measure(node_class, quick):
-    figures = {}
-    node, figures["start to first acknowledged record, s"] = first_record(node_class, CACHE / "bench" / node_class.__name__)
-    try:
-        time.sleep(2)
-        figures["resident when idle, MiB"] = node.resident_mib()
-        figures["CPU when idle, ms per s"] = idle(node, 5 if quick else 20)
-    finally:
-        node.stop()
-        nodes.fresh(node.folder)
-    return figures
-
-
-def only_transactions(node_class, count):
-    node = node_class(nodes.fresh(CACHE / "bench" / f"{node_class.__name__}-transactions")).start().wait_ready()
-    try:
-        names = ["100-record transactions: broker CPU each, µs", "100-record transactions: per s", "commit: p50, ms",
-                 "commit: p99, ms"]
-        return dict(zip(names, transactions(node, count)))
-    finally:
-        node.stop()
-        nodes.fresh(node.folder)
 
 
 def many_partitions(node_class, count):
@@ -137,7 +69,7 @@ def many_partitions(node_class, count):
 
 def many_and_all(node_class, options):
     """Everything but the parts that have a switch of their own."""
-    figures = measure(node_class, options.quick)
+    figures = startup.measure([node_class], options.quick)[node_class.name]
     if node_class is nodes.Ottla and options.partitions:
         figures |= many_partitions(node_class, options.partitions)
     return figures
@@ -147,10 +79,15 @@ def measure_part(part, options):
     """The columns of one table: figures by name, for each broker."""
     if part in workloads.PARTS:
         return workloads.measure(part, options.quick, options.only, options.second)
+    if part in ("sustained", "clients", "transactions"):
+        with workloads.started(options.quick, options.only, options.second) as servers:
+            if part == "clients":
+                return real_clients.measure(servers, options.clients, options.quick)
+            if part == "transactions":
+                return transaction_load.measure(servers, options.transactions)
+            return sustained.measure(servers, options.quick)
     if part == "direct":
         return direct_io.measure(options.quick)
-    if part == "tls":
-        return {nodes.Ottla.name: security.tls(nodes.Ottla, options.quick)}
     if part == "tools":
         return command_line.measure(options.quick, options.only)
     if part == "changes":
@@ -178,10 +115,9 @@ def measure_part(part, options):
         "compaction": lambda node: compaction.measure(node, options.quick),
         "groups": lambda node: groups.measure(node, options.quick, options.groups or "all"),
         "disk": lambda node: disk.measure(node, options.disk or "all", options.quick, options.gigabytes),
-        "tiered": lambda node: tiering.measure(node, options.quick),
+        "tiered": lambda node: (tiering.costs if options.tiered == "produce" else tiering.measure)(node, options.quick),
         "many": lambda node: many.measure(node, options.quick),
         "security": lambda node: security.measure(node, options.quick, options.security or "all"),
-        "transactions": lambda node: only_transactions(node, options.transactions),
         "gaps": lambda node: gaps.measure(node, 1 if options.quick else 5, list(gaps.CLIENTS)),
         "records": lambda node: many_and_all(node, options),
     }
@@ -195,12 +131,15 @@ def measure_part(part, options):
 
 def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    arguments.add_argument("--quick", action="store_true", help="a tenth of the load")
+    arguments.add_argument("--quick", action="store_true", help="a short run, without a warm-up")
     arguments.add_argument("--only", choices=["ottla", "apache"])
-    arguments.add_argument("--page", nargs="*", metavar="TABLE", help=f"write docs/benchmarks.md, or these of its tables: {', '.join(page.PARTS)}")
+    arguments.add_argument("--page", nargs="*", metavar="PART", help=f"measure what docs/benchmarks.md lacks for this build, or these parts again, and write it: {', '.join(page.parts.PARTS)}")
+    arguments.add_argument("--render", action="store_true", help="write docs/benchmarks.md from this build's saved figures")
     arguments.add_argument("--amqp", action="store_true", help="the AMQP server beside RabbitMQ")
     arguments.add_argument("--queues", action="store_true", help="many consumed AMQP queues beside RabbitMQ")
     arguments.add_argument("--budget", action="store_true", help="where the time of a record goes; needs perf")
+    arguments.add_argument("--clients", nargs="?", const="all", choices=["all", *real_clients.PARTS], help="librdkafka, with and without TLS")
+    arguments.add_argument("--sustained", action="store_true", help="the latency of single records beside 40 MB/s")
     arguments.add_argument("--cluster", action="store_true", help="three idle nodes")
     arguments.add_argument("--compaction", action="store_true", help="compaction only")
     arguments.add_argument("--groups", nargs="?", const="all", choices=["all", *groups.PARTS], help="groups only, or a part of that")
@@ -218,10 +157,10 @@ def main():
     arguments.add_argument("--size", action="store_true", help="100,000 partitions, Ottla alone")
     arguments.add_argument("--sql", nargs="?", const="all", choices=["all", *sql_server.PARTS], help="the SQL server, Ottla alone")
     arguments.add_argument("--tails", action="store_true", help="what the slowest records wait for; needs perf")
-    arguments.add_argument("--tiered", action="store_true", help="tiered storage only")
+    arguments.add_argument("--tiered", nargs="?", const="all", choices=["all", "produce"], help="tiered storage, or only what producing and reading cost")
     arguments.add_argument("--tools", action="store_true", help="command line tools only")
     arguments.add_argument("--workloads", nargs="?", const="batches", choices=workloads.PARTS, help="a part of the produce and fetch workloads")
-    arguments.add_argument("--second", metavar="BINARY", help="another build of Ottla as a further column of --workloads or --queues")
+    arguments.add_argument("--second", metavar="BINARY", help="another build of Ottla as a further column of --workloads, --clients, --sustained or --queues")
     arguments.add_argument("--partitions", type=int, default=10_000)
     arguments.add_argument("--transactions", type=int, metavar="N", help="only that many transactions")
     options = arguments.parse_args()
@@ -230,17 +169,18 @@ def main():
         import browser
         print(browser.text())
         return
-    parts = ("direct", "tools", "amqp", "queues", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
-    if options.page is None:
+    parts = ("sustained", "clients", "direct", "tools", "amqp", "queues", "mirror", "tiered", "size", "tails", "budget", "many", "cluster", "compaction", "gaps", "groups", "http", "sql", "changes", "connectors", "disk", "security", "transactions")
+    if options.page is None and not options.render:
         part = options.workloads or next((part for part in parts if getattr(options, part)), "records")
-        print(page.as_text(measure_part(part, options)))
+        print(results.as_text(measure_part(part, options)))
         return
-    if options.only:
-        arguments.error("--page compares both brokers, so it does not go with --only")
-    if unknown := set(options.page) - set(page.PARTS):
-        arguments.error(f"the page has no table {min(unknown)}, but {', '.join(page.PARTS)}")
-    for part in options.page or page.PARTS:
-        page.write({part: measure_part(part, options)}, options.quick)
+    if options.only or options.second:
+        arguments.error("the page compares one build with its peers, so it does not go with --only or --second")
+    if unknown := set(options.page or []) - set(page.parts.PARTS):
+        arguments.error(f"the page has no part {min(unknown)}, but {', '.join(page.parts.PARTS)}")
+    page.run.main(options.page or [], options.quick, options.render)
 
 
+# Servers are stopped on the way out.
+signal.signal(signal.SIGTERM, signal.default_int_handler)
 main()

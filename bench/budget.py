@@ -39,9 +39,9 @@ EVENTS = {"system calls": "raw_syscalls:sys_enter", "times a thread left its cor
 
 
 @contextlib.contextmanager
-def perf(server: Server, *words: str | pathlib.Path) -> Iterator[None]:
-    """Has perf watch the server meanwhile."""
-    process = subprocess.Popen(["perf", *words, "-p", ",".join(map(str, server.pids))])
+def perf(*words: str | pathlib.Path) -> Iterator[None]:
+    """Has perf watch meanwhile."""
+    process = subprocess.Popen(["perf", *words])
     time.sleep(1)
     try:
         yield
@@ -58,9 +58,9 @@ def step_of(stack: str) -> str:
     return next((step for step, pattern in OWN.items() if re.search(pattern, function)), BROKER)
 
 
-def steps(profile: pathlib.Path, cost: float) -> dict[str, float]:
+def steps(profile: pathlib.Path, pids: str, cost: float) -> dict[str, float]:
     """Divides the µs per record among the steps."""
-    text = subprocess.run(["perf", "script", "--no-inline", "-F", "ip,sym", "-i", profile], check=True, capture_output=True, text=True).stdout
+    text = subprocess.run(["perf", "script", "--no-inline", "--pid", pids, "-F", "ip,sym", "-i", profile], check=True, capture_output=True, text=True).stdout
     samples = collections.Counter(step_of(stack.strip()) for stack in text.split("\n\n") if stack.strip())
     costs = {step: samples[step] * cost / samples.total() for step in [*CALLS, SYSTEM, *OWN, BROKER]}
     return {"all": cost, "of it in the system": sum(costs[step] for step in [*CALLS, SYSTEM])} | costs
@@ -73,13 +73,14 @@ def counts(table: pathlib.Path, records: float) -> dict[str, float]:
 
 def columns_of(server: Server, workload: Workload, scale: float) -> dict[str, dict[str, float]]:
     """A column for each step of a workload. To count events takes time, so that is a pass of its own."""
-    folder = server.folder
+    folder, pids = server.folder, ",".join(map(str, server.pids))
     use_memory(2)
+    # Sampling by process would set a timer at each context switch. The frequency is no multiple of a workload's rate.
     sampled = workload.steps(server, scale, watch=lambda step: lambda: perf(
-        server, "record", "-q", "-N", "-F", "4999", "-e", "cpu-clock", "-g", "-o", folder / f"{step}.data"))
+        "record", "-a", "-q", "-N", "-F", "4637", "-e", "cpu-clock", "-g", "-o", folder / f"{step}.data"))
     counted = workload.steps(server, scale, watch=lambda step: lambda: perf(
-        server, "stat", "-x,", "-e", ",".join(EVENTS.values()), "-o", folder / f"{step}.csv"))
-    return {step: steps(folder / f"{step}.data", sampled[step]["cpu"]) | counts(folder / f"{step}.csv", counted[step]["records"])
+        "stat", "-p", pids, "-x,", "-e", ",".join(EVENTS.values()), "-o", folder / f"{step}.csv"))
+    return {step: steps(folder / f"{step}.data", pids, sampled[step]["cpu"]) | counts(folder / f"{step}.csv", counted[step]["records"])
             for step in sampled}
 
 

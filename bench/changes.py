@@ -105,5 +105,5 @@ def measure(quick, only=None):
             settings = database.connector(prefix, ottla.bootstrap) | {"provide.transaction.metadata": "false"}
             worker = Worker(folder / prefix, ottla.bootstrap, {"value.converter.schemas.enable": "false"}, kind=kind,
                             connectors={prefix: settings}, plugins=plugins, jvm="-Xmx512m")
-            columns[name] = follow(worker, database, ottla.bootstrap, rows, rows, 30 if quick else 200)
+            columns[name] = follow(worker, database, ottla.bootstrap, rows, rows, 10 if quick else 30)
         return columns

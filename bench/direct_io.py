@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 
 import load
-import page
+import results
 import workloads
 from workloads import KIB, SINGLE, Workload
 
@@ -18,7 +18,7 @@ WORKLOADS = [
 ]
 
 
-def measure(quick: bool) -> page.Columns:
+def measure(quick: bool) -> results.Columns:
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(load.bare(name, storage)) for name, storage in STORAGES.items()]
         return workloads.compare(servers, WORKLOADS, quick)

@@ -21,7 +21,7 @@ sys.path[:0] = [str(ROOT / "interop"), str(ROOT / "interop" / "cluster")]
 
 import quorum  # noqa: E402
 from harness import nodes, scenarios  # noqa: E402
-import page  # noqa: E402
+import results  # noqa: E402
 from quorum import Cluster  # noqa: E402
 from harness.local_cluster import retry, running  # noqa: E402
 from harness.nodes import CACHE, Node  # noqa: E402
@@ -121,7 +121,7 @@ def one_round(three: Cluster, clients: list[Client], kill: bool) -> dict[str, tu
             retry(f"progress of the {client.name}", lambda client=client: client.times[-1] > since + 1500, 90)
 
     # After a move franz-go may ask for metadata twice, and waits 5 s each time before it would ask again.
-    quiet_again(now() + 10_000)
+    quiet_again(now() + (10_000 if any("franz-go" in client.name for client in clients) else 1000))
     went = now() - 20
     leader.stop(kill=kill)
     quiet_again(gone := now())
@@ -172,7 +172,7 @@ def with_many_offsets(three: Cluster, rounds: int) -> list[int]:
     return gaps
 
 
-def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]:
+def measure(kind: type[Node], rounds: int, names: list[str], only_kill: bool = False) -> dict[str, float]:
     """Figures by what was done and by client."""
     three = Cluster(nodes.fresh(CACHE / "run" / f"gaps-{kind.__name__.lower()}"), [kind] * 3, quorum.REPLICATED | {"offsets.topic.num.partitions": 1})
     figures: dict[str, float] = {}
@@ -188,20 +188,25 @@ def measure(kind: type[Node], rounds: int, names: list[str]) -> dict[str, float]
         for client in clients:
             client.start()
         retry("records of all", lambda: all(len(client.times) > 100 for client in clients))
-        found = {what: [one_round(three, clients, kill) for _ in range(rounds)] for what, kill in {"kill -9": True, "stop": False}.items()}
-        for what, ones, way in [*((what, ones, 0) for what, ones in found.items()), ("return", found["kill -9"] + found["stop"], 1)]:
+        found = {what: [one_round(three, clients, kill) for _ in range(rounds)] for what, kill in {"kill -9": True, "stop": False}.items()
+                 if kill or not only_kill}
+        for what, ones, way in [*((what, ones, 0) for what, ones in found.items()), ("return", found["kill -9"] + found.get("stop", []), 1)]:
             for client in clients:
-                figures[f"{what}: {client.name}, ms"] = page.Middle([one[client.name][way] for one in ones])
+                figures[f"{what}: {client.name}, ms"] = results.Middle([one[client.name][way] for one in ones])
         for role in ("producer", "group"):
             figures[f"errors that {role}s saw"] = sum(len(client.failed) for client in clients if client.name.endswith(role))
         for client in clients:
             client.end()
-        figures["kill -9 with a million committed offsets: next commit, ms"] = page.Middle(with_many_offsets(three, rounds))
+        if not only_kill:
+            figures["kill -9 with a million committed offsets: next commit, ms"] = results.Middle(with_many_offsets(three, rounds))
     finally:
         for client in clients:
             if client.failed:
                 print(f"{client.name}: {client.failed[:3]}", file=sys.stderr)
             client.end()
+        # The last nodes of Apache Kafka would wait for a quorum to hand over to.
+        for node in three.nodes:
+            node.stop(kill=True)
         three.stack.close()
     return figures
 
@@ -215,7 +220,7 @@ def main() -> None:
     for kind in (nodes.Ottla, nodes.Apache):
         if options.only in (None, kind.__name__.lower()):
             for name, figure in measure(kind, options.rounds, options.clients.split(",")).items():
-                print(f"{kind.name}: {name}: {page.cell(figure)}", flush=True)
+                print(f"{kind.name}: {name}: {results.cell(figure)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -6,9 +6,11 @@ Every table is read back with DuckDB, and a wrong number of rows ends the run.
 # ruff: noqa: E402
 import argparse
 import contextlib
+import json
 import os
 import random
 import re
+import statistics
 import string
 import sys
 import time
@@ -25,13 +27,15 @@ PYTHON = install.python(*requirements(INTEROP / "harness"), *requirements(INTERO
 if Path(sys.executable) != PYTHON:
     os.execv(PYTHON, [str(PYTHON), *sys.argv])
 
-import page
+import load
+import results
 from harness.servers import started
 from harness.waiting import Failure, expect
 from iceberg_sink import Sink
 from judges import Endpoint
 from lake import Lake, s3_environment
-from paced import Paced, at, create
+from paced import create
+from sustained import probe
 
 Figures = dict[str, float]
 MIB = 1 << 20
@@ -39,15 +43,6 @@ RECORDS, KEYS = 500_000, 10_000_000
 COMMIT_MS = 5000
 TIMEOUT_SECONDS = 900
 TABLE = "kafka.orders"
-METHOD = (
-    "One node, six partitions, and tables in a local directory. A backlog of {records:,} Avro records of 1 KB with 16 "
-    "fields, mostly text, is written with zstd level 1 and a commit every 5 s. Ottla's CPU and memory are the whole "
-    "node's, and it also writes the column `_kafka`. Apache's sink 1.12.0 has one task, a 2 GiB heap and Apicurio's "
-    "Avro conversion, and has copied the backlog once before; its CPU includes the broker's, its memory does not. "
-    "Upserts are {keys:,} small records, and then an update of every tenth. They and the 1,000 partitions have the "
-    "default commit interval, and `iceberg.memory.bytes` is the default of 256 MiB. Latency is that of 1,000 single "
-    "records a second to another topic."
-)
 
 
 def record_schema(**fields: object) -> object:
@@ -194,19 +189,23 @@ def latency(lake: Lake, scale: float) -> Figures:
     fill(lake, count)
     # The backlog's writeback would be in both figures.
     os.sync()
-    create(lake.node, "paced")
-    with contextlib.closing(Paced(lake.node, "paced", 1000)) as paced:
-        paced.run(1)
-        alone, _ = paced.run(5)
+    node = load.Server(lake.node.name, lake.bootstrap, [lake.node.process.pid], lake.node.folder)
+    with load.bare() as bare, node.topic(1) as topic, bare.topic(1) as control:
+
+        def p99s() -> tuple[float, float]:
+            return probe(node, topic, 0.5, 1000)["ack_p99"], probe(bare, control, 0.5, 1000)["ack_p99"]
+
+        p99s()
+        alone = [p99s() for _ in range(5)]
         enable(lake, {"iceberg.commit.interval.ms": 1000})
-        seconds: list[list[float]] = []
-        until_committed(lake, count, lambda: seconds.append(paced.run(1)[0]))
+        busy: list[tuple[float, float]] = []
+        until_committed(lake, count, lambda: busy.append(p99s()))
     # In the last second, the writer may only have waited for its commit.
-    busy = sorted(ms for second in seconds[:-1] for ms in second)
-    expect(busy, "the backlog was too short to measure beside it; use a larger --scale")
+    expect(busy[:-1], "the backlog was too short to measure beside it; use a larger --scale")
     check(lake, count)
-    return {"produce latency without a table: p99, ms": at(alone, 0.99),
-            "produce latency while a table catches up: p99, ms": at(busy, 0.99)}
+    return {f"{what} {when}: p99, ms": statistics.median(sample[index] for sample in samples)
+            for index, what in enumerate(("produce latency", "the bare program's"))
+            for when, samples in (("without a table", alone), ("while a table catches up", busy[:-1]))}
 
 
 def idle(lake: Lake, _scale: float, name: str = "idle without a table") -> Figures:
@@ -226,7 +225,7 @@ def main() -> None:
     arguments.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS)
     arguments.add_argument("--scale", type=float, default=1, help="multiplies the numbers of records and keys")
     arguments.add_argument("--without", metavar="BINARY", help="also measures an idle build from before tables")
-    arguments.add_argument("--write", action="store_true", help="writes its section of docs/benchmarks.md")
+    arguments.add_argument("--json", type=Path, metavar="FILE", help="also writes the figures to this file")
     options = arguments.parse_args()
     os.environ.update(s3_environment(Endpoint("").s3_url))
     columns: dict[str, Figures] = {"Ottla": {}}
@@ -239,11 +238,9 @@ def main() -> None:
         os.environ["OTTLA"] = options.without
         with fresh_lake() as lake:
             columns["Ottla"] |= idle(lake, options.scale, "idle, the build before tables")
-    print(page.as_text(columns))
-    if options.write:
-        method = METHOD.format(records=int(RECORDS * options.scale), keys=int(KEYS * options.scale))
-        origin = "`python3 bench/lakehouse.py`, built with `cargo build --release`."
-        page.write_section("Iceberg tables", f"{origin}\n\n{method}\n\n{page.as_markdown(columns)}")
+    print(results.as_text(columns))
+    if options.json:
+        options.json.write_text(json.dumps(columns))
 
 
 if __name__ == "__main__":

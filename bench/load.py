@@ -1,16 +1,19 @@
 """Runs the native load generator (bench/generator) against a server, and measures the server's CPU time."""
 
+import collections
 import contextlib
 import dataclasses
-import functools
 import os
 import pathlib
 import subprocess
 import time
 from collections.abc import Callable, Iterator
 
+import programs
+import runs
 from harness import nodes
-from harness.nodes import CACHE, ROOT, Node
+from harness.certificates import Authority
+from harness.nodes import CACHE, Node
 
 Figures = dict[str, float]
 #: Wraps the measured part of a run, for example in a profiler.
@@ -18,15 +21,6 @@ Watch = Callable[[], contextlib.AbstractContextManager[object]]
 
 #: The files of deleted topics go at once, so that no run pays for the writeback of an earlier one.
 SETTINGS = {"log.segment.delete.delay.ms": 0, "log.initial.task.delay.ms": 0}
-
-
-@functools.cache
-def program() -> str:
-    """The load generator: `OTTLA_LOAD`, or else a release build."""
-    if given := os.environ.get("OTTLA_LOAD"):
-        return given
-    subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "ottla-load"], cwd=ROOT, check=True)
-    return str(ROOT / "target" / "release" / "load")
 
 
 class Apache(nodes.Apache):
@@ -50,18 +44,33 @@ class Server:
     pids: list[int]
     folder: pathlib.Path
     is_broker: bool = True
+    is_jvm: bool = False
+    #: librdkafka's settings for the TLS listener.
+    tls: dict[str, str] = dataclasses.field(default_factory=dict)
 
     def cpu_seconds(self) -> float:
         return sum(nodes.cpu_seconds_of(pid) for pid in self.pids)
 
+    def threads(self) -> list[pathlib.Path]:
+        return [thread for pid in self.pids for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()]
+
     def compiler_seconds(self) -> float:
         """The CPU time of a JVM's JIT compiler threads so far."""
         total = 0
-        for thread in (thread for pid in self.pids for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()):
+        for thread in self.threads():
             with contextlib.suppress(OSError):
                 if "CompilerThre" in (thread / "comm").read_text():
                     total += int((thread / "schedstat").read_text().split()[0])
         return total / 1e9
+
+    def sleeps(self) -> collections.Counter[str]:
+        """The voluntary context switches of each thread so far."""
+        counts: collections.Counter[str] = collections.Counter()
+        for thread in self.threads():
+            with contextlib.suppress(OSError):
+                status = (thread / "status").read_text()
+                counts[thread.name] = int(status.partition("voluntary_ctxt_switches:")[2].split()[0])
+        return counts
 
     def settle(self) -> None:
         """Waits, for at most two seconds, until the work that an earlier step caused is done."""
@@ -72,7 +81,8 @@ class Server:
                 return
 
     def command(self, verb: str, options: dict[str, object]) -> list[str]:
-        return [program(), verb, f"server={self.address}", *(f"{name}={value}" for name, value in options.items())]
+        words = (f"{name}={value}" for name, value in options.items())
+        return [programs.generator(), verb, f"server={self.address}", *words]
 
     @contextlib.contextmanager
     def topic(self, partitions: int, replicas: int = 1) -> Iterator[str]:
@@ -82,48 +92,70 @@ class Server:
         yield name
         subprocess.run(self.command("delete", {"topic": name}), check=True)
 
-    def run(self, verb: str, options: dict[str, object], watch: Watch = contextlib.nullcontext) -> Figures:
-        """The load generator's figures, `cpu` in µs per record, `rate` in records/s, and the JIT's CPU share."""
+    def cost(self, work: Callable[[], Figures], watch: Watch) -> Figures:
+        """Adds to the `records` and `seconds` of some work: `cpu` in µs per record, `rate`, and the JIT's CPU share."""
+        with watch():
+            sleeps, compiler, cpu = self.sleeps(), self.compiler_seconds(), self.cpu_seconds()
+            figures = work()
+            cpu, compiler = self.cpu_seconds() - cpu, self.compiler_seconds() - compiler
+        return figures | {"cpu": cpu * 1e6 / figures["records"], "rate": figures["records"] / figures["seconds"],
+                          "compiler": compiler / cpu, "sleeps": (self.sleeps() - sleeps).total()}
+
+    def run(self, verb: str, options: dict[str, object], watch: Watch = contextlib.nullcontext,
+            settles: bool = True) -> Figures:
+        """The load generator's figures, and their cost."""
         command = self.command(verb, options)
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
-            assert load.stdin and load.stdout
-            if not load.stdout.readline():
-                raise RuntimeError(f"{verb} did not start on {self.name}")
-            self.settle()
-            with watch():
-                compiler, cpu = self.compiler_seconds(), self.cpu_seconds()
+
+            def read() -> Figures:
+                assert load.stdout
+                if not (words := load.stdout.readline().split()):
+                    raise RuntimeError(f"{verb} failed on {self.name}")
+                return {name: float(value) for name, value in (word.split("=") for word in words[1:])}
+
+            def work() -> Figures:
                 print(file=load.stdin, flush=True)
-                words = load.stdout.readline().split()
-                cpu, compiler = self.cpu_seconds() - cpu, self.compiler_seconds() - compiler
-        if load.returncode:
-            raise RuntimeError(f"{verb} failed on {self.name}")
-        figures = {name: float(value) for name, value in (word.split("=") for word in words[1:])}
-        records = figures["records"]
-        return figures | {"cpu": cpu * 1e6 / records, "rate": records / figures["seconds"], "compiler": compiler / cpu}
+                return read()
+
+            read()
+            if settles:
+                self.settle()
+            return self.cost(work, watch)
 
     def evict(self, topic: str) -> None:
         """Writes a topic's segments to disk, and drops them from the page cache."""
         for path in self.folder.rglob("*.log"):
             if topic in str(path):
-                with path.open("rb") as segment:
-                    os.fsync(segment.fileno())
-                    os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                runs.evict(path)
+
+
+def add_tls(node: Node) -> dict[str, str]:
+    """Gives a node a TLS listener too, and returns librdkafka's settings for it."""
+    authority, address = Authority(node.folder / "certificates"), f"127.0.0.1:{nodes.free_port()}"
+    node.settings |= {
+        "listeners": f"PLAINTEXT://{node.bootstrap},SSL://{address},CONTROLLER://127.0.0.1:{node.controller_port}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+        "ssl.keystore.type": "PEM", "ssl.keystore.location": authority.sign("node")}
+    return {"bootstrap.servers": address, "security.protocol": "SSL", "ssl.ca.location": str(authority.certificate)}
 
 
 @contextlib.contextmanager
 def broker(kind: type[Node], count: int = 1) -> Iterator[Server]:
     """One node, or a cluster of three."""
-    folder = nodes.fresh(CACHE / "bench" / f"{kind.__name__}-load")
+    folder = nodes.fresh(CACHE / "bench" / f"{kind.__name__}-load-{os.getpid()}")
     members = [kind(folder / str(number)) for number in range(1, count + 1)]
     voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}" for number, node in enumerate(members, 1))
-    shared = {**SETTINGS, "controller.quorum.voters": voters, "min.insync.replicas": min(count, 2)}
+    shared = {**SETTINGS, **nodes.NO_HTTP, "controller.quorum.voters": voters, "min.insync.replicas": min(count, 2)}
+    for number, node in enumerate(members, 1):
+        node.settings = {**shared, "node.id": number}
+    tls = add_tls(members[0]) if count == 1 else {}
     try:
-        for number, node in enumerate(members, 1):
-            node.settings = {**shared, "node.id": number}
+        for node in members:
             node.start()
         for node in members:
             node.wait_ready(120)
-        yield Server(kind.name, members[0].bootstrap, [node.process.pid for node in members], folder)
+        yield Server(kind.name, members[0].bootstrap, [node.process.pid for node in members], folder,
+                     is_jvm=issubclass(kind, nodes.Apache), tls=tls)
     finally:
         for node in members:
             node.stop(kill=True)
@@ -132,9 +164,9 @@ def broker(kind: type[Node], count: int = 1) -> Iterator[Server]:
 
 @contextlib.contextmanager
 def bare(name: str = "bare program", storage: str = "page-cache") -> Iterator[Server]:
-    folder = nodes.fresh(CACHE / "bench" / f"bare-{storage}")
+    folder = nodes.fresh(CACHE / "bench" / f"bare-{storage}-{os.getpid()}")
     folder.mkdir(parents=True)
-    command = [program(), "bare", f"directory={folder}", f"storage={storage}"]
+    command = [programs.generator(), "bare", f"directory={folder}", f"storage={storage}"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import mirror_peers
@@ -122,7 +122,7 @@ def copy(
     return used * 1e6 / count, (count - samples[0][1]) / max(samples[-1][0] - samples[0][0], 0.02)
 
 
-def link(source: Any, target: Any, distance: Distance, count: int) -> dict[str, float]:
+def link(source: Any, target: Any, distance: Distance, count: int, delays: Sequence[float]) -> dict[str, float]:
     def through(name: str, address: str) -> tuple[float, float]:
         def mirror(*words: object) -> str:
             return ottla("mirror", *words, "--server", target.bootstrap)
@@ -139,7 +139,7 @@ def link(source: Any, target: Any, distance: Distance, count: int) -> dict[str, 
         return figures
 
     figures = dict(zip((CPU, RATE), through("near", source.bootstrap), strict=True))
-    for distance.delay in (0.0, ROUND_TRIP_SECONDS):
+    for distance.delay in delays:
         name = f"through a proxy that adds {distance.delay * 1000:.0f} ms: records/s"
         figures[name] = through(f"far-{distance.delay}", f"127.0.0.1:{distance.port}")[1]
     return figures
@@ -201,14 +201,18 @@ def idle(partitions: int, seconds: float) -> dict[str, float]:
         return {f"{partitions:,} idle partitions: CPU of the mirror's node, ms per s": used}
 
 
-def measure(quick: bool) -> dict[str, dict[str, float]]:
+def compare(quick: bool, delays: Sequence[float] = ()) -> dict[str, dict[str, float]]:
     count = 120_000 if quick else 1_200_000
     with pair() as (source, target, distance):
         ottla("topic", "create", "t", "--partitions", PARTITIONS, "--server", source.bootstrap)
         fill(source, "t", count)
-        columns = {
-            nodes.Ottla.name: link(source, target, distance, count),
+        return {
+            nodes.Ottla.name: link(source, target, distance, count, delays),
             nodes.Apache.name: mirror_maker(source, target, count),
         }
+
+
+def measure(quick: bool) -> dict[str, dict[str, float]]:
+    columns = compare(quick, (0.0, ROUND_TRIP_SECONDS))
     columns[nodes.Ottla.name] |= idle(*((1_000, IDLE_SECONDS / 6) if quick else (10_000, IDLE_SECONDS)))
     return columns

@@ -6,7 +6,6 @@ Every output is compared with a result that is computed without any of the engin
 import argparse
 import contextlib
 import json
-import math
 import os
 import pathlib
 import re
@@ -17,33 +16,20 @@ import sys
 import time
 import urllib.error
 import urllib.request
-from dataclasses import asdict, dataclass, field
+from collections.abc import Iterator
+from dataclasses import dataclass, field
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop"))
 
 from harness import nodes  # noqa: E402
-import page  # noqa: E402
+import programs  # noqa: E402
+import results  # noqa: E402
 
 QUERIES = ["q0", "q1", "q2", "q3", "q4", "q5", "q7", "q8", "q20"]
 FOLDER = nodes.CACHE / "run" / "nexmark"
 #: The serial collector uses the least CPU, and the bound keeps garbage from counting as memory.
 JAVA = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-Dlog4j2.level=ERROR"]
-METHOD = (
-    "Nexmark with {events:,} events as JSON in three topics of four partitions on one Ottla broker; bids are keyed by "
-    "their auction. Each engine runs each query at least once (no transactions), with one processing thread and its "
-    "fault-tolerant state on disk, until its output equals the result of a plain in-memory computation. Kafka Streams "
-    "4.3.1 runs the same topologies as Ottla Streams, with Jackson, RocksDB and a commit every second. Flink 2.2.1 "
-    "runs SQL in one JVM, with RocksDB, mini-batches, object reuse and a checkpoint every 10 s. The queries are in "
-    "`bench/nexmark` and `crates/streams/streams/examples/nexmark`; ksqlDB's language cannot express q5 and q7. "
-    "Standard SQL runs materialized views, which always use transactions and keep the state of all windows.\n\n"
-    "The rate is all events divided by the user and system time of the engine's process, from its first fetch to the "
-    "complete result. It leaves out the broker, and the start of process and job. Each JVM (512 MB heap, serial "
-    "collector) runs all queries in turn, and each first on {warm_up:,} other events, so its code is mostly compiled "
-    "when it is measured. Peak memory is the highest RSS; a JVM keeps some of it from one job to the next. First "
-    "output is the wall-clock time from the start of the process to the first record of q0. Each figure is from one "
-    "run."
-)
 
 
 def paragraphs(name: str) -> dict[str, str]:
@@ -301,86 +287,61 @@ class Benchmark:
                 figures.first_peak_mib = figures.first_peak_mib or figures.peak_mib
         return figures
 
-    def many_keys(self) -> str:
-        """The cost of state that is far larger than the memory budget."""
-        lines = ["| keys | thousand events per CPU second | peak memory, MiB |", "|---:|---:|---:|"]
+    def compare(self, engines: list[str], queries: list[str]) -> results.Columns:
+        columns = {}
+        for kind in (ENGINES[name] for name in engines):
+            figures = self.measure(kind, queries)
+            columns[kind.name] = {
+                **{f"{query}: thousand events per CPU s": rate / 1000 for query, rate in figures.rates.items()},
+                "peak memory in the first query, MiB": figures.first_peak_mib, "peak memory, MiB": figures.peak_mib,
+                "start to first output, s": figures.first_output_s}
+        return columns
+
+    def many_keys(self) -> results.Columns:
+        """The cost of state that is far larger than the memory budget. Few keys are a twentieth of the events."""
+        rows: dict[str, float] = {}
+        costs = []
         nodes.fresh(FOLDER / OttlaStreams.__name__)
         with contextlib.closing(OttlaStreams(self.broker, self.example)) as engine:
-            for count in (self.events["main"] // 20, self.events["main"] // 2):
-                figures, query = Figures(), f"keys-{count}"
+            for name, divisor in {"few keys": 20, "ten times the keys": 2}.items():
+                figures, query = Figures(), f"keys-{self.events['main'] // divisor}"
                 self.run(engine, query, "main", figures)
-                lines.append(f"| {count:,} | {figures.rates[query] / 1000:,.0f} | {figures.peak_mib:,.0f} |")
-        return ("Ottla Streams with `state.memory.max.bytes` at 32 MiB, where each bid reads and writes a value of "
-                "about 150 bytes, under keys that take turns:\n\n" + "\n".join(lines))
+                costs.append(1e6 / figures.rates[query])
+                rows |= {f"{name}: CPU per event, µs": costs[-1], f"{name}: peak memory, MiB": figures.peak_mib}
+        return {OttlaStreams.name: rows | {"ten times the keys ÷ few keys": costs[1] / costs[0]}}
 
 
-def table(columns: dict[str, Figures], queries: list[str]) -> str:
-    ours = columns.get(OttlaStreams.name)
-    others = [columns[name] for name in (KafkaStreams.name, Flink.name) if name in columns]
-    lines = [f"| thousand events per CPU second | {' | '.join(columns)} | Ottla Streams ÷ better JVM |",
-             "|---|" + "---:|" * (len(columns) + 1)]
-    ratios = []
-    for query in queries:
-        cells = [f"{it.rates[query] / 1000:,.0f}" if query in it.rates else "" for it in columns.values()]
-        # Figures that an earlier run has kept may lack the query.
-        best, ratio = max((it.rates.get(query, 0) for it in others), default=0), ""
-        if ours and best and query in ours.rates:
-            ratios.append(ours.rates[query] / best)
-            ratio = f"{ratios[-1]:.1f}"
-        lines.append(f"| {query} | {' | '.join(cells)} | {ratio} |")
-    if ratios:
-        lines.append(f"| geometric mean {'| ' * len(columns)}| {math.prod(ratios) ** (1 / len(ratios)):.1f} |")
-    for label, name, digits in ((f"peak memory in {queries[0]}, MiB", "first_peak_mib", 0),
-                                ("peak memory in all queries, MiB", "peak_mib", 0),
-                                ("first output, s", "first_output_s", 2)):
-        cells = [f"{getattr(it, name):,.{digits}f}" for it in columns.values()]
-        ratio = f"{getattr(ours, name) / min(getattr(it, name) for it in others):.2f}" if ours and others else ""
-        lines.append(f"| {label} | {' | '.join(cells)} | {ratio} |")
-    return "\n".join(lines)
-
-
-def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__)
-    arguments.add_argument("--ottla", help="a prebuilt ottla; by default one is built")
-    arguments.add_argument("--nexmark", help="a prebuilt nexmark example of ottla-streams; by default one is built")
-    arguments.add_argument("--events", type=int, default=1_000_000)
-    arguments.add_argument("--engines", nargs="+", choices=list(ENGINES), default=list(ENGINES))
-    arguments.add_argument("--queries", nargs="+", choices=[*QUERIES, "keys"], default=[*QUERIES, "keys"])
-    arguments.add_argument("--figures", type=pathlib.Path, default=FOLDER / "figures.json",
-                           help="a file that keeps the figures, so that engines can be measured in separate runs")
-    arguments.add_argument("--page", action="store_true", help="write the result to docs/benchmarks.md")
-    options = arguments.parse_args()
-
-    def built(path: str | None, *target: str) -> str:
-        if not path:
-            subprocess.run(["cargo", "build", "--quiet", "--release", *target[1:]], cwd=nodes.ROOT, check=True)
-        return str(pathlib.Path(path or nodes.ROOT / "target" / "release" / target[0]).resolve())
-
-    os.environ["OTTLA"] = built(options.ottla or os.environ.get("OTTLA"), "ottla", "-p", "ottla")
-    bench = Benchmark(built(options.nexmark, "examples/nexmark", "-p", "ottla-streams", "--example", "nexmark"))
-    queries, warm_up = [query for query in QUERIES if query in options.queries], options.events // 3
+@contextlib.contextmanager
+def started(events: int, example: str | None = None) -> Iterator[Benchmark]:
+    """A broker with these events, and as many for the warm-up."""
+    bench = Benchmark(example or programs.nexmark())
     nodes.fresh(FOLDER)
     bench.broker.start()
     try:
         bench.broker.wait_ready()
-        bench.generate("warm", warm_up)
-        bench.generate("main", options.events)
-        kept = json.loads(options.figures.read_text()) if options.figures.exists() else {}
-        columns = kept.setdefault(str(options.events), {})
-        for name in options.engines if queries else []:
-            columns[name] = asdict(bench.measure(ENGINES[name], queries))
-            options.figures.write_text(json.dumps(kept))
-        measured = {ENGINES[name].name: Figures(**columns[name]) for name in ENGINES if name in columns}
-        parts = [table(measured, queries)] if queries else []
-        text = "\n\n".join(parts + ([bench.many_keys()] if "keys" in options.queries else []))
+        bench.generate("warm", events)
+        bench.generate("main", events)
+        yield bench
     finally:
         bench.broker.stop(kill=True)
         nodes.fresh(FOLDER / "broker" / "data")
-    print(text)
-    if options.page:
-        method = METHOD.format(events=options.events, warm_up=warm_up)
-        command = f"cargo xtask bench --streams --events {options.events}"
-        page.write_section("Stream processing", f"`{command}`, release builds.\n\n{method}\n\n{text}")
+
+
+def main() -> None:
+    arguments = argparse.ArgumentParser(description=__doc__)
+    arguments.add_argument("--ottla", type=os.path.abspath, help="a prebuilt ottla; by default one is built")
+    arguments.add_argument("--nexmark", type=os.path.abspath,
+                           help="a prebuilt nexmark example of ottla-streams; by default one is built")
+    arguments.add_argument("--events", type=int, default=1_000_000)
+    arguments.add_argument("--engines", nargs="+", choices=list(ENGINES), default=list(ENGINES))
+    arguments.add_argument("--queries", nargs="+", choices=[*QUERIES, "keys"], default=[*QUERIES, "keys"])
+    options = arguments.parse_args()
+    os.environ["OTTLA"] = options.ottla or programs.ottla()
+    with started(options.events, options.nexmark) as bench:
+        if queries := [query for query in QUERIES if query in options.queries]:
+            print(results.as_text(bench.compare(options.engines, queries)))
+        if "keys" in options.queries:
+            print(results.as_text(bench.many_keys()))
 
 
 if __name__ == "__main__":

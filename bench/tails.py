@@ -7,6 +7,7 @@ import re
 import subprocess
 import tempfile
 
+import host
 from harness import nodes
 from harness.nodes import CACHE
 from paced import Paced, at, create
@@ -57,11 +58,6 @@ def causes(recording, broker):
     return longest, disk, holders
 
 
-def stolen_ms():
-    """For how long the host of a virtual machine has kept its cores from running so far."""
-    return int(pathlib.Path("/proc/stat").read_text().split()[8]) * 1000 // os.sysconf("SC_CLK_TCK")
-
-
 def write(node, seconds):
     """Another producer, of 20 MB a second: segments are closed and pages written back meanwhile."""
     words = ["--topic", "beside", "--num-records", str(20_000 * seconds), "--record-size", "1000", "--throughput", "20000",
@@ -85,9 +81,9 @@ def measure(quick):
                 recording = pathlib.Path(folder) / "sched"
                 watch = subprocess.Popen(["perf", "sched", "record", "-a", "-o", recording, "sleep", str(seconds + 1)],
                                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-                stolen = stolen_ms()
+                stolen = host.stolen_seconds()
                 acknowledged, _ = client.run(seconds, (lambda: write(node, seconds - 1)) if busy else None)
-                stolen = stolen_ms() - stolen
+                stolen = (host.stolen_seconds() - stolen) * 1e3
                 watch.wait()
                 longest, disk, holders = causes(recording, node.process.pid)
             client.close()

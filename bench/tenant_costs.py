@@ -1,9 +1,11 @@
 """What tenants cost: CPU per request and record, memory when idle, and latency beside a flood.
 
-tenant_costs.py [--without BINARY] [--write]
+tenant_costs.py [--without BINARY]
 
 --without BINARY  also compares a user without a tenant with a build from before tenants
---write           writes the section "Tenants" of docs/benchmarks.md
+
+One node with an authorizer, 1,000 idle tenants, and super users who send raw produce requests with records of 100
+bytes. Each ratio of broker CPU is the median of alternating rounds.
 """
 
 import argparse
@@ -21,7 +23,7 @@ from collections.abc import Iterator
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "interop"))
 
 from harness import nodes
-import page
+import results
 from harness.local_cluster import ottla, running
 from harness.nodes import CACHE, Ottla
 from harness.tenant_proxy import AUTHORIZER, PLAIN, log_in
@@ -29,15 +31,6 @@ from requests_by_hand import checksum, read_answers
 
 ROUNDS = 25
 FLOOD_RATE = 5_000_000
-ORIGIN = (
-    "`python3 bench/tenant_costs.py --without BINARY`, release builds. The build without tenants runs as a second "
-    "node, and differs in more than tenants."
-)
-METHOD = (
-    "One node with an authorizer, and super users who send raw produce requests with records of 100 bytes. CPU is the "
-    f"broker's; each ratio is the median of {ROUNDS} alternating rounds, with 1,000 idle tenants in the cluster. The "
-    "latency is that of single records, about 1 ms apart, on the same cores as the broker and the flooding client."
-)
 
 
 def produce_request(records: int) -> bytes:
@@ -129,7 +122,6 @@ def idle_mib(node: Ottla) -> float:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--without", metavar="BINARY")
-    arguments.add_argument("--write", action="store_true")
     options = arguments.parse_args()
     without, rows = options.without, {}
     with start("with") as node, contextlib.ExitStack() as stack:
@@ -153,10 +145,7 @@ def main() -> None:
         flooding.join()
     rows["produce p99 of a tenant alone, ms"] = alone
     rows[f"the same while another floods up to its quota of {FLOOD_RATE // 10**6} MB/s, ms"] = beside
-    table = "\n".join(["| | Ottla |", "|---|---:|", *(f"| {name} | {value:.3f} |" for name, value in rows.items())])
-    print(table)
-    if options.write:
-        page.write_section("Tenants", f"{ORIGIN}\n\n{METHOD}\n\n{table}")
+    print(results.as_text({Ottla.name: rows}))
 
 
 if __name__ == "__main__":

@@ -83,13 +83,16 @@ def latencies(node: Any, count: int) -> Figures:
     return figures
 
 
-def on_local_storage(kind: Any, folder: pathlib.Path, count: int, stack: contextlib.ExitStack) -> Figures:
-    settings = {**NO_HTTP, **CACHE, **tiered.local_storage(folder / "store"),
-                "follower.fetch.last.tiered.offset.enable": "true"}
-    node = kind(folder / "first", settings)
+def start_local(kind: Any, folder: pathlib.Path, stack: contextlib.ExitStack) -> Any:
+    node = (Apache if kind is nodes.Apache else kind)(folder / "first", {
+        **NO_HTTP, **CACHE, **tiered.local_storage(folder / "store"),
+        "follower.fetch.last.tiered.offset.enable": "true"})
     stack.callback(node.start().stop)
-    node.wait_ready(180)
-    fill(node, "short", count // 10, 16)
+    return node.wait_ready(180)
+
+
+def produce_and_read(node: Any, folder: pathlib.Path, count: int, samples: int) -> Figures:
+    """Leaves the topics `warm` and `long`."""
     fill(node, "warm", count // 2, 16)
 
     def produce(run: int) -> tuple[float]:
@@ -100,12 +103,25 @@ def on_local_storage(kind: Any, folder: pathlib.Path, count: int, stack: context
         return (cpu,)
 
     fill(node, "long", count, 16)
-    figures: Figures = runs.repeated(["produce and upload 1 KB: broker CPU per record, µs"], produce)
+    figures: Figures = runs.repeated(["produce and upload 1 KB: broker CPU per record, µs"], produce, samples)
+    batched.consume(node, "warm", count // 2)
     cpu, rate = batched.consume(node, "long", count)
-    figures |= {"read history: broker CPU per record, µs": cpu, "read history: records/s": rate}
-    figures |= latencies(node, count)
-    second = kind(folder / "second", {
-        **settings, "node.id": 2, "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:{port}",
+    return figures | {"read history: broker CPU per record, µs": cpu, "read history: records/s": rate}
+
+
+def costs(kind: type, quick: bool) -> Figures:
+    folder = nodes.fresh(nodes.CACHE / "bench-tiered")
+    with contextlib.ExitStack() as stack:
+        stack.callback(nodes.fresh, folder)
+        return produce_and_read(start_local(kind, folder, stack), folder, 300_000 if quick else 1_000_000, 3)
+
+
+def on_local_storage(kind: Any, folder: pathlib.Path, count: int, stack: contextlib.ExitStack) -> Figures:
+    node = start_local(kind, folder, stack)
+    fill(node, "short", count // 10, 16)
+    figures = produce_and_read(node, folder, count, runs.RUNS) | latencies(node, count)
+    second = type(node)(folder / "second", {
+        **node.settings, "node.id": 2, "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:{port}",
         "controller.quorum.voters": f"1@127.0.0.1:{node.controller_port}"})
     stack.callback(second.start().stop)
     second.wait_ready(180)
@@ -212,14 +228,14 @@ def long_history(folder: pathlib.Path, segments: int, stack: contextlib.ExitStac
         wait(lambda: len(list((folder / "node" / "data" / "long-0").glob("*.log"))) == 1)
         return float((node.cpu_seconds() - cpu) * 1e3 / step)
 
-    costs = [upload() for _ in range(segments // step + 1)]
-    return {"CPU per upload, ms": costs[1], f"the same with {segments:,} remote segments, ms": costs[-1]}
+    each = [upload() for _ in range(segments // step + 1)]
+    return {"CPU per upload, ms": each[1], f"the same with {segments:,} remote segments, ms": each[-1]}
 
 
 def measure(node_class: type, quick: bool) -> Figures:
     count, folder = 400_000 if quick else 1_000_000, nodes.fresh(nodes.CACHE / "bench-tiered")
     with contextlib.ExitStack() as stack:
-        figures = on_local_storage(Apache if node_class is nodes.Apache else node_class, folder, count, stack)
+        figures = on_local_storage(node_class, folder, count, stack)
     if node_class is nodes.Ottla:
         with contextlib.ExitStack() as stack:
             figures |= on_minio(nodes.fresh(folder), count, stack)

@@ -2,22 +2,21 @@
 
 import contextlib
 import dataclasses
-import os
 import sys
 import time
 from collections.abc import Callable, Iterator
 
 import load
 from harness import nodes
-import page
+import results
 from load import Figures, Server, Watch
-from runs import RUNS, use_memory
+from runs import RUNS, hold_memory, use_memory
 
 #: Uncompressed bytes that one run produces at full speed.
 VOLUME = 250_000_000
-#: A server is warm when its last WINDOW runs beat no earlier best by IMPROVEMENT, and its JIT compilers are idle.
+#: A JVM is warm when its last WINDOW runs beat no earlier best by IMPROVEMENT, and its JIT compilers are idle.
 WINDOW, IMPROVEMENT, COMPILER_SHARE_MAX = 2, 0.05, 0.05
-WARM_UP_RUNS_MAX = 25
+WARM_UP_SECONDS_MAX = 25
 #: A broker syncs the files of a new topic and removes those of the previous one within this time.
 UPKEEP_SECONDS = 1.1
 CPU = "CPU per record, µs"
@@ -43,31 +42,48 @@ class Workload:
     consumers: int = 0
     #: Whether the topic first gets as much again: Ottla allocates disk space ahead only for larger logs.
     is_prefilled: bool = False
+    #: Whether the page cache grows into memory that nothing has touched; see `use_memory`.
+    has_fresh_memory: bool = False
     #: The keys of BACKLOGS.
     backlogs: tuple[str, ...] = ()
     #: Further rows: keys of ROWS.
     rows: tuple[str, ...] = ()
 
+    def requests(self, scale: float) -> int:
+        at_full_speed = VOLUME / self.replicas / max(self.batch_bytes, 1) / self.batches_per_request
+        return int((self.rate * self.seconds or at_full_speed) * scale)
+
     def options(self, topic: str, scale: float) -> dict[str, object]:
-        requests = self.rate * self.seconds or VOLUME / self.replicas / self.batch_bytes / self.batches_per_request
         names = ("record_bytes", "batch_bytes", "batches_per_request", "compression", "rate", "consumers")
-        return {"topic": topic, "requests": int(requests * scale)} | {name: getattr(self, name) for name in names}
+        return {"topic": topic, "requests": self.requests(scale)} | {name: getattr(self, name) for name in names}
+
+    def produce(self, server: Server, topic: str, scale: float, watch: Watch = contextlib.nullcontext) -> Figures:
+        return self.per_request(server.run("produce", self.options(topic, scale), watch), self.requests(scale))
+
+    def consume(self, server: Server, topic: str, consumers: int, watch: Watch) -> Figures:
+        return server.run("consume", {"topic": topic, "consumers": consumers}, watch)
+
+    def per_request(self, figures: Figures, requests: int) -> Figures:
+        return figures | {"requests": requests / figures["seconds"], "wakeups": figures["sleeps"] / requests,
+                          "request_kb": figures["records"] * self.record_bytes / 1000 / requests}
 
     def steps(self, server: Server, scale: float, pause: float = UPKEEP_SECONDS,
-              watch: Callable[[str], Watch] = lambda _: contextlib.nullcontext) -> dict[str, Figures]:
-        """One run: the load generator's figures for each step."""
-        with server.topic(self.partitions, self.replicas) as topic:
+              watch: Callable[[str], Watch] = lambda _: contextlib.nullcontext,
+              kept: contextlib.ExitStack | None = None) -> dict[str, Figures]:
+        """One run: the figures of each step. The topic is deleted at once, or when `kept` closes."""
+        with contextlib.ExitStack() as stack:
+            topic = (kept or stack).enter_context(server.topic(self.partitions, self.replicas))
             time.sleep(pause if server.is_broker else 0)
             if self.is_prefilled:
-                server.run("produce", self.options(topic, scale))
+                self.produce(server, topic, scale)
             name = self.name if self.consumers else f"{self.name}, produce"
-            steps = {name: server.run("produce", self.options(topic, scale), watch(name))}
+            steps = {name: self.produce(server, topic, scale, watch(name))}
             for backlog in self.backlogs:
                 consumers, is_cold = BACKLOGS[backlog]
                 if is_cold:
                     server.evict(topic)
                 name = f"{self.name}, {backlog}"
-                steps[name] = server.run("consume", {"topic": topic, "consumers": consumers}, watch(name))
+                steps[name] = self.consume(server, topic, consumers, watch(name))
         return steps
 
 
@@ -75,15 +91,20 @@ class Workload:
 BACKLOGS = {"consume": (1, False), "three consumers": (3, False), "consume from disk": (1, True)}
 #: † marks what depends on the cores that clients and servers share.
 ROWS = {"rate": "records/s †", "ack_p50": "acknowledged p50, ms", "ack_p99": "acknowledged p99, ms †",
-        "ack_p999": "acknowledged p99.9, ms †", "read_p50": "end-to-end p50, ms", "read_p99": "end-to-end p99, ms †"}
+        "ack_p999": "acknowledged p99.9, ms †", "read_p50": "end-to-end p50, ms", "read_p99": "end-to-end p99, ms †",
+        "request_kb": "KB of values per request", "requests": "requests/s", "wakeups": "wake-ups per request"}
 
-LARGE = Workload("1 KB", 6, 128 * KIB, is_prefilled=True, backlogs=tuple(BACKLOGS), rows=("rate",))
+LARGE = Workload("1 KB", 6, 128 * KIB, is_prefilled=True, backlogs=tuple(BACKLOGS),
+                 rows=("rate", "request_kb", "requests", "wakeups"))
 SMALL = Workload("100 B", 6, 128 * KIB, record_bytes=100, is_prefilled=True)
 SINGLE = Workload("one record at a time", 1, 0, record_bytes=100, rate=2000, consumers=1, rows=("read_p50", "read_p99"))
+#: At about the rate of a real client.
+PACED = dataclasses.replace(LARGE, name="1 KB, paced", rate=2000, is_prefilled=False, backlogs=())
 REPLICATED = Workload("1 KB", 6, 128 * KIB, replicas=3, rows=("rate",))
 
 PARTS = {
-    "batches": [LARGE, SMALL, SINGLE],
+    "batches": [LARGE, PACED, SMALL, SINGLE],
+    "single": [SINGLE],
     "partitions": [
         Workload("1 partition, 16 KB batches", 1, 16 * KIB, backlogs=("consume",)),
         Workload("16 partitions, 16 KB batches", 16, 16 * KIB, batches_per_request=16, backlogs=("consume",)),
@@ -118,66 +139,76 @@ def is_warm(runs: list[dict[str, Figures]]) -> bool:
         best(runs[-WINDOW:], step) >= (1 - IMPROVEMENT) * best(runs[:-WINDOW], step) for step in runs[-1])
 
 
-def report(server: Server, workload: Workload, runs: list[dict[str, Figures]]) -> None:
-    history = " ".join("/".join(f"{step['cpu']:.3g}" for step in run.values()) for run in runs)
-    print(f"warm-up of {server.name}, {workload.name}, µs: {history}", file=sys.stderr)
+def repeat_until_warm(server: Server, name: str, run: Callable[[], dict[str, Figures]], seconds: float) -> bool:
+    """Tells whether the figures have stopped improving in time. Native code gets one run."""
+    began, runs = time.monotonic(), [run()]
+    if not server.is_jvm:
+        return True
+    while not is_warm(runs) and time.monotonic() < began + seconds:
+        runs.append(run())
+    history = " ".join("/".join(f"{step['cpu']:.3g}" for step in one.values()) for one in runs)
+    print(f"warm-up of {server.name}, {name}, {time.monotonic() - began:.0f} s, µs: {history}", file=sys.stderr)
+    return is_warm(runs)
 
 
 def warm_up(server: Server, workload: Workload) -> bool:
-    """Tells whether the figures have stopped improving."""
-    runs: list[dict[str, Figures]] = []
     # Reading from disk takes long, and runs the same code.
     workload = dataclasses.replace(workload, backlogs=workload.backlogs[:1], is_prefilled=False)
-    while not is_warm(runs) and len(runs) < WARM_UP_RUNS_MAX:
-        runs.append(workload.steps(server, 1, pause=0))
-    report(server, workload, runs)
-    return is_warm(runs)
+    return repeat_until_warm(server, workload.name, lambda: workload.steps(server, 1, pause=0), WARM_UP_SECONDS_MAX)
 
 
 def compile_request_paths(server: Server, replicas: int) -> None:
     """A JVM compiles a method after thousands of calls, which small requests reach much sooner than large ones."""
     flood = Workload("small requests", 6, 0, record_bytes=100, replicas=replicas, rate=1_000_000,
                      seconds=0.01 / replicas, consumers=1)
-    runs: list[dict[str, Figures]] = []
     with server.topic(flood.partitions, replicas) as topic:
-        while not is_warm(runs) and len(runs) < WARM_UP_RUNS_MAX:
-            runs.append({flood.name: server.run("produce", flood.options(topic, 1))})
-    report(server, flood, runs)
+        repeat_until_warm(server, flood.name, lambda: {flood.name: flood.produce(server, topic, 1)},
+                          2 * WARM_UP_SECONDS_MAX)
 
 
-def compare(servers: list[Server], workloads: list[Workload], quick: bool) -> page.Columns:
-    columns: page.Columns = {server.name: {} for server in servers}
-    for workload in workloads:
-        use_memory(2)
-        cold = [server.name for server in servers if server.is_broker and (quick or not warm_up(server, workload))]
-        runs: dict[str, list[dict[str, Figures]]] = {server.name: [] for server in servers}
-        for number in range(1 if quick else RUNS):
+def sample(servers: list[Server], workload: Workload, quick: bool, count: int) -> dict[str, list[dict[str, Figures]]]:
+    """The runs of each server, which take turns."""
+    runs: dict[str, list[dict[str, Figures]]] = {server.name: [] for server in servers}
+    scale, pause = (0.5, 0.3) if quick else (1, UPKEEP_SECONDS)
+    with contextlib.ExitStack() as stack:
+        # The next run would get the pages of a deleted topic.
+        kept = stack if workload.has_fresh_memory else None
+        if kept:
+            kept.enter_context(hold_memory(4))
+        for number in range(1 if quick else count):
+            if not kept:
+                use_memory(1)
             for server in servers[number % len(servers):] + servers[:number % len(servers)]:
-                runs[server.name].append(workload.steps(server, 0.1 if quick else 1))
-        mark = " (not warm)" if cold else ""
-        for name, ones in runs.items():
-            for step in ones[0]:
-                for key, row in {"cpu": CPU, **{key: ROWS[key] for key in workload.rows}}.items():
-                    columns[name][f"{step}{mark}: {row}"] = page.Middle([one[step][key] for one in ones])
+                runs[server.name].append(workload.steps(server, scale, pause, kept=kept))
+    return runs
+
+
+def compare(servers: list[Server], workloads: list[Workload], quick: bool, count: int = RUNS) -> results.Columns:
+    columns: results.Columns = {server.name: {} for server in servers}
+    for workload in workloads:
+        use_memory(1)
+        warm = {server.name: not server.is_jvm if quick else warm_up(server, workload) for server in servers}
+        for name, ones in sample(servers, workload, quick, count).items():
+            for step, first in ones[0].items():
+                for key, row in {"cpu": CPU, **{key: ROWS[key] for key in workload.rows if key in first}}.items():
+                    columns[name][f"{step}: {row}"] = results.Middle([one[step][key] for one in ones], warm[name])
     return columns
 
 
 @contextlib.contextmanager
-def started(kinds: list[type[nodes.Node]], replicas: int) -> Iterator[list[Server]]:
-    """These brokers and, beside single nodes, the bare program."""
+def started(quick: bool, only: str | None = None, second: str | None = None,
+            replicas: int = 1) -> Iterator[list[Server]]:
+    """Both brokers, a `second` build of Ottla and, beside single nodes, the bare program."""
+    both: list[type[nodes.Node]] = [nodes.Ottla, load.Apache]
+    kinds = [kind for kind in both if only in (None, kind.__name__.lower())]
+    kinds += [load.ottla("second", second)] if second else []
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(load.broker(kind, replicas)) for kind in kinds]
+        for server in [] if quick else servers:
+            compile_request_paths(server, replicas)
         yield servers + ([stack.enter_context(load.bare())] if replicas == 1 else [])
 
 
-def measure(part: str, quick: bool, only: str | None = None, second: str | None = None) -> page.Columns:
-    """`second` is the path of another build of Ottla, such as the profile-guided one."""
-    both: list[type[nodes.Node]] = [nodes.Ottla, load.Apache]
-    kinds = [kind for kind in both if only in (None, kind.__name__.lower())]
-    if second:
-        kinds.append(load.ottla("Ottla, profile-guided" if "optimized" in second else os.path.basename(second), second))
-    replicas = PARTS[part][0].replicas
-    with started(kinds, replicas) as servers:
-        for server in [] if quick else servers:
-            compile_request_paths(server, replicas)
+def measure(part: str, quick: bool, only: str | None = None, second: str | None = None) -> results.Columns:
+    with started(quick, only, second, PARTS[part][0].replicas) as servers:
         return compare(servers, PARTS[part], quick)
