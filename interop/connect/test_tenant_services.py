@@ -359,6 +359,15 @@ def test_isolation(rig: Rig) -> None:
     )
 
 
+def test_cached_lookups_stay_in_their_tenant(rig: Rig) -> None:
+    for owner in TENANTS:
+        body = {"ksql": f"SELECT * FROM counts WHERE item = '{owner}-a';"}
+        for tenant in TENANTS:
+            rows = str(rig.expect(200, "", f"{tenant}/ann", "sql", "POST /query", body))
+            assert (f"{owner}-a" in rows) == (tenant == owner), rows
+        rig.expect(400, "", "node", "sql", "POST /query", body)
+
+
 def test_files_and_hosts_are_rejected(rig: Rig) -> None:
     """Every file that a setting names here is one of this test, and every port is its mock's."""
     hits: list[str] = []

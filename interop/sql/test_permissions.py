@@ -136,6 +136,16 @@ def visibility(ann: Api, bob: Api, acls: Acls, query: str) -> None:
     eventually(lambda: query in response(listings), True)
 
 
+def shared_plan(ann: Api, bob: Api, acls: Acls) -> None:
+    """A look-up whose plan is cached still needs its own user's permission."""
+    sql = "SELECT total FROM ann_totals WHERE id = 1;"
+    assert ann.rows(sql) == [[5]]
+    assert refusal(lambda: bob.rows(sql)) == DENIED
+    for is_granted, status in ((True, 200), (False, 403)):
+        acls.change(is_granted, "bob", AclOperation.READ, "ANN_")
+        eventually(lambda: bob.http.post("/query-stream", json={"sql": sql}).status_code, status)
+
+
 @pytest.mark.requires("openssl")
 def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
     authority = Authority(directory / "certificates")
@@ -168,6 +178,7 @@ def test_permissions(directory: pathlib.Path, stack: contextlib.ExitStack) -> No
     assert refusal(lambda: ann.execute("INSERT INTO orders VALUES (1, 1);")) == DENIED
     refusals(bob, query)
     visibility(ann, bob, acls, query)
+    shared_plan(ann, bob, acls)
     commands = admin.post(
         "/query", {"ksql": "PRINT '_confluent-ksql-default__command_topic' FROM BEGINNING LIMIT 4;"}
     ).text

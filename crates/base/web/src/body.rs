@@ -39,9 +39,13 @@ impl From<BodyStream> for Body {
 /// A body in pieces: made by a future on the connection's own task, so that it is dropped with the
 /// connection and waits when the socket takes no more.
 pub struct BodyStream {
-    making: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
-    pieces: mpsc::Receiver<Bytes>,
+    source: Source,
     held: Option<Box<dyn Send>>,
+}
+
+enum Source {
+    Ready(std::vec::IntoIter<Bytes>),
+    Made { making: Option<Pin<Box<dyn Future<Output = ()> + Send>>>, pieces: mpsc::Receiver<Bytes> },
 }
 
 impl BodyStream {
@@ -51,7 +55,12 @@ impl BodyStream {
         F: Future<Output = ()> + Send + 'static,
     {
         let (sender, pieces) = mpsc::channel(1);
-        Self { making: Some(Box::pin(make(sender))), pieces, held: None }
+        Self { source: Source::Made { making: Some(Box::pin(make(sender))), pieces }, held: None }
+    }
+
+    /// A body whose pieces exist already. Each is one chunk, for clients that parse chunk by chunk.
+    pub fn of(pieces: Vec<Bytes>) -> Self {
+        Self { source: Source::Ready(pieces.into_iter()), held: None }
     }
 
     /// Keeps a value until the body is dropped.
@@ -65,16 +74,20 @@ impl BodyStream {
     }
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        let (making, pieces) = match &mut self.source {
+            Source::Ready(pieces) => return Poll::Ready(pieces.next()),
+            Source::Made { making, pieces } => (making, pieces),
+        };
         loop {
-            if let Poll::Ready(next) = self.pieces.poll_recv(cx) {
+            if let Poll::Ready(next) = pieces.poll_recv(cx) {
                 return Poll::Ready(next);
             }
-            match &mut self.making {
+            match making {
                 None => return Poll::Pending,
-                Some(making) => match making.as_mut().poll(cx) {
+                Some(future) => match future.as_mut().poll(cx) {
                     // The sender is gone with it: what is left is what there is.
-                    Poll::Ready(()) => self.making = None,
-                    Poll::Pending => return self.pieces.poll_recv(cx),
+                    Poll::Ready(()) => *making = None,
+                    Poll::Pending => return pieces.poll_recv(cx),
                 },
             }
         }

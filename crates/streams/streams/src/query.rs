@@ -183,18 +183,18 @@ impl<'a> StoreQuery<'a> {
     pub(crate) fn local(&self, partition: i32, stale: bool) -> Result<StorePartition, QueryError> {
         self.check(partition)?;
         let descriptor = self.descriptor();
-        let store = descriptor.name.to_string();
+        let store = || descriptor.name.to_string();
         let tasks = self.instance.tasks.lock();
         let task = tasks.get(&TaskId { subtopology: self.subtopology.id, partition });
         let Some((task, local)) = task.and_then(|task| Some((task, task.stores.get(self.index)?)))
         else {
-            return Err(QueryError::NotPresent { store, partition });
+            return Err(QueryError::NotPresent { store: store(), partition });
         };
         let role = task.metadata.role;
         let lag = match role {
             TaskRole::Active => Some(0),
             TaskRole::Global => task.metadata.inputs.iter().map(|input| input.lag()).sum(),
-            _ if !stale => return Err(QueryError::NotActive { store, partition }),
+            _ if !stale => return Err(QueryError::NotActive { store: store(), partition }),
             TaskRole::Restoring | TaskRole::Standby => {
                 let topic = descriptor.changelog.as_ref().map(|topic| &*topic.name);
                 let mut changelogs = task.metadata.changelogs.iter();

@@ -20,6 +20,7 @@ const DISJUNCTS_MAX: usize = 1_024;
 const KEYS_MAX: usize = 100_000;
 const TERMS_MAX: usize = 500_000;
 
+#[derive(Clone)]
 pub(super) struct Lookup {
     pub(super) key: Key,
     /// Bounds on the start of a window, both included.

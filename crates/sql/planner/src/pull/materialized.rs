@@ -54,6 +54,7 @@ impl Catalog {
             keys: None,
             source: Arc::clone(&dataflow.sink),
             reading: Reading::Failures,
+            checked_key: 0..0,
             sort_types: Vec::new(),
             merger: Merger::unordered(settings),
         })

@@ -2,9 +2,11 @@
 
 mod keys;
 mod materialized;
+mod prepared;
 mod view;
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,6 +15,7 @@ use sql_types::{SqlType, Value};
 use streams_core::StateStore;
 
 use self::keys::Lookup;
+pub use self::prepared::{LookupText, PreparedLookup};
 pub use self::view::ScanPosition;
 pub(crate) use self::view::View;
 use crate::analyze::{Output, Projection};
@@ -28,6 +31,7 @@ pub(crate) const HINT: &str = "\nAdd EMIT CHANGES if you intended to issue a pus
 /// A chunk of a scan ends once its rows take this much memory.
 const CHUNK_BYTES: usize = 4 << 20;
 
+#[derive(Clone)]
 pub struct PullPlan {
     pub columns: Vec<ResultColumn>,
     /// The persistent query that holds the table.
@@ -39,10 +43,14 @@ pub struct PullPlan {
     pub keys: Option<Vec<PullKey>>,
     source: Arc<Source>,
     reading: Reading,
+    /// In a plan of a [`PreparedLookup`], the positions of a row that are compared with the key in
+    /// place of the filter. Otherwise empty.
+    checked_key: Range<usize>,
     sort_types: Vec<SqlType>,
     merger: Merger,
 }
 
+#[derive(Clone)]
 enum Reading {
     /// A table of ksqlDB's, and the steps of the query.
     Table(Arc<View>, Pipeline),
@@ -52,6 +60,7 @@ enum Reading {
     Failures,
 }
 
+#[derive(Clone)]
 pub struct PullKey {
     /// The bytes whose murmur2 hash chooses the store's partition; `None` if it can be any.
     pub routing: Option<Bytes>,
@@ -108,6 +117,7 @@ impl PullPlan {
             topic: source.topic.clone(),
             keys: lookups.map(|lookups| lookups.into_iter().map(key).collect()),
             reading: Reading::Table(view, Pipeline::new(steps, Log::NONE)),
+            checked_key: 0..0,
             source,
             sort_types,
             merger,
@@ -167,7 +177,12 @@ impl PullPlan {
             };
             match &self.reading {
                 Reading::Table(view, pipeline) => {
-                    view.look_up(store, &key.lookup, &mut |key, row| keep(pipeline.map(key, row)))?;
+                    view.look_up(store, &key.lookup, &mut |key, row| {
+                        let mut checked = self.checked_key.clone().zip(key.values);
+                        if checked.all(|(position, value)| row.get(position) == Some(value)) {
+                            keep(pipeline.map(key, row));
+                        }
+                    })?;
                 }
                 Reading::Rows(dataflow) => keep(dataflow.look_up(store, &key.lookup.key.values)?),
                 Reading::Failures => {}

@@ -28,6 +28,22 @@ fn count(world: &mut World, sql: &str) -> usize {
 }
 
 #[test]
+fn only_a_plain_lookup_of_one_key_is_prepared() {
+    for (sql, prepared) in [
+        ("SELECT * FROM t WHERE k = 1;", 1),
+        ("SELECT x + 1 FROM t a WHERE a.k=-1 LIMIT 1;", 1),
+        ("SELECT * FROM t WHERE k = 4294967297;", 0),
+        ("SELECT * FROM t WHERE x = 1;", 0),
+        ("SELECT * FROM t WHERE k = 1 OR k = 2;", 0),
+        ("SELECT x = 1 FROM t WHERE k = 1;", 0),
+        ("SELECT ABS(x) FROM t WHERE k = 1;", 0),
+    ] {
+        let mut world = world();
+        assert_eq!((count(&mut world, sql), world.prepared_lookups), (0, prepared), "{sql}");
+    }
+}
+
+#[test]
 fn a_schema_id_can_be_in_a_header() {
     let mut world = World::new();
     let id = world.registry.register("h-value", "AVRO", r#""string""#, Vec::new());

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use sql::{
     Catalog, Command, CommandPlan, Error, Facts, Hooks, Host, InputRecord, InsertPlan, LocalPlan,
-    LocalQuery, Need, PersistentQuery, Plan, Planner, ProcessingLog, PullPlan, RecordError,
-    ResultColumn, ResultRow, ScanPosition, Settings, TopicFacts,
+    LocalQuery, LookupText, Need, PersistentQuery, Plan, Planner, PreparedLookup, ProcessingLog,
+    PullPlan, RecordError, ResultColumn, ResultRow, ScanPosition, Settings, TopicFacts,
 };
 use sql_expr::{FixedContext, Functions};
 use sql_format::{RegistrySchema, SchemaId, Schemas};
@@ -113,6 +113,8 @@ pub(crate) struct World {
     /// As they would be in the command topic.
     pub(crate) commands: Vec<String>,
     pub(crate) is_next_command_old: bool,
+    /// How many pull queries were repeated with a prepared plan.
+    pub(crate) prepared_lookups: usize,
     pub(crate) host: Host,
     running: BTreeMap<String, Running>,
     now_ms: i64,
@@ -135,6 +137,7 @@ impl World {
             pushes: Vec::new(),
             commands: Vec::new(),
             is_next_command_old: false,
+            prepared_lookups: 0,
             host: Host {
                 functions: FUNCTIONS.clone(),
                 context: Arc::new(FixedContext::new(1_800_000_000_000, 1)),
@@ -214,7 +217,17 @@ impl World {
             Plan::Unchanged(message) => Answer::Message(message),
             Plan::Insert(plan) => self.insert(plan).map(|()| Answer::Message(String::new()))?,
             Plan::Local(plan) => self.local(&plan)?,
-            Plan::Pull(plan) => self.pull(&plan)?,
+            Plan::Pull(plan) => {
+                let rows = self.pull(&plan)?;
+                if let Some(LookupText { literals, .. }) = LookupText::split(sql)
+                    && let Some(prepared) = PreparedLookup::new(&statement, &literals, &plan)
+                    && let Some(bound) = prepared.bind(&literals)
+                {
+                    assert_eq!(self.pull(&bound)?, rows, "{sql}");
+                    self.prepared_lookups += 1;
+                }
+                Answer::Rows { columns: plan.columns, rows: Some(rows) }
+            }
         };
         self.settle()?;
         Ok(answer)
@@ -337,7 +350,7 @@ impl World {
         Ok(Answer::Rows { columns: plan.columns.clone(), rows: finished })
     }
 
-    fn pull(&mut self, plan: &PullPlan) -> Result<Answer> {
+    fn pull(&mut self, plan: &PullPlan) -> Result<Vec<ResultRow>> {
         let running = self.running.get_mut(&plan.query_id).ok_or("the query is not running")?;
         let store = running.driver.store(&plan.store).ok_or("no such store")?;
         let (mut found, mut position) = (Vec::new(), ScanPosition::default());
@@ -350,7 +363,7 @@ impl World {
         let (mut merger, mut rows) = (plan.merger(), Vec::new());
         found.into_iter().for_each(|row| merger.push(row, &mut rows));
         merger.finish(&mut rows);
-        Ok(Answer::Rows { columns: plan.columns.clone(), rows: Some(rows) })
+        Ok(rows)
     }
 
     pub(crate) fn append(&mut self, topic: &str, record: RawRecord) {

@@ -54,6 +54,21 @@ async fn start(session: &mut Session, body: Body, format: Format) -> Result<Star
 }
 
 impl Started {
+    /// The result of a look-up is sent in the same pieces as any other, but needs no channel.
+    fn into_body(mut self) -> BodyStream {
+        if self.first.len() > 1 || !self.rows.is_finished() {
+            return BodyStream::made_by(|pieces| async move { _ = self.send(&pieces).await });
+        }
+        let mut pieces = Vec::with_capacity(3);
+        pieces.extend(self.writer.header(&self.rows));
+        let written = self.first.iter().try_for_each(|row| {
+            self.writer.row(&self.rows.columns, row).map(|piece| pieces.extend(piece))
+        });
+        pieces.extend(self.writer.end(written.map(|()| self.rows.ending)));
+        self.rows.admission.count_sent(pieces.iter().map(Bytes::len).sum());
+        BodyStream::of(pieces)
+    }
+
     /// Sends each row as a piece of its own, since some clients parse piece by piece.
     async fn send(mut self, pieces: &mpsc::Sender<Bytes>) -> Option<()> {
         if let Some(header) = self.writer.header(&self.rows) {
@@ -103,8 +118,7 @@ pub(super) async fn respond(
 ) -> Result<Response> {
     let (format, content_type) = negotiate(&request, is_query)?;
     let started = start(&mut session, read_json(request).await?, format).await?;
-    let body = BodyStream::made_by(|pieces| async move { _ = started.send(&pieces).await });
-    Ok(Response::new(200, content_type, body))
+    Ok(Response::new(200, content_type, started.into_body()))
 }
 
 pub(super) fn upgrade(mut session: Session, request: Request) -> Result<Response> {

@@ -3,7 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde_json::{Value as Json, json};
+use serde::Serialize;
+use serde_json::json;
 use sql::{ResultColumn, ResultRow};
 use sql_format::{Times, write_json};
 use sql_types::Field;
@@ -38,6 +39,18 @@ pub(super) struct Writer {
     pub(super) warnings: Vec<String>,
 }
 
+/// The first element of [`Format::Delimited`] and [`Format::Array`].
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Header<'a> {
+    /// Only push queries can be closed by their ID.
+    query_id: Option<&'a str>,
+    column_names: Vec<&'a str>,
+    column_types: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<serde_json::Value>,
+}
+
 pub(super) fn websocket_error(error: &ApiError) -> Vec<Bytes> {
     let code = if error.code.status() < 500 {
         websocket::UNSUPPORTED_DATA
@@ -68,12 +81,13 @@ impl Writer {
             _ if self.kind == RowsKind::Print => return None,
             Format::WebSocket => result_fields(columns).to_string(),
             Format::Delimited | Format::Array => {
-                // Only push queries can be closed by their ID.
-                let id = json!((self.kind == RowsKind::Push).then_some(&rows.id));
-                let names: Json = columns.iter().map(|it| &*it.name).collect();
-                let types: Json = columns.iter().map(|it| it.sql_type.to_string()).collect();
-                let rest = warnings.map(|it| format!(r#","warnings":{it}"#)).unwrap_or_default();
-                format!(r#"{{"queryId":{id},"columnNames":{names},"columnTypes":{types}{rest}}}"#)
+                let header = Header {
+                    query_id: (self.kind == RowsKind::Push).then_some(rows.id.as_str()),
+                    column_names: columns.iter().map(|it| &*it.name).collect(),
+                    column_types: columns.iter().map(|it| it.sql_type.to_string()).collect(),
+                    warnings,
+                };
+                serde_json::to_string(&header).unwrap_or_default()
             }
             Format::Messages | Format::Protobuf => {
                 let column = |it: &ResultColumn| {

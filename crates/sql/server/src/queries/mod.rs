@@ -6,6 +6,7 @@ mod feed;
 mod hooks;
 mod local;
 mod persistent;
+mod plan_cache;
 mod print;
 mod pull;
 mod report;
@@ -39,6 +40,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The queries of one server.
 pub(crate) struct Queries {
     persistent: Mutex<Persistent>,
+    plans: Mutex<plan_cache::PlanCache>,
     pub(crate) transient: Arc<Transients>,
 }
 
@@ -54,7 +56,11 @@ struct Persistent {
 
 impl Queries {
     pub(crate) fn new(config: &Config) -> Self {
-        Self { persistent: Mutex::default(), transient: Transients::new(config.push_queries_max) }
+        Self {
+            persistent: Mutex::default(),
+            plans: Mutex::default(),
+            transient: Transients::new(config.push_queries_max),
+        }
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Running>> {

@@ -18,7 +18,7 @@ use crate::error::{ApiError, Code, Result};
 use crate::http::PULL_PATH;
 use crate::peers::Address;
 use crate::server::Server;
-use crate::session::{Parsed, Session};
+use crate::session::Session;
 
 /// The pause before a partition without an available copy is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -65,17 +65,16 @@ impl Subject {
         let (view, plan) = match self {
             Self::Sql(text) => {
                 // Variables were replaced already, and their values may look like variables.
-                let statement =
-                    parse_statement(text, Position::START, &|it| catalog.custom_type(it))?;
-                let parsed = Parsed { statement, text: text.clone() };
-                let plan = match session.plan_pull(&snapshot, &parsed) {
+                let plan = match session.plan_pull(&snapshot, text) {
                     Some(plan) if plan.query_id == query_id => {
                         user.require(Operation::Read, &plan.topic).await.map(|()| plan)
                     }
                     _ => Err(changed()),
                 };
                 if plan.is_err() {
-                    user.check_names(&snapshot, &parsed.statement).await?;
+                    let statement =
+                        parse_statement(text, Position::START, &|it| catalog.custom_type(it))?;
+                    user.check_names(&snapshot, &statement).await?;
                 }
                 return plan;
             }
@@ -210,13 +209,13 @@ impl Pull {
     pub(super) async fn start(
         session: &Session,
         snapshot: &Snapshot,
-        parsed: Parsed,
+        text: String,
         plan: PullPlan,
     ) -> Result<Rows> {
         session.user.require(Operation::Read, &plan.topic).await?;
         let admission = session.server.limits.admit_pull()?;
         let columns = plan.columns.clone();
-        let pull = Self::new(snapshot, Subject::Sql(parsed.text), plan);
+        let pull = Self::new(snapshot, Subject::Sql(text), plan);
         Ok(Rows::pull(session, (columns, admission), pull))
     }
 
@@ -225,12 +224,20 @@ impl Pull {
         Self { plan, subject, version: snapshot.version, parts: None, found: Some(0), merger }
     }
 
+    pub(super) fn is_finished(&self) -> bool {
+        self.merger.is_none()
+    }
+
     pub(crate) async fn next(&mut self, session: &Session) -> Result<Option<Vec<ResultRow>>> {
         let env = &session.server.env;
         let (mut out, mut deadline) = (Vec::new(), None);
-        while self.merger.is_some() && out.is_empty() {
+        // A look-up of one key goes on after its row, so that its response can be made at once.
+        let held_max = usize::from(self.plan.keys.as_ref().is_some_and(|keys| keys.len() == 1));
+        while !self.is_finished() && out.len() <= held_max {
             match self.step(session, &mut out).await {
                 Ok(()) => deadline = None,
+                // The next call repeats the step.
+                Err(_) if !out.is_empty() => break,
                 Err(error) if error.code == Code::NotReady => {
                     let timeout = session.server.config.pull_timeout;
                     if env.now() >= *deadline.get_or_insert_with(|| env.now() + timeout) {

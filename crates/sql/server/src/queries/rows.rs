@@ -15,7 +15,7 @@ use crate::commands::Snapshot;
 use crate::error::{ApiError, Result};
 use crate::http::Kind;
 use crate::limits::Admission;
-use crate::session::{Parsed, Session, statements};
+use crate::session::{Session, statements};
 
 /// A batch ends once its rows take this much memory, since the response is a second copy of them.
 pub(super) const BATCH_BYTES: usize = 1 << 20;
@@ -134,6 +134,16 @@ impl Rows {
         Ok(Some(rows))
     }
 
+    /// Whether it is already known that [`next`](Self::next) has no more rows.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.unsent.len() == 0
+            && match &self.source {
+                Source::Pull(pull) => pull.is_finished(),
+                Source::Task(_) => false,
+                Source::Ended => true,
+            }
+    }
+
     async fn produce(&mut self) -> Result<Option<Vec<ResultRow>>> {
         let server = &self.session.server;
         let rows = match &mut self.source {
@@ -200,26 +210,13 @@ impl Session {
         // A look-up asks no broker whether the catalog is the newest, unless it cannot be planned.
         let known = self.server.commands.snapshot();
         if self.server.commands.is_replayed()
-            && let Ok(parsed) = self.parse(&known.catalog, source)
-            && let Some(plan) = self.plan_pull(&known, &parsed)
+            && let Ok(text) = self.substitute(source.text)
+            && let Some(plan) = self.plan_pull(&known, &text)
             && self.user.require(security::Operation::Read, &plan.topic).await.is_ok()
         {
-            return Pull::start(self, &known, parsed, plan).await;
+            return Pull::start(self, &known, text, plan).await;
         }
         Box::pin(self.start_with_latest(source)).await
-    }
-
-    /// Returns the plan of a pull query on a table, which needs no facts.
-    pub(super) fn plan_pull(&self, snapshot: &Snapshot, parsed: &Parsed) -> Option<sql::PullPlan> {
-        let (settings, facts) = (&self.settings(snapshot).ok()?, &crate::facts::empty(&self.user));
-        let planner =
-            sql::Planner { catalog: &snapshot.catalog, settings, facts, host: &self.server.host };
-        matches!(&parsed.statement, Statement::Query(query) if query.emit.is_none())
-            .then_some(())?;
-        match planner.plan(&parsed.statement, &parsed.text) {
-            Ok(Plan::Pull(plan)) => Some(plan),
-            _ => None,
-        }
     }
 
     async fn start_with_latest(&self, source: StatementText<'_>) -> Result<Rows> {
@@ -247,7 +244,7 @@ impl Session {
         match self.plan_statement(&snapshot, &parsed).await {
             Err(rejection) => fall_back(rejection).await,
             Ok(Plan::Local(plan)) => local::start(self, &snapshot, &parsed.text, plan).await,
-            Ok(Plan::Pull(plan)) => Pull::start(self, &snapshot, parsed, plan).await,
+            Ok(Plan::Pull(plan)) => Pull::start(self, &snapshot, parsed.text, plan).await,
             _ => Err(ApiError::server("The statement is not a query")),
         }
     }

@@ -9,6 +9,7 @@ mod inputs;
 mod limits;
 mod migration;
 mod oracle;
+mod plan_cache;
 mod queries;
 mod standard;
 mod statements;
