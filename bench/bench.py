@@ -45,6 +45,10 @@ from harness.nodes import CACHE  # noqa: E402
 
 from confluent_kafka.admin import AdminClient, NewTopic  # noqa: E402
 
+#: Further names that --page accepts: of its parts, and of tables that are only printed.
+PART_ALIASES = {"records": "startup", "gaps": "failover"}
+PRINTED_TABLES = ("partitions", "direct", "cluster", "size", "many", "groups", "tools", "tails", "budget")
+
 
 def many_partitions(node_class, count):
     """Resident memory with many partitions, and the time from kill -9 to serving again."""
@@ -176,9 +180,14 @@ def main():
         return
     if options.only or options.second:
         arguments.error("the page compares one build with its peers, so it does not go with --only or --second")
-    if unknown := set(options.page or []) - set(page.parts.PARTS):
+    names = [PART_ALIASES.get(name, name) for name in options.page or []]
+    if unknown := set(names) - {*page.parts.PARTS, *PRINTED_TABLES}:
         arguments.error(f"the page has no part {min(unknown)}, but {', '.join(page.parts.PARTS)}")
-    page.run.main(options.page or [], options.quick, options.render)
+    for name in names:
+        if name in PRINTED_TABLES:
+            print(f"{results.as_text(measure_part(name, options))}\n{results.ONLY_PRINTED}")
+    if (again := [name for name in names if name in page.parts.PARTS]) or not names:
+        page.run.main(again, options.quick, options.render)
 
 
 # Servers are stopped on the way out.

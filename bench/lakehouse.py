@@ -226,7 +226,10 @@ def main() -> None:
     arguments.add_argument("--scale", type=float, default=1, help="multiplies the numbers of records and keys")
     arguments.add_argument("--without", metavar="BINARY", help="also measures an idle build from before tables")
     arguments.add_argument("--json", type=Path, metavar="FILE", help="also writes the figures to this file")
+    arguments.add_argument("--write", action="store_true", help=argparse.SUPPRESS)
     options = arguments.parse_args()
+    if options.write:
+        print(results.ONLY_PRINTED, file=sys.stderr)
     os.environ.update(s3_environment(Endpoint("").s3_url))
     columns: dict[str, Figures] = {"Ottla": {}}
     for part in options.parts:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 #: Figures by program, and then by row.
 Columns = dict[str, dict[str, float]]
+ONLY_PRINTED = "These figures are only printed; `cargo xtask bench --page` writes docs/benchmarks.md."
 
 
 class Middle(float):

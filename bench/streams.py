@@ -335,11 +335,20 @@ def main() -> None:
     arguments.add_argument("--events", type=int, default=1_000_000)
     arguments.add_argument("--engines", nargs="+", choices=list(ENGINES), default=list(ENGINES))
     arguments.add_argument("--queries", nargs="+", choices=[*QUERIES, "keys"], default=[*QUERIES, "keys"])
+    arguments.add_argument("--figures", type=pathlib.Path, default=FOLDER / "figures.json",
+                           help="a file that keeps the figures, so that engines can be measured in separate runs")
+    arguments.add_argument("--page", action="store_true", help=argparse.SUPPRESS)
     options = arguments.parse_args()
+    if options.page:
+        print(results.ONLY_PRINTED, file=sys.stderr)
     os.environ["OTTLA"] = options.ottla or programs.ottla()
     with started(options.events, options.nexmark) as bench:
         if queries := [query for query in QUERIES if query in options.queries]:
-            print(results.as_text(bench.compare(options.engines, queries)))
+            kept = json.loads(options.figures.read_text()) if options.figures.exists() else {}
+            columns = kept.setdefault(f"{options.events} events", {})
+            columns |= bench.compare(options.engines, queries)
+            options.figures.write_text(json.dumps(kept))
+            print(results.as_text(columns))
         if "keys" in options.queries:
             print(results.as_text(bench.many_keys()))
 

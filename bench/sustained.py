@@ -13,7 +13,7 @@ from confluent_kafka import Consumer, TopicPartition
 from harness import nodes
 from load import Figures, Server
 from runs import RUNS
-from workloads import SINGLE
+from workloads import COMPILER_SHARE_MAX, SINGLE
 
 PARTITIONS, RECORD_BYTES, RECORDS_PER_SECOND = 16, 1000, 40_000
 #: One record is in flight, so at a higher rate a round trip of a millisecond would become a growing queue.
@@ -53,21 +53,22 @@ def under_load(server: Server, bare: Server, quick: bool) -> Figures:
 
         def counters() -> tuple[float, ...]:
             records = sum(offsets.get_watermark_offsets(TopicPartition(bulk, at), 30)[1] for at in range(PARTITIONS))
-            return time.monotonic(), records, server.cpu_seconds()
+            return time.monotonic(), records, server.cpu_seconds(), server.compiler_seconds()
 
         probe(server, single, warm_up)
         print(f"sampling {server.name}, pid {server.pids[0]}", file=sys.stderr)
         before = counters()
         samples = [probe(server, single, seconds) for _ in range(RUNS)]
-        took, records, cpu = (now - then for now, then in zip(counters(), before, strict=True))
+        took, records, cpu, compiler = (now - then for now, then in zip(counters(), before, strict=True))
         floor = probe(bare, control, seconds / 2)
     for sample in samples:
         print(f"p99 {sample['read_p99']:.2f} ms, steal time {sample['stolen']:.0f} ms per s", file=sys.stderr)
+    is_warm = compiler <= COMPILER_SHARE_MAX * cpu
     return {
-        **{f"end-to-end {name}, ms": results.Middle([sample[key] for sample in samples])
+        **{f"end-to-end {name}, ms": results.Middle([sample[key] for sample in samples], is_warm)
            for key, name in PERCENTILES.items()},
         "p99 of the bare program beside that load, ms": floor["read_p99"],
-        "broker CPU, ms per s": cpu * 1e3 / took,
+        "broker CPU, ms per s": results.Middle([cpu * 1e3 / took], is_warm),
         "load reached, MB/s": records * RECORD_BYTES / 1e6 / took,
         "steal time, ms per s": results.Middle([sample["stolen"] for sample in samples]),
     }

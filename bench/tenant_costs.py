@@ -122,7 +122,10 @@ def idle_mib(node: Ottla) -> float:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--without", metavar="BINARY")
+    arguments.add_argument("--write", action="store_true", help=argparse.SUPPRESS)
     options = arguments.parse_args()
+    if options.write:
+        print(results.ONLY_PRINTED, file=sys.stderr)
     without, rows = options.without, {}
     with start("with") as node, contextlib.ExitStack() as stack:
         for tenant, limits in (("a", []), ("b", ["--produce-rate", str(FLOOD_RATE)])):

@@ -23,8 +23,9 @@ def run(server: Server, count: int) -> Figures:
                     # The JIT compilers would need minutes of transactions to finish.
                     cpu -= compiler
                     rate, median, late = map(float, line.split()[1:])
-                    return {"broker CPU per transaction, µs": results.Middle([cpu * 1e6 / count], is_warm),
+                    rows = {"broker CPU per transaction, µs": cpu * 1e6 / count,
                             "transactions/s": rate, "commit p50, ms": median, "commit p99, ms": late}
+                    return {row: results.Middle([value], is_warm) for row, value in rows.items()}
     raise RuntimeError(f"the producer ended with status {load.returncode} on {server.name}")
 
 

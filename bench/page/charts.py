@@ -35,9 +35,12 @@ def chart(title: str, rows: float, ticks: dict[float, str], shapes: list[str]) -
         *shapes, "</svg>\n"])
 
 
+def marked(label: str, value: float) -> str:
+    return f"{label} ‡" if isinstance(value, Middle) and not value.is_warm else label
+
+
 def shares(pairs: Pairs) -> str:
-    ratios = {label + (" ‡" if isinstance(theirs, Middle) and not theirs.is_warm else ""): ours / theirs
-              for label, (ours, theirs) in pairs.items()}
+    ratios = {marked(label, theirs): ours / theirs for label, (ours, theirs) in pairs.items()}
     unit = PLOT / max([1, *ratios.values()])
     bars = [text(LEFT - 8, row, label, "end") + box("ottla", LEFT, row, share * unit, 14)
             + text(LEFT + share * unit + 6, row, f"{share:.0%}") for row, (label, share) in enumerate(ratios.items())]
@@ -61,7 +64,7 @@ def latencies(pairs: Pairs) -> str:
         shapes.append(text(12, top + 0.5, label))
         for row, kind, name, value in ((top, "ottla", "Ottla", ours), (top + 1, "kafka", "Apache Kafka", theirs)):
             start, end = x(min(runs(value))), x(max(runs(value)))
-            shapes.append(text(64, row, name) + text(LEFT - 10, row, f"{number(value, 2)} ms", "end")
+            shapes.append(text(64, row, marked(name, value)) + text(LEFT - 10, row, f"{number(value, 2)} ms", "end")
                           + box(kind, start, row, end - start, 2) + box(kind, x(value) - 5, row, 10, 10))
     return chart("End-to-end latency beside 40 MB/s: median and range of five samples (log scale)",
                  max(len(pairs) * 2.5 - 0.5, 0), {x(10**it): f"{10**it:g} ms" for it in range(low, high + 1)}, shapes)

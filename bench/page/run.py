@@ -39,7 +39,7 @@ def supervise(part: str, servers: list[Server], store: Store) -> None:
     child.start()
     assert child.pid
     try:
-        child.join(120 + 2 * PARTS[part].seconds)
+        child.join(240 + 3 * PARTS[part].seconds)
         if child.exitcode != 0:
             raise RuntimeError(f"{part} {'timed out' if child.exitcode is None else 'failed'}")
     finally:
