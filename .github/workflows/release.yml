@@ -52,7 +52,11 @@ jobs:
             --volume "$PWD:/source" --volume "$(rustc --print sysroot):/rust:ro" \
             "quay.io/pypa/manylinux_2_28_$(uname -m)" bash -e <<'SCRIPT'
           export PATH=/rust/bin:$PATH CARGO_HOME=/tmp/cargo CARGO_TARGET_DIR=target/manylinux
-          cargo build --locked --release --package ottla
+          if [ "$(uname -m)" = x86_64 ]; then
+            cargo xtask layout
+          else
+            cargo build --locked --release --package ottla
+          fi
           cargo build --locked --release --package ottla-operator --features kubernetes
           SCRIPT
           echo "OTTLA=target/manylinux/release/ottla" >> "$GITHUB_ENV"

@@ -86,6 +86,11 @@ const TASKS: &[Task] = &[
         run: optimize::run,
     },
     Task {
+        name: "layout",
+        about: "build target/release/ottla with its functions ordered for less memory",
+        run: dist::layout::run,
+    },
+    Task {
         name: "dist",
         about: "build the release packages in target/dist [--only FORMAT,...] [--target TRIPLE]",
         run: dist::run,

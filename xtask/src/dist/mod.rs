@@ -6,6 +6,7 @@ mod binary;
 pub(crate) mod debian;
 mod files;
 mod images;
+pub(crate) mod layout;
 mod notices;
 mod options;
 mod platform;
@@ -38,7 +39,11 @@ pub(crate) fn run(arguments: &[String]) -> Outcome {
     let formats = options.formats(platform)?;
     // A missing tool should not be found only after a long build.
     formats.iter().try_for_each(|format| format.check_tools(platform))?;
-    let stage = Stage::new(&given.map_or_else(|| build("ottla", &[], platform), Ok)?)?;
+    let stage = Stage::new(&match given {
+        Some(path) => path,
+        None if layout::is_supported(platform) => layout::build()?,
+        None => build("ottla", &[], platform)?,
+    })?;
     let out = options.out.unwrap_or_else(|| workspace::root().join("target/dist"));
     for format in formats {
         match format {
@@ -66,10 +71,13 @@ fn prebuilt(variable: &str) -> Option<PathBuf> {
     std::env::var_os(variable).map(|path| workspace::root().join(path))
 }
 
+fn target_directory() -> PathBuf {
+    workspace::root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
 /// Builds the release binary of a package, and returns its path.
 fn build(package: &str, flags: &[&str], platform: Platform) -> Result<PathBuf> {
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    let mut directory = workspace::root().join(target);
+    let mut directory = target_directory();
     let mut cargo = workspace::cargo();
     cargo.args(["build", "--locked", "--release", "--package", package]).args(flags);
     // Without `--target`, the build is shared with `cargo build --release`.
