@@ -230,7 +230,7 @@ impl Partition {
         self.waiters.await_data(visibility, parked);
     }
 
-    /// Reports changes that concern followers to `subscription`.
+    /// Reports changes to `subscription`. Call before each read: an unread subscription lapses.
     pub fn subscribe(&self, subscription: &Arc<Subscription>) {
         self.waiters.subscribe(subscription);
     }
