@@ -158,7 +158,10 @@ impl TopicLog {
     /// Waits until everything is applied that was stored before this call. With `waits_for_open`
     /// transactions that are open now have to end first.
     pub(super) async fn catch_up(&self, waits_for_open: bool) -> Result<(), ApiError> {
-        let ends = self.topic.end_offsets(partitions(&self.topic).await?, !waits_for_open).await?;
+        let (topic, partitions) = (&self.topic, partitions(&self.topic).await?);
+        // A leader may not know a new topic yet.
+        let ends = || topic.end_offsets(partitions.clone(), !waits_for_open);
+        let ends = topic.cluster().retrying(ends).await?;
         if self.follower.reach(&ends, CATCH_UP_MAX).await {
             return Ok(());
         }
@@ -193,4 +196,59 @@ pub(crate) async fn create(topic: &StateTopic, spec: &InternalTopic) -> Result<b
         tracing::info!("created topic {name}");
     }
     Ok(is_created)
+}
+
+#[cfg(test)]
+mod tests {
+    use client_core::ClientConfig;
+    use config::{Origin, ServerConfig, StaticConfig};
+    use env::{Sim, SimNode};
+    use node::{Loggers, Node, NodeOptions};
+
+    use super::*;
+
+    async fn start(host: &SimNode, id: &str, roles: &str, listeners: &str) -> Node {
+        let mut settings = StaticConfig::new();
+        for (name, value) in [
+            ("node.id", id),
+            ("process.roles", roles),
+            ("listeners", listeners),
+            ("controller.listener.names", "CONTROLLER"),
+            ("controller.quorum.voters", "1@n1:9093"),
+            ("log.dirs", "/data"),
+        ] {
+            settings.set(name, value, Origin::CommandLine);
+        }
+        let config = ServerConfig::new(settings).expect("a configuration");
+        let cluster_id = Some("cluster".to_owned());
+        let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
+        Box::pin(Node::start(&host.start(), options)).await.unwrap()
+    }
+
+    #[test]
+    fn a_new_topic_is_read_although_a_leader_learns_of_it_late() {
+        let sim = Sim::new(1);
+        let [first, slow, worker] = ["n1", "n2", "worker"].map(|name| sim.node(name));
+        sim.block_on(async {
+            let listeners = "PLAINTEXT://n1:9092,CONTROLLER://n1:9093";
+            let _first = start(&first, "1", "broker,controller", listeners).await;
+            let _slow = start(&slow, "2", "broker", "PLAINTEXT://n2:9092").await;
+            slow.set_blocking_delay(Duration::from_secs(1)..=Duration::from_secs(1));
+            let cluster =
+                Cluster::new(&worker.start(), ClientConfig::new("n1:9092", "test").unwrap());
+            let spec = InternalTopic {
+                name: "offsets".to_owned(),
+                setting: "offset.storage.topic",
+                is_created: true,
+                partitions: Some(4),
+                replication_factor: Some(1),
+                settings: Vec::new(),
+            };
+            let producers = Producers { all: ProducerConfig::default(), leader: None };
+            let apply: Apply = Box::new(drop);
+            let log = TopicLog::open(&cluster, (&spec, producers), Arc::new(apply)).await.unwrap();
+            assert!(log.topic.end_offsets(vec![0, 1, 2, 3], true).await.is_err());
+            log.catch_up(false).await.unwrap();
+        });
+    }
 }

@@ -76,8 +76,8 @@ impl History {
         until: &BinlogPosition,
         session: Session<'_>,
     ) -> Result<Option<Schemas>, Error> {
-        let ends =
-            self.topic.end_offsets(vec![0], false).await.map_err(|error| self.failed(&error))?;
+        let ends = self.topic.cluster().retrying(|| self.topic.end_offsets(vec![0], false));
+        let ends = ends.await.map_err(|error| self.failed(&error))?;
         let end = ends.get(&0).copied().unwrap_or_default();
         let (mut replay, mut schemas) = (self.topic.replay(), None);
         while let Some(records) = replay.next(end).await.map_err(|error| self.failed(&error))? {
