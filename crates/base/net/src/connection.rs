@@ -16,7 +16,8 @@ use tokio::sync::futures::OwnedNotified;
 use tokio::time::Sleep;
 
 use crate::counters::Counters;
-use crate::foreign::{Foreign, recognize};
+use crate::end::End;
+use crate::foreign::recognize;
 use crate::handler::{Call, Connection, Outcome, Reply, Waiting};
 use crate::input::{Front, Head, Input, PREFIX};
 use crate::memory::Held;
@@ -87,23 +88,6 @@ struct Request {
 enum State {
     Waiting(Waiting),
     Done(Reply),
-}
-
-/// Why a connection ends.
-#[derive(Debug)]
-pub(crate) enum End {
-    ByPeer,
-    Io(io::Error),
-    BadLength(i32),
-    /// The request is longer than its API allows.
-    TooLong {
-        api_key: i16,
-        length: usize,
-        max: usize,
-    },
-    Foreign(Foreign),
-    ByHandler(String),
-    Panic(String),
 }
 
 /// The reason why no further request is handled now.

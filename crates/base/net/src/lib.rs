@@ -13,6 +13,7 @@ mod admission;
 mod connection;
 mod counters;
 mod deadlines;
+mod end;
 mod error;
 mod foreign;
 mod handler;
