@@ -1,6 +1,7 @@
 """The host that a benchmark runs on, and how busy it is."""
 
 import contextlib
+import ctypes
 import os
 import platform
 import re
@@ -9,6 +10,7 @@ from pathlib import Path
 TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
 #: PF_KTHREAD, in the flags of a process.
 KERNEL_THREAD = 0x200000
+PR_SET_CHILD_SUBREAPER = 36
 
 
 def description() -> str:
@@ -20,6 +22,12 @@ def description() -> str:
 def stolen_seconds() -> float:
     """For how long a hypervisor has kept the cores from running so far."""
     return int(Path("/proc/stat").read_text().split()[8]) / TICKS_PER_SECOND
+
+
+def adopt_orphans() -> None:
+    """A server that outlives its start script would pass to init, and its CPU time would count as other work."""
+    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1)):
+        raise OSError(ctypes.get_errno(), "prctl failed")
 
 
 def other_work_seconds(benchmark: int) -> float:

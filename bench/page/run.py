@@ -25,6 +25,7 @@ def measure(part: str, servers: list[Server], store: Store) -> None:
         return time.monotonic(), host.other_work_seconds(os.getppid()), host.stolen_seconds()
 
     os.setpgrp()
+    host.adopt_orphans()
     os.sync()
     builds, before = origin(part), counters()
     columns = PARTS[part].measure(servers, store.quick)
