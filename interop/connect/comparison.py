@@ -42,7 +42,8 @@ def steps(worker, folder):
     yield "copy", copy.read_text()
     offset = [{"partition": partition, "offset": {"position": 14}}]
     wait(lambda: worker.ask("GET", "/connectors/src/offsets")[1] == {"offsets": offset} or None, 30, "no offsets")
-    wait(lambda: worker.ask("GET", "/connectors/snk/offsets")[1]["offsets"] or None, 30, "no offsets of the sink")
+    copied = {"partition": {"kafka_topic": sink["topics"], "kafka_partition": 0}, "offset": {"kafka_offset": 3}}
+    wait(lambda: copied in worker.ask("GET", "/connectors/snk/offsets")[1]["offsets"] or None, 30, "no offsets of the sink")
     for path in ["", "/src", "/src/config", "/src/status", "/src/tasks", "/src/tasks/0/status", "/src/tasks/7/status", "/src/topics",
                  "/snk/topics", "/src/offsets", "/snk/offsets", "/snk/tasks"]:
         name, answer = ask(f"get {path}", "GET", f"/connectors{path}")
