@@ -1,13 +1,10 @@
-//! Writes a node's audit events to their topic, as a client of the inter-broker listener. It finds
-//! the brokers in the metadata, so a node that is only a controller can do so, too.
+//! Writes a node's audit events to their topic, as a client of the inter-broker listener.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use client_core::{
-    ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, Security, StateTopic,
-};
+use client_core::{NewTopic, Producer, ProducerConfig, ProducerRecord, StateTopic};
 use config::ServerConfig;
 use env::{Env, Task};
 use metadata::Image;
@@ -16,7 +13,7 @@ use tokio::sync::oneshot;
 use wire::Str;
 
 use crate::error::StartError;
-use crate::settings;
+use crate::inter_broker::InterBroker;
 
 const CLIENT_ID: &str = "ottla-audit";
 /// Records that are in flight at a time.
@@ -44,8 +41,7 @@ pub(crate) struct AuditTopic {
 struct Writer {
     env: Env,
     image: Arc<ArcSwap<Image>>,
-    listener: String,
-    security: Security,
+    brokers: InterBroker,
     queue: AuditQueue,
     producer: Option<Producer>,
 }
@@ -57,9 +53,8 @@ impl AuditTopic {
         image: Arc<ArcSwap<Image>>,
         queue: AuditQueue,
     ) -> Result<Self, StartError> {
-        let (listener, security) =
-            (config.listeners.inter_broker.clone(), settings::to_brokers(config)?);
-        let writer = Writer { env: env.clone(), image, listener, security, queue, producer: None };
+        let brokers = InterBroker::of(config)?;
+        let writer = Writer { env: env.clone(), image, brokers, queue, producer: None };
         let (stop, stopped) = oneshot::channel();
         Ok(Self { task: env.spawn("audit topic", writer.run(stopped)), stop })
     }
@@ -134,22 +129,8 @@ impl Writer {
     /// Creates the topic if it is missing.
     async fn connect(&self) -> Result<Producer, String> {
         let image = self.image.load_full();
-        let brokers = image.cluster.brokers.values().filter(|broker| broker.is_active());
-        let endpoints = brokers.flat_map(|broker| &broker.endpoints);
-        let servers: Vec<_> = endpoints
-            .filter(|endpoint| endpoint.name.eq_ignore_ascii_case(&self.listener))
-            .map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port))
-            .collect();
-        if servers.is_empty() {
-            return Err(format!(
-                "no active broker has the inter-broker listener {}",
-                self.listener
-            ));
-        }
-        let config =
-            ClientConfig::new(&servers.join(","), CLIENT_ID).map_err(|it| it.to_string())?;
         let cluster =
-            Cluster::new(&self.env, ClientConfig { security: self.security.clone(), ..config });
+            self.brokers.client(&self.env, &image, CLIENT_ID).map_err(|it| it.to_string())?;
         if image.topics.by_name(&self.queue.topic).is_none() {
             let spec = NewTopic {
                 partitions: Some(1),

@@ -5,7 +5,6 @@
 
 mod active_controller;
 mod audit_topic;
-mod auto_join;
 mod backlog;
 mod bootstrap;
 mod broker_view;
@@ -13,8 +12,10 @@ mod cluster_metadata;
 mod data_dirs;
 mod error;
 mod failures;
+mod growth;
 pub mod http_address;
 mod identity;
+mod inter_broker;
 pub mod join;
 mod leader_connections;
 mod log_tasks;

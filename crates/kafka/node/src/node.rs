@@ -2,7 +2,7 @@
 //!
 //! It runs whole on any [`Env`], the machine's own or a simulated one.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -16,7 +16,6 @@ use replication::Cleaner;
 use requests::Identity;
 
 use crate::audit_topic::AuditTopic;
-use crate::auto_join::Newcomer;
 use crate::cluster_metadata::ClusterMetadata;
 use crate::data_dirs::DataDirs;
 use crate::error::StartError;
@@ -26,7 +25,7 @@ use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::running_broker::{Given, RunningBroker};
 use crate::tiered::RemoteStorage;
-use crate::{preflight, settings};
+use crate::{growth, preflight};
 
 /// How a node is started.
 #[derive(Debug, Clone)]
@@ -53,7 +52,7 @@ pub struct Node {
     /// None on a node that is only a controller.
     broker: Option<RunningBroker>,
     watch: Monitoring,
-    /// Makes a node that has joined a voter.
+    /// Acts once the cluster has three nodes.
     growth: Option<Task<()>>,
     failures: Failures,
     audit_topic: Option<AuditTopic>,
@@ -158,10 +157,8 @@ impl Node {
             cluster.catch_up_in_background(env, progress);
             None
         };
-        let newcomer = broker.as_ref().and_then(|broker| {
-            newcomer(env, &config.load(), &resources, &cluster, broker.server.addresses())
-        });
-        let growth = newcomer.map(|newcomer| env.spawn("become a voter", newcomer.become_voter()));
+        let growth =
+            broker.as_ref().and_then(|_| growth::start(env, &config.load(), &resources, &cluster));
         let write = |queue| AuditTopic::start(env, &config.load(), cluster.metadata.cell(), queue);
         Ok(Self {
             audit_topic: audit_queue.map(write).transpose()?,
@@ -270,35 +267,4 @@ impl Node {
             broker.close_logs(is_clean).await;
         }
     }
-}
-
-/// Returns what a node needs that may become a voter by itself: it was started without a list of
-/// voters, in a cluster that grows.
-fn newcomer(
-    env: &Env,
-    config: &ServerConfig,
-    resources: &Resources,
-    cluster: &ClusterMetadata,
-    addresses: &[(String, SocketAddr)],
-) -> Option<Newcomer> {
-    let grows = config.node.auto_replication_factor_enable && config.quorum.voters.is_empty();
-    if !grows || !config.node.process_roles.controller {
-        return None;
-    }
-    let (_, address) = addresses.first()?;
-    let host = match address.ip() {
-        ip if ip.is_unspecified() => IpAddr::from(Ipv4Addr::LOCALHOST),
-        ip => ip,
-    };
-    Some(Newcomer {
-        env: env.clone(),
-        metadata: cluster.metadata.clone(),
-        quorum: cluster.quorum.status(),
-        node_id: config.node.node_id,
-        directory_id: resources.directory_id,
-        controllers: resources.controllers.iter().map(settings::quorum_endpoint).collect(),
-        broker: SocketAddr::new(host, address.port()).to_string(),
-        // The node has not started with settings that cannot be used.
-        security: settings::to_brokers(config).ok()?,
-    })
 }

@@ -13,6 +13,7 @@ mod encryption;
 mod fetch_sessions;
 mod full_disk;
 mod groups;
+mod growth;
 mod identity;
 mod log_dirs;
 mod logins;

@@ -256,10 +256,11 @@ impl ClusterImage {
         self.broker(id).is_some_and(|broker| broker.is_active())
     }
 
-    /// Returns how many replicas a topic gets with `auto.replication.factor.enable`.
+    /// Returns how many replicas a topic gets with `auto.replication.factor.enable`. Fenced
+    /// brokers count, or a topic created during a restart would keep a single replica.
     pub fn automatic_replicas(&self) -> i16 {
         let wanted = 3;
-        if self.unfenced().count() >= wanted { wanted as i16 } else { 1 }
+        if self.brokers.len() >= wanted { wanted as i16 } else { 1 }
     }
 
     /// Returns the brokers that clients may see: the registered ones that are not fenced, ordered

@@ -1,0 +1,82 @@
+//! Makes a node that has joined a voter (`ottla start --join`).
+//!
+//! Two voters are worse than one: without either of them nothing can be decided. So nodes that join
+//! only follow the metadata until three can vote.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client_core::Error;
+use env::watch;
+use metadata::Image;
+use quorum_node::{Endpoint, Status};
+use wire::{Str, Uuid};
+
+use super::{Growth, internal_topics, require_two_replicas};
+
+/// Voters of a cluster that grows by itself.
+const VOTERS: usize = 3;
+/// Pause before the next look at a cluster that lacks voters.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The resource type of brokers in requests about configurations.
+const BROKER_RESOURCE: i8 = 4;
+
+/// A node that may become a voter.
+pub(super) struct Newcomer {
+    pub(super) quorum: watch::Receiver<Status>,
+    pub(super) node_id: i32,
+    /// The id of the directory with the metadata log.
+    pub(super) directory_id: Uuid,
+    /// Where others reach its controller.
+    pub(super) controllers: Vec<Endpoint>,
+}
+
+impl Newcomer {
+    /// Returns once this node is a voter.
+    pub(super) async fn become_voter(self, growth: &Growth) {
+        let mut quorum = self.quorum.clone();
+        while growth.wait_for(|image| image.cluster.unfenced().count() >= VOTERS).await {
+            // A voter may be removed some day.
+            if quorum.wait_for(|status| status.voters < VOTERS).await.is_err() {
+                return;
+            }
+            match self.try_to_vote(growth).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(error) => tracing::debug!("this node is not a voter yet: {error}"),
+            }
+            growth.env.sleep(PAUSE).await;
+        }
+    }
+
+    /// Returns whether this node is a voter.
+    async fn try_to_vote(&self, growth: &Growth) -> Result<bool, Error> {
+        let admin = growth.admin()?;
+        let quorum = admin.describe_quorum().await?;
+        let voters = quorum.state.current_voters.iter().map(|voter| voter.replica_id);
+        let voters: BTreeSet<i32> = voters.collect();
+        if voters.contains(&self.node_id) {
+            return Ok(true);
+        }
+        if !is_next(&growth.metadata.image(), &voters, self.node_id) {
+            return Ok(false);
+        }
+        require_two_replicas(&admin, BROKER_RESOURCE, &Str::new()).await?;
+        internal_topics::add_replicas(growth).await?;
+        let endpoint = |e: &Endpoint| (e.name.clone(), e.host.clone(), e.port);
+        let endpoints: Vec<_> = self.controllers.iter().map(endpoint).collect();
+        admin.add_voter(self.node_id, self.directory_id, &endpoints).await?;
+        tracing::info!("this node is now a voter of the metadata quorum");
+        Ok(true)
+    }
+}
+
+/// Tells whether a node is to become a voter: there are enough nodes for three voters, and it is
+/// among those with the lowest ids.
+fn is_next(image: &Image, voters: &BTreeSet<i32>, node_id: i32) -> bool {
+    let lacking = VOTERS.saturating_sub(voters.len());
+    let controllers = image.cluster.controllers.keys();
+    let may_vote = |id: &&i32| image.cluster.is_active(**id) && !voters.contains(*id);
+    let next: Vec<i32> = controllers.filter(may_vote).take(lacking).copied().collect();
+    next.len() == lacking && next.contains(&node_id)
+}

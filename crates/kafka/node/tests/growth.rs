@@ -1,0 +1,94 @@
+//! `auto.replication.factor.enable` while one of three brokers is missing.
+
+use std::time::Duration;
+
+use client_core::{Admin, ClientConfig, Cluster, NewTopic};
+use env::{Env, Sim, SimNode};
+use node::{Loggers, Node, NodeOptions};
+use wire::Str;
+
+use crate::support::*;
+
+const SETTLE: Duration = Duration::from_secs(30);
+
+/// Node 1 is the only controller.
+async fn start_node(host: &SimNode, id: usize) -> Node {
+    let (env, node_id) = (host.start(), id.to_string());
+    let (roles, listeners) = match id {
+        1 => ("broker,controller", "PLAINTEXT://:9092,CONTROLLER://:9093"),
+        _ => ("broker", "PLAINTEXT://:9092"),
+    };
+    let config = configuration(&[
+        ("node.id", &node_id),
+        ("process.roles", roles),
+        ("listeners", listeners),
+        ("advertised.listeners", &listeners.replace("//", &format!("//n{id}"))),
+        ("controller.quorum.voters", "1@n1:9093"),
+        ("controller.quorum.bootstrap.servers", "n1:9093"),
+        ("auto.replication.factor.enable", "true"),
+        ("offsets.topic.num.partitions", "2"),
+        ("connect.offset.storage.topic", "positions"),
+    ]);
+    let cluster_id = Some("cluster".to_owned());
+    let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
+    let start =
+        env.clone().spawn("start", async move { Box::pin(Node::start(&env, options)).await });
+    start.await.expect("the task ends").expect("the node starts")
+}
+
+/// Creates topics without a replication factor, and has a broker create `__consumer_offsets`.
+async fn create_topics(env: &Env, names: &[&'static str]) -> Cluster {
+    let cluster = Cluster::new(env, ClientConfig::new("n1:9092", "test").expect("an address"));
+    let topics = names.iter().map(|name| NewTopic { name: (*name).into(), ..NewTopic::default() });
+    let created = Admin::new(&cluster).create_topics(topics.collect()).await.expect("an answer");
+    assert!(created.iter().all(|(_, result)| result.is_ok()), "{created:?}");
+    let group = Str::from("group");
+    cluster.retrying(|| cluster.coordinator(&group)).await.expect("a coordinator");
+    cluster
+}
+
+/// The smallest ISR of a topic.
+async fn in_sync(cluster: &Cluster, name: &'static str) -> usize {
+    let metadata = cluster.metadata(Some(&[name.into()])).await.expect("an answer");
+    metadata.topics[0].partitions.iter().map(|it| it.isr_nodes.len()).min().expect("partitions")
+}
+
+#[test]
+fn topics_created_while_a_broker_is_down_have_three_replicas() {
+    let sim = Sim::new(1);
+    let [n1, n2, n3, user] = ["n1", "n2", "n3", "user"].map(|name| sim.node(name));
+    sim.block_on(async {
+        let _nodes = [start_node(&n1, 1).await, start_node(&n2, 2).await, start_node(&n3, 3).await];
+        let env = user.start();
+        n3.kill();
+        env.sleep(SETTLE).await;
+        let cluster = create_topics(&env, &["orders"]).await;
+        assert_eq!(in_sync(&cluster, "__consumer_offsets").await, 2);
+        let _third = start_node(&n3, 3).await;
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "orders").await, 3);
+    });
+}
+
+#[test]
+fn internal_topics_grow_when_the_third_broker_starts() {
+    let internal = ["_schemas", "_schemas.tenant.acme", "_ottla_amqp", "positions"];
+    let others = ["orders", "_ottla_amqp_inbox_1"];
+    let sim = Sim::new(2);
+    let [n1, n2, n3, user] = ["n1", "n2", "n3", "user"].map(|name| sim.node(name));
+    sim.block_on(async {
+        let _nodes = [start_node(&n1, 1).await, start_node(&n2, 2).await];
+        let env = user.start();
+        let cluster = create_topics(&env, &[&internal[..], &others].concat()).await;
+        env.sleep(SETTLE).await;
+        assert_eq!(in_sync(&cluster, "_schemas").await, 1);
+        let _third = start_node(&n3, 3).await;
+        env.sleep(SETTLE).await;
+        for name in internal.into_iter().chain(["__consumer_offsets"]) {
+            assert_eq!(in_sync(&cluster, name).await, 3, "{name}");
+        }
+        for name in others {
+            assert_eq!(in_sync(&cluster, name).await, 1, "{name}");
+        }
+    });
+}
