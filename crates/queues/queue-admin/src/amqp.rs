@@ -82,7 +82,8 @@ async fn replay(cluster: &Cluster) -> Result<Topology, Error> {
     {
         return Ok(topology);
     }
-    let end = topic.end_offsets(vec![0], false).await?.get(&0).copied().unwrap_or(0);
+    let ends = cluster.retrying(|| topic.end_offsets(vec![0], false)).await?;
+    let end = ends.get(&0).copied().unwrap_or(0);
     let mut replay = topic.replay();
     while let Some(records) = replay.next(end).await? {
         for record in records {

@@ -99,10 +99,12 @@ impl Client {
 
 async fn commit_start(worker: &Worker, partitions: &[i32], start: i64) -> Result<()> {
     let (Worker { node, bridge, account, .. }, group) = (worker, worker.group());
-    let partitions = partitions.iter().map(|index| (bridge.topic.clone(), *index)).collect();
-    let found = account.admin.offsets(partitions, start, true).await.or_exception()?;
-    let offsets = found.into_iter().map(|(at, it)| Ok((at, GroupOffset::new(it.or_exception()?))));
-    let offsets: Partitions<_> = offsets.collect::<Result<_>>()?;
+    let look_up = || async {
+        let partitions = partitions.iter().map(|index| (bridge.topic.clone(), *index)).collect();
+        let found = account.admin.offsets(partitions, start, true).await?;
+        found.into_iter().map(|(at, offset)| Ok((at, GroupOffset::new(offset?)))).collect()
+    };
+    let offsets: Partitions<_> = account.admin.cluster().retrying(look_up).await.or_exception()?;
     let deadline = node.env.now() + GROUP_TIMEOUT;
     loop {
         // If another node has declared it meanwhile, later offsets would skip records.
