@@ -56,12 +56,15 @@ class Site:
             producer.produce(topic, str(number).encode())
         assert producer.flush(TIMEOUT_SECONDS) == 0
 
-    def send(self, path: str, body: object = None, user: str = "root") -> tuple[int, str]:
+    def open(self, path: str, body: object = None, user: str = "root") -> Any:
         headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()}
         data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(f"{self.url}/api/{path}", data, headers)
+        return urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS)
+
+    def send(self, path: str, body: object = None, user: str = "root") -> tuple[int, str]:
         try:
-            request = urllib.request.Request(f"{self.url}/api/{path}", data, headers)
-            with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as response:
+            with self.open(path, body, user) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
@@ -81,7 +84,7 @@ class Site:
 
     def values(self, topic: str, query: str = "from=earliest&limit=10000") -> list[Any]:
         lines = [json.loads(line) for line in self.send(f"topics/{topic}/records?{query}")[1].splitlines()]
-        assert lines[-1]["end"]["reason"] in ["end", "limit"], lines[-1]
+        assert lines[-1].get("end", {}).get("reason") in ["end", "limit"], lines[-1]
         return [json.loads(line["record"]["value"]["text"]) for line in lines if "record" in line]
 
     def link(self) -> Any:

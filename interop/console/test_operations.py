@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 from contextlib import ExitStack
+from http.client import IncompleteRead
 from pathlib import Path
 
 import pytest
@@ -42,7 +43,12 @@ def test_restores_and_browsing_across_their_gap(stack: ExitStack, directory: Pat
     new = Site(stack, directory / "new", backups(directory))
     new.call("storage/restore/plan", {})
     assert "orders" not in new.tool("kafka-topics", "--list")
-    new.run("storage/restore", {})
+    new.fill("notes", range(1))
+    with new.open("topics/notes/records?from=live") as live:
+        new.run("storage/restore", {})
+        # The backup's root replaces this cluster's, whose responses must not end as if they were complete.
+        with pytest.raises(IncompleteRead):
+            live.read()
     assert new.send("overview", user="ann")[0] == 200
     assert int(new.tool("kafka-get-offsets", "--topic", "orders").split(":")[2]) > 100_000_000
     assert new.values("orders", "limit=50") == list(range(599, 549, -1))

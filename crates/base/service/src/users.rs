@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client_core::{LoginError, Users};
-use web::{Answering, Body, BodyStream, Handler, Request, Response};
+use web::{Answering, Body, Handler, Request, Response};
 
 /// Asks for a password or a token, and lets the user's own handler answer.
 pub struct LoggedIn<H> {
@@ -54,7 +54,7 @@ impl<H: Handler + Clone> Handler for LoggedIn<H> {
     }
 }
 
-/// Ends a long poll without a response, and a streamed response early, when its user loses access.
+/// Ends a long poll without a response, and aborts a streamed response, when its user loses access.
 async fn until_revoked(
     answering: Answering,
     revoked: impl Future<Output = ()> + Send + 'static,
@@ -65,20 +65,8 @@ async fn until_revoked(
         () = &mut revoked => return None,
         response = answering => response,
     };
-    if let Body::Stream(mut pieces) = response.body {
-        let guarded = BodyStream::made_by(|sender| async move {
-            let copying = async {
-                while let Some(piece) = pieces.next().await
-                    && sender.send(piece).await.is_ok()
-                {}
-            };
-            tokio::select! {
-                biased;
-                () = revoked => {}
-                () = copying => {}
-            }
-        });
-        response.body = guarded.into();
+    if let Body::Stream(pieces) = &mut response.body {
+        pieces.abort_on(revoked);
     }
     Some(response)
 }

@@ -1,6 +1,5 @@
 //! The body of an answer.
 
-use std::convert::Infallible;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -41,11 +40,18 @@ impl From<BodyStream> for Body {
 pub struct BodyStream {
     source: Source,
     held: Option<Box<dyn Send>>,
+    abort: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
+
+/// A body was cut off by [`BodyStream::abort_on`].
+#[derive(Debug, thiserror::Error)]
+#[error("the response was aborted")]
+pub struct Aborted;
 
 enum Source {
     Ready(std::vec::IntoIter<Bytes>),
     Made { making: Option<Pin<Box<dyn Future<Output = ()> + Send>>>, pieces: mpsc::Receiver<Bytes> },
+    Aborted,
 }
 
 impl BodyStream {
@@ -55,12 +61,19 @@ impl BodyStream {
         F: Future<Output = ()> + Send + 'static,
     {
         let (sender, pieces) = mpsc::channel(1);
-        Self { source: Source::Made { making: Some(Box::pin(make(sender))), pieces }, held: None }
+        let source = Source::Made { making: Some(Box::pin(make(sender))), pieces };
+        Self { source, held: None, abort: None }
     }
 
     /// A body whose pieces exist already. Each is one chunk, for clients that parse chunk by chunk.
     pub fn of(pieces: Vec<Bytes>) -> Self {
-        Self { source: Source::Ready(pieces.into_iter()), held: None }
+        Self { source: Source::Ready(pieces.into_iter()), held: None, abort: None }
+    }
+
+    /// Cuts the body off when `event` completes. The client then sees a failed transfer, and cannot
+    /// take what it has for the whole.
+    pub fn abort_on(&mut self, event: impl Future<Output = ()> + Send + 'static) {
+        self.abort = Some(Box::pin(event));
     }
 
     /// Keeps a value until the body is dropped.
@@ -74,7 +87,11 @@ impl BodyStream {
     }
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        if self.abort.take_if(|event| event.as_mut().poll(cx).is_ready()).is_some() {
+            self.source = Source::Aborted;
+        }
         let (making, pieces) = match &mut self.source {
+            Source::Aborted => return Poll::Ready(None),
             Source::Ready(pieces) => return Poll::Ready(pieces.next()),
             Source::Made { making, pieces } => (making, pieces),
         };
@@ -102,17 +119,20 @@ impl fmt::Debug for BodyStream {
 
 impl hyper::body::Body for Body {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = Aborted;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, Aborted>>> {
         let next = match &mut *self {
             Self::Full(bytes) if bytes.is_empty() => Poll::Ready(None),
             Self::Full(bytes) => Poll::Ready(Some(std::mem::take(bytes))),
             Self::Stream(pieces) => pieces.poll_next(cx),
         };
+        if matches!(*self, Self::Stream(BodyStream { source: Source::Aborted, .. })) {
+            return Poll::Ready(Some(Err(Aborted)));
+        }
         next.map(|piece| piece.map(|piece| Ok(Frame::data(piece))))
     }
 

@@ -27,7 +27,7 @@ mod tunnel;
 pub mod url;
 
 pub use authorization::{Authorization, BearerToken, VOUCHER};
-pub use body::{Body, BodyStream};
+pub use body::{Aborted, Body, BodyStream};
 pub use credentials::Credentials;
 pub use guard::Guard;
 pub use hyper::header;

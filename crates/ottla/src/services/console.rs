@@ -237,6 +237,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
                 connect: own_address(host, own_connect, CONNECT).is_some(),
                 sql: own_address(host, own_sql, SQL).is_some(),
             });
+            console.use_login_listener(users.bootstrap_servers.clone());
             let shared = console.clone();
             let make = move |cluster: &Cluster, login: &UserLogin| {
                 shared.of_user(cluster, login.authorization.clone())

@@ -167,6 +167,12 @@ impl Console {
         _ = self.0.operations.location.set(location);
     }
 
+    /// Names the listener at which users log in, which a reversed mirror link reads from. Only the
+    /// first call has an effect.
+    pub fn use_login_listener(&self, servers: Vec<(String, u16)>) {
+        _ = self.0.operations.login_listener.set(servers);
+    }
+
     /// Shows what the management API of the node's AMQP server has. Only the first call has an effect.
     pub fn use_amqp(&self, api: Option<Arc<dyn Handler>>) {
         _ = self.0.amqp.set(api);

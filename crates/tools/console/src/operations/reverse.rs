@@ -1,6 +1,7 @@
 //! Makes a link's old source a mirror of this cluster.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use mirror::{Reversal, Source};
 use serde::Deserialize;
@@ -76,18 +77,17 @@ pub(super) async fn reverse(mut call: Call, mode: Mode) -> Result<Response, Erro
     let request: Request = call.json().await?;
     let env = call.cluster().env();
     let old = request.old_source.at(link.source.clone())?.client(env)?;
-    let brokers = call.cluster().snapshot(Some(&[])).await?.brokers;
-    let addresses: Vec<_> = brokers.values().map(|(host, port)| address(host, *port)).collect();
-    let new = request.this_cluster.at(addresses.join(","))?;
+    let (new, failure) = new_source(&call, &request.this_cluster).await?;
+    let is_new_local =
+        new.client(env)?.config().bootstrap_servers.iter().any(|(host, _)| is_here(host));
     let reversal = Reversal::plan(&links, &link.name, &old).await?;
     let is_old_remote = old.config().bootstrap_servers.iter().any(|(host, _)| !is_here(host));
     let blocked = if !reversal.surplus.is_empty() {
         Some(HAS_SURPLUS.to_owned())
-    } else if is_old_remote && brokers.values().any(|(host, _)| is_here(host)) {
-        Some(IS_LOCAL.to_owned())
+    } else if let Some(error) = failure {
+        Some(format!("The new link cannot connect to {}: {error}", new.servers))
     } else {
-        let failure = new.client(env)?.metadata(Some(&[])).await.err();
-        failure.map(|error| format!("The new link cannot connect to {}: {error}", new.servers))
+        (is_old_remote && is_new_local).then(|| IS_LOCAL.to_owned())
     };
     if mode == Mode::Plan {
         let (old, new) = (&link.source, &new.servers);
@@ -114,6 +114,27 @@ pub(super) async fn reverse(mut call: Call, mode: Mode) -> Result<Response, Erro
     })
 }
 
-fn address(host: &str, port: i32) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+/// Returns this cluster as the source of the new link, with the advertised addresses of the users'
+/// listener. If the login fails there, also returns the error.
+async fn new_source(
+    call: &Call,
+    login: &Login,
+) -> Result<(Source, Option<client_core::Error>), Error> {
+    let listener = call.context.console.operations().login_listener.get();
+    let servers = listener.unwrap_or(&call.cluster().config().bootstrap_servers);
+    let local = login.at(addresses(servers))?;
+    match local.client(call.cluster().env())?.snapshot(Some(&[])).await {
+        Ok(found) => Ok((login.at(addresses(found.brokers.values()))?, None)),
+        Err(error) => Ok((local, Some(error))),
+    }
+}
+
+fn addresses<'a>(
+    servers: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a, impl Display + 'a)>,
+) -> String {
+    let all = servers.into_iter().map(|(host, port)| match host.as_ref() {
+        host if host.contains(':') => format!("[{host}]:{port}"),
+        host => format!("{host}:{port}"),
+    });
+    all.collect::<Vec<_>>().join(",")
 }

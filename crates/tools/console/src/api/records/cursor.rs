@@ -12,7 +12,9 @@ use super::range::Ranges;
 use crate::console::Console;
 use crate::error::Error;
 
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+/// A poll that only skips offsets takes this long, and the search for a gap makes dozens of them.
+const POLL_TIMEOUT: Duration = Duration::from_millis(20);
+const LIVE_POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// How long no offset may advance before reading fails.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The end of a range that follows new records.
@@ -76,7 +78,8 @@ impl Cursor {
         } else if now.saturating_duration_since(self.advanced.1) > IDLE_TIMEOUT {
             return Err(Incomplete::Silence);
         }
-        let polled = self.consumer.poll(POLL_TIMEOUT).await;
+        let timeout = if is_endless { LIVE_POLL_TIMEOUT } else { POLL_TIMEOUT };
+        let polled = self.consumer.poll(timeout).await;
         let mut records = polled.map_err(|error| Incomplete::Failed(error.into()))?;
         records.retain(|it| {
             let at = (it.topic.clone(), it.partition);
