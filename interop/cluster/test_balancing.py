@@ -14,6 +14,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from harness.crash import PARTITIONS, QUIET, TOPIC, Sender
 from harness.local_cluster import ottla, retry, start
 from harness.nodes import NO_HTTP, Ottla
+from harness.waiting import expect
 
 SETTINGS = ["balancer.interval.ms=300", "balancer.heal.broker.failure.threshold.ms=5000"]
 
@@ -72,10 +73,11 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     def run(*words: str) -> str:
         return ottla(*words, "--server", servers, "--config", login)
 
-    def balanced(brokers: int) -> dict[str, Any] | None:
+    def balanced(brokers: int) -> dict[str, Any]:
         status = json.loads(run("cluster", "balancer", "--format", "json"))
         is_done = status["state"] in ("balanced", "limited") and len(status["brokers"]) == brokers
-        return status if is_done and max(status["imbalance"].values()) <= 0.1 else None
+        expect(is_done and max(status["imbalance"].values()) <= 0.1, str(status))
+        return status
 
     retry("three voters", lambda: len(re.findall(r"\b(?:leader|voter)\b", run("cluster"))) >= 3)
     settings = {**librdkafka_settings(login.read_text()), "bootstrap.servers": servers}
@@ -83,7 +85,8 @@ def test_a_node_joins_and_one_dies(directory: Path, stack: ExitStack) -> None:
     for topic, partitions in ((TOPIC, PARTITIONS), ("old", 24)):
         admin.create_topics([NewTopic(topic, partitions, 3, config={"min.insync.replicas": "2"})])[topic].result(60)
     sender = Sender(servers, "anna", stop)
-    sender.producer, sender.pause = Producer({**settings, "enable.idempotence": True}), 0.5
+    # Its three partitions cannot be spread evenly over four brokers, so their traffic must not count.
+    sender.producer, sender.pause_min = Producer({**settings, "enable.idempotence": True}), 0.25
     for number in range(240):
         sender.producer.produce("old", b"%50000d" % number, partition=number % 24)
     assert sender.producer.flush(120) == 0

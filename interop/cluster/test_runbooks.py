@@ -16,11 +16,12 @@ import pytest
 from harness.formation import FILE, Cluster, Formation, setting, start
 from harness.hosts import READY, Host
 from harness.nodes import ROOT
-from harness.waiting import expect
+from harness.waiting import expect, until
 
 PAGE = ROOT / "docs" / "guide" / "runbooks.md"
 VOTERS, JOIN, SECURE = Formation.VOTERS, Formation.JOIN, Formation.SECURE
 SCHEMA_SECONDS = 10
+TOPICS = "ottla kafka-topics --bootstrap-server localhost:9092"
 
 Scenario = Callable[[Cluster], None]
 SCENARIOS: dict[str, tuple[Scenario, Formation]] = {}
@@ -226,6 +227,9 @@ def lost_majority(cluster: Cluster) -> None:
     """The runbook, after the disks of nodes 1 and 2 are lost."""
     mark, join, drain, elect = blocks("Recover from a lost majority")
     *lost, survivor = cluster.hosts
+    if cluster.formation is VOTERS:
+        survivor.shell(f"{TOPICS} --create --topic on-lost-disks --replica-assignment 1:2")
+        cluster.write()
     for host in lost:
         host.kill()
     for host in lost:
@@ -235,6 +239,7 @@ def lost_majority(cluster: Cluster) -> None:
     if cluster.formation is VOTERS:
         start(survivor, *lost)
         follow(cluster, elect)
+        until("no partition is offline", lambda: not survivor.shell(f"{TOPICS} --describe --unavailable-partitions"))
     else:
         start(survivor)
         follow(cluster, join)

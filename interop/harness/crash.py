@@ -30,8 +30,10 @@ COMPACTED, KEYS = "crash-compacted", 40
 class Sender(threading.Thread):
     """An idempotent producer; values are `name:partition:sequence`, the sequence counts per partition."""
 
-    #: The longest pause between its records, in seconds.
+    #: The longest pause between its records, in seconds. An acknowledgement ends it.
     pause = 0.01
+    #: A further pause, which limits the rate however fast the brokers are.
+    pause_min = 0.0
 
     def __init__(self, bootstrap, name, stop):
         super().__init__(name=name, daemon=True)
@@ -69,6 +71,7 @@ class Sender(threading.Thread):
                     self.producer.poll(0.05)
                     break
             self.producer.poll(chance.random() * self.pause)
+            self.stop.wait(self.pause_min)
 
 
 class Keeper(threading.Thread):
