@@ -22,6 +22,7 @@ PAGE = ROOT / "docs" / "guide" / "runbooks.md"
 VOTERS, JOIN, SECURE = Formation.VOTERS, Formation.JOIN, Formation.SECURE
 SCHEMA_SECONDS = 10
 TOPICS = "ottla kafka-topics --bootstrap-server localhost:9092"
+OFFLINE = f"{TOPICS} --describe --unavailable-partitions"
 
 Scenario = Callable[[Cluster], None]
 SCENARIOS: dict[str, tuple[Scenario, Formation]] = {}
@@ -238,8 +239,12 @@ def lost_majority(cluster: Cluster) -> None:
     follow(cluster, mark)
     if cluster.formation is VOTERS:
         start(survivor, *lost)
+        expect("on-lost-disks" in survivor.shell(OFFLINE), "a partition is served without its records")
+        for host in lost:
+            survivor.shell(re.findall(r"ottla config set broker .*", host.output())[0])
+        until("the empty partition has a leader", lambda: "on-lost-disks" not in survivor.shell(OFFLINE))
         follow(cluster, elect)
-        until("no partition is offline", lambda: not survivor.shell(f"{TOPICS} --describe --unavailable-partitions"))
+        until("no partition is offline", lambda: not survivor.shell(OFFLINE))
     else:
         start(survivor)
         follow(cluster, join)

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange};
 use config::{ServerConfig, Sources, StaticConfig};
 use env::{Env, Sim, SimNode, Task};
 use node::{Loggers, Node, NodeOptions, StartError};
@@ -164,6 +164,19 @@ impl World {
         files.rename("/aside", "/data").expect("a directory");
     }
 
+    /// Adds the unmounted directory to the node's `lost.log.dirs`.
+    async fn give_up_disk(&self, id: usize) {
+        const BROKER_RESOURCE: i8 = 4;
+        let file =
+            self.hosts[id - 1].disk().files().read("/aside/meta.properties").expect("a file");
+        let text = String::from_utf8_lossy(&file);
+        let directory =
+            text.lines().find_map(|it| it.strip_prefix("directory.id=")).expect("an ID");
+        let change = ("lost.log.dirs".into(), ConfigChange::Set(Str::copy_from(directory)));
+        let (admin, name) = (Admin::new(&self.client(id)), Str::from(id.to_string()));
+        admin.alter_configs(BROKER_RESOURCE, &name, vec![change]).await.expect("a change");
+    }
+
     fn recover_from(&self, id: usize) {
         self.hosts[id - 1].kill();
         let files = self.hosts[id - 1].disk().files();
@@ -222,6 +235,40 @@ fn two_empty_voters_wait_until_an_operator_recovers_the_quorum() {
         let response = world.client(3).call(&request).await.expect("a response");
         assert!(response.producer_id >= 1 << 32, "the lost voters may have given out {response:?}");
     });
+}
+
+#[test]
+fn a_partition_is_not_served_empty_when_all_its_disks_are_unmounted() {
+    for is_given_up in [false, true] {
+        in_a_world(11, async |world| {
+            let start = |id| world.start_with(id, How::File(None), &["metadata.log.dir=/metadata"]);
+            let leader = async || {
+                sleep(2 * MINUTE).await;
+                let metadata = world.client(3).metadata(Some(&[TOPIC])).await.expect("metadata");
+                metadata.topics[0].partitions[0].leader_id
+            };
+            let mut nodes = all_serving([1, 2, 3].map(start)).await;
+            world.write().await;
+            [1, 2, 3].into_iter().for_each(|id| world.unmount(id));
+            for _ in 0..2 {
+                world.kill_all();
+                nodes.extend(all_serving([1, 2, 3].map(start)).await);
+                assert_eq!(leader().await, -1);
+            }
+            if is_given_up {
+                for id in [1, 2, 3] {
+                    world.give_up_disk(id).await;
+                }
+                assert!(leader().await > 0);
+            } else {
+                for id in [1, 2, 3] {
+                    world.mount(id);
+                    nodes.push(serving(start(id)).await);
+                }
+                world.assert_kept().await;
+            }
+        });
+    }
 }
 
 #[test]

@@ -16,6 +16,9 @@ pub(crate) struct State {
     pub(crate) flushing: Flushing,
     pub(crate) verifications: Verifications,
     pub(super) arrivals: Option<Box<Arrivals>>,
+    /// The log is empty and stands in for one in a missing directory. Its own directory is reported
+    /// once a leader responds to a fetch.
+    pub(crate) is_placeholder: bool,
 }
 
 /// Which visible offsets have moved ([`LogView::publish`](super::LogView::publish)).
@@ -30,7 +33,7 @@ pub(crate) struct Published {
 impl State {
     pub(crate) fn new(log: Log, replica: ReplicaState) -> Self {
         let (flushing, verifications) = (Flushing::default(), Verifications::default());
-        Self { log, replica, flushing, verifications, arrivals: None }
+        Self { log, replica, flushing, verifications, arrivals: None, is_placeholder: false }
     }
 
     /// Records the arrival of those `batches` that were appended when the log ended at `offset`.

@@ -294,6 +294,7 @@ impl Replicas {
         if update.changes.configs_changed(ResourceType::Broker) {
             let topics: Vec<Str> = self.read().keys().cloned().collect();
             topics.iter().for_each(|topic| self.reconfigure(&update.after, topic));
+            self.release_placeholders(&update.after);
             self.look_for_missing(&update.after);
             self.make_unmade(&update.after);
             return;
@@ -369,18 +370,6 @@ impl Replicas {
             };
             replica.assign(&assignment, &partition.copying_replicas());
             self.leaderless.note(topic, index, partition);
-        }
-    }
-
-    /// Reports a replica's directory to the controller if the metadata has another one (KIP-858).
-    fn tell_directory(&self, known: &metadata::Partition, replica: &Partition) {
-        let dir = replica.dir();
-        let is_known = known.directory(self.node_id).is_none_or(|directory| {
-            // Near the end of a move, the metadata already has the future log's directory.
-            directory == dir.id() || replica.future.is_in(directory)
-        });
-        if !is_known {
-            self.context.assign_directory(replica, dir.id(), None);
         }
     }
 

@@ -3,6 +3,10 @@
 //! **Invariant:** no empty log is created for a replica assigned to a missing directory, whose disk
 //! may just be unmounted. The replica is offline until the directory returns, is listed in
 //! `lost.log.dirs`, or another in-sync replica can refill the log.
+//!
+//! After a power loss the ISR is out of date, and its other members may lack their disks, too. So a
+//! log that waits to be refilled keeps the missing directory in the metadata until a leader has
+//! responded. The controller elects no replica in a missing directory.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -13,6 +17,7 @@ use parking_lot::{Mutex, MutexGuard};
 use wire::{Str, Uuid};
 
 use super::{Replicas, Slot};
+use crate::partition::Partition;
 
 /// Why a replica has no log yet. It is offline meanwhile.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,6 +122,38 @@ impl Replicas {
                     tracing::warn!(
                         "{name} is offline until there is disk space for its log: {error}"
                     );
+                }
+            }
+        }
+    }
+
+    /// Reports a replica's directory to the controller if the metadata has another one (KIP-858).
+    pub(super) fn tell_directory(&self, known: &metadata::Partition, replica: &Partition) {
+        let dir = replica.dir();
+        let is_known = known.directory(self.node_id).is_none_or(|directory| {
+            // Near the end of a move, the metadata already has the future log's directory.
+            directory == dir.id() || replica.future.is_in(directory)
+        });
+        if is_known {
+            return;
+        }
+        let may_be_refilled = known.replicas.len() > 1 && self.missing_directory(known).is_some();
+        let mut state = replica.lock();
+        state.is_placeholder = may_be_refilled && state.log.log_end_offset() == 0;
+        if !state.is_placeholder {
+            self.context.assign_directory(replica, dir.id(), None);
+        }
+    }
+
+    /// Reports the directories of the empty logs that no longer wait, because of `lost.log.dirs`.
+    pub(super) fn release_placeholders(&self, image: &Image) {
+        if self.placement.missing().is_empty() {
+            return;
+        }
+        for topic in image.topics.iter() {
+            for (index, known) in topic.partitions() {
+                if let Slot::Online(replica) = self.slot(&topic.name, index) {
+                    self.tell_directory(known, &replica);
                 }
             }
         }

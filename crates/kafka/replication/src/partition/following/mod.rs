@@ -126,6 +126,9 @@ impl Following {
                 state.note_arrivals(end, &fetched.records, now_ms);
             }
         }
+        if std::mem::take(&mut state.is_placeholder) {
+            self.partition.context.assign_directory(&self.partition, state.log.dir().id(), None);
+        }
         let bytes = appended.map_or(0, |appended| appended.size as u64);
         self.partition.traffic.count_replicated(bytes);
         state.replica.on_leader_high_watermark(fetched.high_watermark, state.offsets());
