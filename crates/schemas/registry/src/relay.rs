@@ -14,13 +14,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use client_core::{
     Admin, Cluster, ConsumedRecord, Consumer, ConsumerConfig, Error, NewTopic, OffsetReset,
-    Producer, ProducerConfig, ProducerRecord,
+    Producer, ProducerConfig, ProducerRecord, StateTopic,
 };
 use env::Task;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, oneshot};
-use wire::{ErrorCode, Str, Uuid};
+use wire::{Str, Uuid};
 
 use crate::settings::Settings;
 use crate::stored::to_string;
@@ -271,26 +271,17 @@ fn unique_id(cluster: &Cluster) -> String {
 }
 
 async fn create_topic(cluster: &Cluster, replication_factor: i16) -> Result<(), Error> {
-    let names = [TOPIC];
-    let metadata = cluster.retrying(|| cluster.metadata(Some(&names))).await?;
-    if metadata.topics.iter().any(|topic| topic.error_code == 0) {
+    let topic = StateTopic::new(cluster, TOPIC);
+    if cluster.retrying(|| topic.exists()).await? {
         return Ok(());
     }
-    let brokers = i16::try_from(metadata.brokers.len()).unwrap_or(i16::MAX).max(1);
     let configs =
         TOPIC_CONFIGS.map(|(key, value)| (Str::from_static(key), Str::from_static(value)));
-    let topic = NewTopic {
-        name: TOPIC,
+    let spec = NewTopic {
         partitions: Some(1),
-        replication_factor: Some(replication_factor.clamp(1, brokers)),
+        replication_factor: Some(topic.replication_factor(replication_factor).await?),
         configs: configs.into(),
         ..NewTopic::default()
     };
-    for (_, created) in Admin::new(cluster).create_topics(vec![topic]).await? {
-        match created {
-            Ok(_) | Err(Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
+    topic.create(spec).await.map(drop)
 }

@@ -49,7 +49,8 @@ impl StateTopic {
     /// # Errors
     /// The cluster is unavailable.
     pub async fn exists(&self) -> Result<bool, Error> {
-        Ok(self.describe().await?.0)
+        let metadata = self.cluster.metadata(Some(std::slice::from_ref(&self.name))).await?;
+        Ok(metadata.topics.iter().any(|topic| topic.error_code == 0))
     }
 
     /// Returns whether the topic is encrypted and its leader cannot read it, as after its key was erased.
@@ -60,10 +61,22 @@ impl StateTopic {
             && matches!(admin.encryption_of(names).await, Ok(Some(_)))
     }
 
-    /// Whether the topic exists, and the number of brokers.
-    async fn describe(&self) -> Result<(bool, usize), Error> {
-        let metadata = self.cluster.metadata(Some(std::slice::from_ref(&self.name))).await?;
-        Ok((metadata.topics.iter().any(|topic| topic.error_code == 0), metadata.brokers.len()))
+    /// Limits a replication factor to the number of brokers. Those that are down count, since the
+    /// topic outlives the outage.
+    ///
+    /// # Errors
+    /// The cluster is unavailable.
+    pub fn replication_factor(&self, wanted: i16) -> CallFuture<'_, i16> {
+        Box::pin(async move {
+            let (cluster, admin) = (&self.cluster, Admin::new(&self.cluster));
+            let brokers = match cluster.retrying(|| admin.describe_cluster(true)).await {
+                Ok(described) => described.brokers.len(),
+                Err(error) if error.is_retriable() => return Err(error),
+                // Before Apache Kafka 4.0, a cluster does not list its fenced brokers.
+                Err(_) => cluster.metadata(Some(&[])).await?.brokers.len(),
+            };
+            Ok(wanted.min(brokers.try_into().unwrap_or(i16::MAX)).max(1))
+        })
     }
 
     /// Creates the topic with the partitions and configs of `spec`, whose name is ignored. Returns
@@ -96,14 +109,12 @@ impl StateTopic {
     /// The topic cannot be created.
     pub fn ensure_compacted(&self, replication_factor: i16) -> CallFuture<'_, bool> {
         Box::pin(async move {
-            let (exists, brokers) = self.cluster.retrying(|| self.describe()).await?;
-            if exists {
+            if self.cluster.retrying(|| self.exists()).await? {
                 return Ok(false);
             }
-            let brokers = i16::try_from(brokers).unwrap_or(i16::MAX).max(1);
             let spec = NewTopic {
                 partitions: Some(1),
-                replication_factor: Some(replication_factor.clamp(1, brokers)),
+                replication_factor: Some(self.replication_factor(replication_factor).await?),
                 configs: vec![(Str::from_static("cleanup.policy"), Str::from_static("compact"))],
                 ..NewTopic::default()
             };

@@ -288,8 +288,6 @@ impl CommandLog {
     }
 
     async fn create(&self, topic: &StateTopic) -> Result<()> {
-        let brokers = topic.cluster().metadata(Some(&[])).await?.brokers.len();
-        let brokers = i16::try_from(brokers).unwrap_or(i16::MAX).max(1);
         let configs = [
             ("cleanup.policy", "delete"),
             ("retention.ms", "-1"),
@@ -300,7 +298,7 @@ impl CommandLog {
             self.min_isr.map(|count| ("min.insync.replicas".into(), count.to_string().into()));
         let spec = NewTopic {
             partitions: Some(1),
-            replication_factor: Some(self.replication_factor.clamp(1, brokers)),
+            replication_factor: Some(topic.replication_factor(self.replication_factor).await?),
             configs: configs
                 .into_iter()
                 .map(|(name, value)| (name.into(), value.into()))
