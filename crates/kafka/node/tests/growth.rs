@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster, NewTopic};
+use client_core::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
 use env::{Env, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
 use wire::Str;
@@ -26,6 +26,7 @@ async fn start_node(host: &SimNode, id: usize) -> Node {
         ("controller.quorum.voters", "1@n1:9093"),
         ("controller.quorum.bootstrap.servers", "n1:9093"),
         ("auto.replication.factor.enable", "true"),
+        ("broker.rack", ["a", "a", "a", "b", "c"][id - 1]),
         ("offsets.topic.num.partitions", "2"),
         ("connect.offset.storage.topic", "positions"),
     ]);
@@ -64,9 +65,12 @@ fn topics_created_while_a_broker_is_down_have_three_replicas() {
         env.sleep(SETTLE).await;
         let cluster = create_topics(&env, &["orders"]).await;
         assert_eq!(in_sync(&cluster, "__consumer_offsets").await, 2);
+        let state = StateTopic::new(&cluster, "state".into());
+        state.ensure_compacted(3).await.expect("a topic");
         let _third = start_node(&n3, 3).await;
         env.sleep(SETTLE).await;
         assert_eq!(in_sync(&cluster, "orders").await, 3);
+        assert_eq!(in_sync(&cluster, "state").await, 3);
     });
 }
 
@@ -90,5 +94,31 @@ fn internal_topics_grow_when_the_third_broker_starts() {
         for name in others {
             assert_eq!(in_sync(&cluster, name).await, 1, "{name}");
         }
+    });
+}
+
+#[test]
+fn a_later_start_repairs_an_internal_topic_across_racks() {
+    let sim = Sim::new(3);
+    let (hosts, user) =
+        (["n1", "n2", "n3", "n4", "n5"].map(|name| sim.node(name)), sim.node("user"));
+    sim.block_on(async {
+        let (env, mut nodes) = (user.start(), Vec::new());
+        for (host, id) in hosts.iter().zip(1..) {
+            nodes.push(start_node(host, id).await);
+        }
+        env.sleep(SETTLE).await;
+        let cluster = create_topics(&env, &["orders"]).await;
+        let spec =
+            NewTopic { partitions: Some(10), replication_factor: Some(1), ..NewTopic::default() };
+        StateTopic::new(&cluster, "positions".into()).create(spec).await.expect("a topic");
+        env.sleep(SETTLE).await;
+        hosts[1].kill();
+        nodes[1] = start_node(&hosts[1], 2).await;
+        env.sleep(SETTLE).await;
+        let metadata = cluster.metadata(Some(&["positions".into()])).await.expect("an answer");
+        let all: Vec<_> = metadata.topics[0].partitions.iter().map(|it| &it.isr_nodes).collect();
+        let spread = all.iter().filter(|it| it.len() == 3 && it.contains(&4) && it.contains(&5));
+        assert_eq!(spread.count(), 10, "{all:?}");
     });
 }

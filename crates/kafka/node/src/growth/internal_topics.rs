@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use client_core::{Error, Partitions, TOPIC_RESOURCE};
 use config::ServerConfig;
-use metadata::Image;
+use metadata::{Image, Partition, ResourceType, Topic};
 use system_topics::Names;
 use wire::Str;
 
 use super::{Growth, require_two_replicas};
 
 const REPLICAS: usize = 3;
-/// The seconds before each pass. Later passes retry, and find topics whose creation was under way.
-const PAUSES: [u64; 5] = [0, 1, 4, 15, 40];
+/// The seconds before the first passes. The later ones find topics whose creation was under way.
+const PAUSES: [u64; 4] = [0, 1, 4, 15];
+/// The seconds before each further pass, while a partition lacks replicas.
+const PAUSE_MAX: u64 = 60;
 /// These topics have their own `min.insync.replicas`, which is 1 with a single replica.
 const WITH_MIN_ISR: [&str; 3] =
     [system_topics::TRANSACTION_STATE, system_topics::SHARE_GROUP_STATE, tier::METADATA_TOPIC];
@@ -42,10 +44,23 @@ impl InternalTopics {
         self.names.instance(name).is_some_and(|(_, row)| !row.name.ends_with('*'))
             || self.audit_topic.as_deref() == Some(name)
     }
+
+    /// Returns the partitions with fewer than three replicas.
+    fn lacking<'a>(
+        &self,
+        image: &'a Image,
+    ) -> impl Iterator<Item = (&'a Topic, i32, &'a Partition)> {
+        let topics = image.topics.iter().filter(|topic| self.contains(&topic.name));
+        topics
+            .flat_map(|topic| topic.partitions().map(move |(index, it)| (&**topic, index, it)))
+            .filter(|(_, _, partition)| partition.replicas.len() < REPLICAS)
+    }
 }
 
 pub(super) async fn replicate(growth: &Growth) {
-    for seconds in PAUSES {
+    let is_unfinished = || growth.topics.lacking(&growth.metadata.image()).next().is_some();
+    let mut pauses = PAUSES.into_iter();
+    while let Some(seconds) = pauses.next().or_else(|| is_unfinished().then_some(PAUSE_MAX)) {
         growth.env.sleep(Duration::from_secs(seconds)).await;
         if !growth.wait_for(|image| usable_brokers(image).count() >= REPLICAS).await {
             return;
@@ -58,13 +73,17 @@ pub(super) async fn replicate(growth: &Growth) {
 
 /// Starts the reassignments, and does not wait for them.
 pub(super) async fn add_replicas(growth: &Growth) -> Result<(), Error> {
-    let moves = plan(&growth.metadata.image(), &growth.topics);
+    let image = growth.metadata.image();
+    let moves = plan(&image, &growth.topics);
     if moves.is_empty() {
         return Ok(());
     }
     let admin = growth.admin()?;
     for name in WITH_MIN_ISR.map(Str::from_static) {
-        if moves.keys().any(|(topic, _)| *topic == name) {
+        let minimum = image.configs.value(ResourceType::Topic, &name, "min.insync.replicas");
+        if minimum.is_some_and(|it| it.as_str() == "1")
+            && moves.keys().any(|(topic, _)| *topic == name)
+        {
             require_two_replicas(&admin, TOPIC_RESOURCE, &name).await?;
         }
     }
@@ -83,22 +102,26 @@ fn usable_brokers(image: &Image) -> impl Iterator<Item = i32> {
     brokers.filter(|it| it.is_active() && it.has_uncordoned_directory()).map(|it| it.id)
 }
 
-/// Returns the new replicas of the partitions that have fewer than three.
+/// Returns the new replicas of the partitions that have fewer than three, in unused racks first.
 fn plan(image: &Image, internal: &InternalTopics) -> Partitions<Option<Vec<i32>>> {
     let (brokers, mut moves) = (Vec::from_iter(usable_brokers(image)), Partitions::new());
     if brokers.len() < REPLICAS {
         return moves;
     }
-    for topic in image.topics.iter().filter(|topic| internal.contains(&topic.name)) {
-        for (index, partition) in topic.partitions() {
-            let (old, start) = (&partition.replicas, index.unsigned_abs() as usize);
-            if old.len() >= REPLICAS || partition.is_reassigning() || !partition.has_leader() {
-                continue;
-            }
-            let others = brokers.iter().cycle().skip(start).filter(|id| !old.contains(id));
-            let replicas = old.iter().chain(others).take(REPLICAS).copied().collect();
-            moves.insert((topic.name.clone(), index), Some(replicas));
+    let rack = |id: i32| image.cluster.broker(id).and_then(|broker| broker.rack.as_ref());
+    for (topic, index, partition) in internal.lacking(image) {
+        if partition.is_reassigning() || !partition.has_leader() {
+            continue;
         }
+        let start = usize::from(topic.id.0[15]) + index.unsigned_abs() as usize;
+        let mut replicas = partition.replicas.to_vec();
+        for _ in replicas.len()..REPLICAS {
+            let others = brokers.iter().cycle().skip(start).take(brokers.len()).copied();
+            let in_rack = |id: &i32| replicas.iter().filter(|it| rack(**it) == rack(*id)).count();
+            let next = others.filter(|id| !replicas.contains(id)).min_by_key(in_rack);
+            replicas.extend(next);
+        }
+        moves.insert((topic.name.clone(), index), Some(replicas));
     }
     moves
 }
