@@ -230,6 +230,11 @@ fn two_empty_voters_wait_until_an_operator_recovers_the_quorum() {
         assert!(all.iter().all(|starting| !starting.is_finished()));
         world.recover_from(3);
         let _third = serving(world.start(3, How::File(None))).await;
+        let [first, second, _] = all;
+        let _replacements = all_serving([first, second]).await;
+        for id in [1, 2] {
+            world.give_up_disk(id).await;
+        }
         world.assert_kept().await;
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         let response = world.client(3).call(&request).await.expect("a response");
@@ -269,6 +274,25 @@ fn a_partition_is_not_served_empty_when_all_its_disks_are_unmounted() {
             }
         });
     }
+}
+
+#[test]
+fn a_replica_that_lags_waits_for_the_unmounted_disks() {
+    in_a_world(12, async |world| {
+        let start = |id| world.start_with(id, How::File(None), &["metadata.log.dir=/metadata"]);
+        let mut nodes = all_serving([1, 2, 3].map(start)).await;
+        world.hosts[0].kill();
+        sleep(MINUTE).await;
+        world.write().await;
+        [2, 3].into_iter().for_each(|id| world.unmount(id));
+        nodes.extend(all_serving([1, 2, 3].map(start)).await);
+        sleep(2 * MINUTE).await;
+        for id in [2, 3] {
+            world.mount(id);
+            nodes.push(serving(start(id)).await);
+        }
+        world.assert_kept().await;
+    });
 }
 
 #[test]

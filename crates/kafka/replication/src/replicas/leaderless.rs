@@ -40,6 +40,10 @@ impl Replicas {
             topic.partition(index).filter(|partition| partition.needs_unclean_recovery())?;
             let replica = self.get(&topic.name, index).ok()?;
             let state = replica.lock();
+            // The log on the missing disk may be the longest.
+            if state.is_placeholder {
+                return None;
+            }
             let offset = state.log.log_end_offset();
             // A log that retention has emptied still ends where its last epoch did.
             let epochs = state.log.leader_epochs();

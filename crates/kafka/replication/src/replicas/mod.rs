@@ -360,7 +360,7 @@ impl Replicas {
             self.create(image, topic, index);
         }
         if let Slot::Online(replica) = self.slot(&topic.name, index) {
-            self.tell_directory(partition, &replica);
+            self.tell_directory(image, partition, &replica);
             let assignment = Assignment {
                 leader: partition.leader,
                 leader_epoch: partition.leader_epoch,

@@ -6,7 +6,7 @@
 //!
 //! After a power loss the ISR is out of date, and its other members may lack their disks, too. So a
 //! log that waits to be refilled keeps the missing directory in the metadata until a leader has
-//! responded. The controller elects no replica in a missing directory.
+//! responded. Until then the controller neither elects it nor learns its length.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -128,21 +128,34 @@ impl Replicas {
     }
 
     /// Reports a replica's directory to the controller if the metadata has another one (KIP-858).
-    pub(super) fn tell_directory(&self, known: &metadata::Partition, replica: &Partition) {
+    pub(super) fn tell_directory(
+        &self,
+        image: &Image,
+        known: &metadata::Partition,
+        replica: &Partition,
+    ) {
         let dir = replica.dir();
         let is_known = known.directory(self.node_id).is_none_or(|directory| {
             // Near the end of a move, the metadata already has the future log's directory.
             directory == dir.id() || replica.future.is_in(directory)
         });
-        if is_known {
-            return;
-        }
-        let may_be_refilled = known.replicas.len() > 1 && self.missing_directory(known).is_some();
+        let awaits_leader = !is_known && self.awaits_leader(image, known);
         let mut state = replica.lock();
-        state.is_placeholder = may_be_refilled && state.log.log_end_offset() == 0;
-        if !state.is_placeholder {
+        state.is_placeholder = awaits_leader && state.log.log_end_offset() == 0;
+        if !is_known && !state.is_placeholder {
             self.context.assign_directory(replica, dir.id(), None);
         }
+    }
+
+    /// Whether the replica's directory is missing, and no leader has taken it into the ISR since.
+    fn awaits_leader(&self, image: &Image, partition: &metadata::Partition) -> bool {
+        let Some(missing) = self.missing_directory(partition) else { return false };
+        // Until the broker has registered without the directory, the ISR is an earlier one.
+        let own = image.cluster.broker(self.node_id);
+        let has_rejoined = own.is_some_and(|own| !own.has_online_directory(missing))
+            && partition.has_leader()
+            && partition.isr.contains(&self.node_id);
+        partition.replicas.len() > 1 && !has_rejoined
     }
 
     /// Reports the directories of the empty logs that no longer wait, because of `lost.log.dirs`.
@@ -153,7 +166,7 @@ impl Replicas {
         for topic in image.topics.iter() {
             for (index, known) in topic.partitions() {
                 if let Slot::Online(replica) = self.slot(&topic.name, index) {
-                    self.tell_directory(known, &replica);
+                    self.tell_directory(image, known, &replica);
                 }
             }
         }
