@@ -140,13 +140,17 @@ pub(crate) async fn disturb(plan: &Plan, nodes: &[SimNode], history: &History) {
         node.disk().files().write_atomically(KEY_FILE, content).is_ok()
     };
     let whole = |versions| key_file(&["internal", "data"], versions);
+    let mut lacks_key = false;
     let all = async {
         loop {
             pause(8_000).await;
             let nth = random.below(nodes.len() as u64) as usize;
             let (what, content) = match random.below(3) {
                 0 => ("is malformed", b"?".to_vec()),
-                1 => ("lacks the key of the topics", key_file(&["internal"], versions)),
+                1 => {
+                    lacks_key = true;
+                    ("lacks the key of the topics", key_file(&["internal"], versions))
+                }
                 _ => {
                     versions = versions.saturating_add(1);
                     ("has new versions", whole(versions))
@@ -156,9 +160,15 @@ pub(crate) async fn disturb(plan: &Plan, nodes: &[SimNode], history: &History) {
             write(&nodes[nth], &content);
             pause(4_000).await;
             nodes.iter().for_each(|node| _ = write(node, &whole(versions)));
+            if std::mem::take(&mut lacks_key) {
+                history.add(None, Event::KeyRestored);
+            }
         }
     };
     _ = tokio::time::timeout(plan.faults_for, all).await;
+    if lacks_key {
+        history.add(None, Event::KeyRestored);
+    }
     // A disk may be full until its faults are healed.
     while !nodes.iter().all(|node| write(node, &whole(versions))) {
         tokio::time::sleep(Duration::from_millis(100)).await;

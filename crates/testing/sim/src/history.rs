@@ -96,6 +96,8 @@ pub enum Event {
     /// The node has ended, with the reason.
     Down(String),
     PowerLoss,
+    /// A node has the key of the topics again, so its partitions come back online.
+    KeyRestored,
     /// A stored batch was changed by bit rot.
     BitRot(Rotten),
     /// A record is given to a producer.

@@ -2,7 +2,8 @@
 //! lock expires. An accepted or rejected record is not delivered again.
 //!
 //! A broken connection releases its locks, so they count only up to the next fault. A leader's locks
-//! end with its leadership, too: in a cluster they do not count for some time after a fault.
+//! end with its leadership, too: in a cluster they do not count for some time after a fault. A
+//! partition that was offline without its key comes back without locks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +30,10 @@ struct Acquisition<'a> {
 
 pub(super) fn check(case: &Case<'_>, found: &mut Vec<Violation>) {
     let is_fault = |event: &Event| {
-        matches!(event, Event::Fault(_) | Event::Down(_) | Event::Up | Event::PowerLoss)
+        matches!(
+            event,
+            Event::Fault(_) | Event::Down(_) | Event::Up | Event::PowerLoss | Event::KeyRestored
+        )
     };
     let faults: Vec<Duration> =
         case.events().filter(|(_, event)| is_fault(event)).map(|(at, _)| at).collect();
