@@ -121,7 +121,7 @@ async fn new_source(
     login: &Login,
 ) -> Result<(Source, Option<client_core::Error>), Error> {
     let listener = call.context.console.operations().login_listener.get();
-    let servers = listener.unwrap_or(&call.cluster().config().bootstrap_servers);
+    let servers = listener.unwrap_or_else(|| &call.cluster().config().bootstrap_servers);
     let local = login.at(addresses(servers))?;
     match local.client(call.cluster().env())?.snapshot(Some(&[])).await {
         Ok(found) => Ok((login.at(addresses(found.brokers.values()))?, None)),
