@@ -1,7 +1,7 @@
 //! Adds replicas to the internal topics that were created while fewer than three brokers ran.
 //!
-//! Every broker does this once after its start. Brokers with the same metadata request the same
-//! replicas, so they need no coordination.
+//! Every broker does this from its start until no replica is missing. Brokers with the same metadata
+//! request the same replicas, so they need no coordination.
 
 use std::time::Duration;
 

@@ -6,7 +6,7 @@
 //!
 //! After a power loss the ISR is out of date, and its other members may lack their disks, too. So a
 //! log that waits to be refilled keeps the missing directory in the metadata until a leader has
-//! responded. Until then the controller neither elects it nor learns its length.
+//! responded. Until then the controller neither elects it nor learns its log end offset.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
