@@ -71,9 +71,11 @@ impl StateTopic {
             let (cluster, admin) = (&self.cluster, Admin::new(&self.cluster));
             let brokers = match cluster.retrying(|| admin.describe_cluster(true)).await {
                 Ok(described) => described.brokers.len(),
-                Err(error) if error.is_retriable() => return Err(error),
                 // Before Apache Kafka 4.0, a cluster does not list its fenced brokers.
-                Err(_) => cluster.metadata(Some(&[])).await?.brokers.len(),
+                Err(Error::Unsupported(_) | Error::Encode(_)) => {
+                    cluster.metadata(Some(&[])).await?.brokers.len()
+                }
+                Err(error) => return Err(error),
             };
             Ok(wanted.min(brokers.try_into().unwrap_or(i16::MAX)).max(1))
         })
