@@ -185,3 +185,17 @@ fn the_secret_of_a_push_subscription_is_backed_up_only_with_a_passphrase() {
         assert_eq!(created.omitted, ["the setting push.secret of group hook"]);
     });
 }
+
+#[test]
+fn a_topic_that_is_restored_with_fewer_replicas_has_a_warning() {
+    run(1, async |world| {
+        world.backup(&with_fragile_topic(world).await).await;
+        let small = world.site("small", 1, &[]).await;
+        let chosen = RestoreOptions { replication_factor: Some(1), ..renamed("orders", "a") };
+        for options in [chosen, renamed("fragile", "b")] {
+            assert_eq!(world.restore(&small, &options).await.expect("a restore"), [""; 0]);
+        }
+        let warnings = world.restore(&small, &renamed("orders", "c")).await.expect("a restore");
+        assert!(warnings.concat().contains("replication factor of c from 3 to 1"), "{warnings:?}");
+    });
+}

@@ -166,7 +166,11 @@ fn transfers_are_whole_at_any_earlier_time_and_in_branches() {
         for step in 0..24 {
             let at_ms = from_ms + (whole.time_ms - from_ms) * step / 24;
             let name = format!("at-{at_ms}");
-            let options = RestoreOptions { at_ms: Some(at_ms), ..renamed("ledger", &name) };
+            let options = RestoreOptions {
+                at_ms: Some(at_ms),
+                replication_factor: Some(1),
+                ..renamed("ledger", &name)
+            };
             assert_eq!(world.restore(&site, &options).await.expect("a restore"), [""; 0]);
             sizes.push(audit(&site, &name).await.concat().len());
         }
@@ -215,7 +219,11 @@ fn group_offsets_match_the_transfers_at_any_time_between_two_backups() {
         let site = world.site("new", 1, &[]).await;
         for step in 0..24 {
             let at_ms = Some(from_ms + (until_ms - from_ms) * step / 24);
-            let options = RestoreOptions { at_ms, ..renamed("ledger", "ledger") };
+            let options = RestoreOptions {
+                at_ms,
+                replication_factor: Some(1),
+                ..renamed("ledger", "ledger")
+            };
             assert_eq!(world.restore(&site, &options).await.expect("a restore"), [""; 0]);
             audit_groups(&site, &audit(&site, "ledger").await).await;
             site.admin().delete_topics(&["ledger".into()]).await.expect("a deletion");

@@ -7,6 +7,7 @@ use wire::Str;
 
 use crate::Error;
 use crate::error::During as _;
+use crate::store::Store;
 
 /// Describes these topics or all, without those that do not exist or may not be described.
 pub(crate) async fn of(
@@ -39,8 +40,8 @@ pub(crate) const USUAL_REPLICAS: usize = 3;
 
 /// Limits a replication factor to the number of brokers, including those that are down.
 pub(crate) async fn replication_factor(cluster: &Cluster, wanted: usize) -> Result<i16, Error> {
-    let described = Admin::new(cluster).describe_cluster(true).await.during("list the brokers")?;
-    Ok(wanted.min(described.brokers.len()).max(1).try_into().unwrap_or(i16::MAX))
+    let (topic, wanted) = (Store::topic(cluster), wanted.try_into().unwrap_or(i16::MAX));
+    topic.replication_factor(wanted).await.during("list the brokers")
 }
 
 pub(crate) fn check_identity(found: &str, expected: &str) -> Result<(), Error> {

@@ -28,6 +28,16 @@ impl Plan {
         }
         for topic in &self.topics {
             let (name, copy) = (&topic.name, self.copy_at(topic.origins[0]));
+            // A whole restore has one warning for all topics.
+            if !self.is_whole
+                && brokers < copy.replication_factor
+                && self.options.replication_factor.is_none()
+            {
+                warnings.push(format!(
+                    "the number of brokers lowers the replication factor of {name} from {} to {brokers}",
+                    copy.replication_factor
+                ));
+            }
             if self.has_expired(topic) {
                 warnings.push(format!(
                     "retention will delete all records of {name}; --set retention.ms=-1 keeps them"

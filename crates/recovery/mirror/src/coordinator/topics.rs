@@ -148,12 +148,13 @@ async fn add(
             let was_limited =
                 !context.link.continued.is_empty() && replicas >= remote.brokers.len();
             let wanted = if was_limited { replicas.max(layout::USUAL_REPLICAS) } else { replicas };
-            let factor = Some(layout::replication_factor(&context.local, wanted).await?);
+            let given = context.link.options.replication_factor;
+            let factor = layout::replication_factor(&context.local, wanted).await?;
             configs.push((Str::from_static(GATE), Str::copy_from(&context.name)));
             let spec = NewTopic {
                 name: name.clone(),
                 partitions: Some(theirs.count()),
-                replication_factor: context.link.options.replication_factor.or(factor),
+                replication_factor: given.or(Some(factor)),
                 configs,
                 ..NewTopic::default()
             };
@@ -166,7 +167,15 @@ async fn add(
                 }
                 created => created,
             };
-            (created.during(format!("create topic {name}"))?, None)
+            let id = created.during(format!("create topic {name}"))?;
+            if given.is_none() && usize::from(factor.unsigned_abs()) < replicas {
+                tracing::warn!(
+                    "mirror link {}: the number of brokers lowers the replication factor of {name} \
+                     from {replicas} to {factor}",
+                    context.name
+                );
+            }
+            (id, None)
         }
     };
     tracing::info!("mirror link {}: topic {name} is mirrored", context.name);
