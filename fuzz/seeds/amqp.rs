@@ -5,7 +5,7 @@ use std::fs;
 use amqp_codec::{Method, Properties, Table, Value, id, put_content, put_method};
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/amqp_frames");
+    let folder = crate::corpus("amqp_frames");
     fs::create_dir_all(&folder)?;
     for (class, number) in id::ALL.iter().copied() {
         // Zeros are valid arguments of every method, at one length.

@@ -7,7 +7,7 @@ const VALUES: &str = include_str!("../../crates/base/config/tests/kafka/values.t
 const STARTS: &str = include_str!("../../crates/base/config/tests/kafka/starts.txt");
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/config_server");
+    let folder = crate::corpus("config_server");
     fs::create_dir_all(&folder)?;
     let single = VALUES.lines().filter_map(|line| {
         let (_, setting) = line.split_once(' ')?;

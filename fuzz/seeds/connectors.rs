@@ -5,7 +5,7 @@ use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
-    let folder = root.join("corpus/connector_protocols");
+    let folder = crate::corpus("connector_protocols");
     fs::create_dir_all(&folder)?;
     let messages =
         fs::read_to_string(root.join("../crates/connect/connectors/syslog/src/messages.txt"))?;

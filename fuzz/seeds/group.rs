@@ -16,7 +16,7 @@ const COMMITS: u8 = 4;
 const COMMITTED: u8 = 8;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/group_load");
+    let folder = crate::corpus("group_load");
     fs::create_dir_all(&folder)?;
     let offset = entry(COMMITTED, &offset(Some(5)));
     let pending = entry(TRANSACTIONAL, &self::offset(Some(6)));

@@ -9,7 +9,7 @@ mod samples;
 use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/iceberg_metadata");
+    let folder = crate::corpus("iceberg_metadata");
     fs::create_dir_all(&folder)?;
     for (index, sample) in samples::samples().iter().enumerate() {
         fs::write(folder.join(format!("seed-{index}")), sample)?;

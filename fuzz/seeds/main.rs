@@ -1,4 +1,5 @@
 //! Writes the initial corpus of every fuzz target: valid inputs, from which the fuzzer starts.
+//! An argument names another directory than `fuzz/corpus`.
 
 mod amqp;
 mod config;
@@ -19,7 +20,7 @@ mod txn;
 mod web;
 mod wire;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 fn main() -> std::io::Result<()> {
     self::amqp::write_corpus()?;
@@ -40,6 +41,12 @@ fn main() -> std::io::Result<()> {
     self::streams::write_corpus()?;
     self::web::write_corpus()?;
     self::wire::write_corpus()
+}
+
+/// Returns the directory for the inputs of a target.
+fn corpus(target: &str) -> PathBuf {
+    let given = std::env::args_os().nth(1);
+    given.map_or_else(|| fuzz_directory().join("corpus"), PathBuf::from).join(target)
 }
 
 /// Returns the directory of the fuzz workspace.

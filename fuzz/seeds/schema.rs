@@ -5,7 +5,7 @@ use std::path::Path;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
-    let folder = root.join("corpus/schema_avro");
+    let folder = crate::corpus("schema_avro");
     fs::create_dir_all(&folder)?;
     let tables = root.join("../crates/schemas/schema/tests/avro");
     for table in ["canonical.txt", "compatibility.txt"] {
@@ -24,7 +24,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
 }
 
 fn json_schema(root: &Path) -> std::io::Result<()> {
-    let folder = root.join("corpus/schema_json");
+    let folder = crate::corpus("schema_json");
     fs::create_dir_all(&folder)?;
     let tables = root.join("../crates/schemas/schema/tests/json_schema");
     let changes = fs::read_to_string(tables.join("compatibility.txt"))?;
@@ -45,7 +45,7 @@ fn json_schema(root: &Path) -> std::io::Result<()> {
 }
 
 fn protobuf(root: &Path) -> std::io::Result<()> {
-    let folder = root.join("corpus/schema_protobuf");
+    let folder = crate::corpus("schema_protobuf");
     fs::create_dir_all(&folder)?;
     let tables = root.join("../crates/schemas/schema/tests/protobuf");
     for name in ["order.proto", "thing.proto", "order.descriptor", "thing.descriptor"] {

@@ -10,7 +10,7 @@ const INPUTS: &[(&str, &[u8])] = &[
 ];
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/security_login");
+    let folder = crate::corpus("security_login");
     std::fs::create_dir_all(&folder)?;
     INPUTS.iter().try_for_each(|(name, input)| std::fs::write(folder.join(name), input))
 }

@@ -8,7 +8,7 @@ use share::{ShareKey, StateBatch};
 use wire::{Str, Uuid};
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/share_load");
+    let folder = crate::corpus("share_load");
     fs::create_dir_all(&folder)?;
     let batch = |first_offset, last_offset| StateBatch {
         first_offset,

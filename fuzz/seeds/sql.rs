@@ -5,7 +5,7 @@ use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
-    let directory = root.join("corpus/sql_statement");
+    let directory = crate::corpus("sql_statement");
     fs::create_dir_all(&directory)?;
     let guide = fs::read_to_string(root.join("../docs/guide/sql-language.md"))?;
     let blocks = guide.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next());
@@ -16,7 +16,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
         ("sql_expression", "expr/src/tests/functions.txt"),
         ("sql_standard", "binder/src/examples.txt"),
     ] {
-        let directory = root.join("corpus").join(target);
+        let directory = crate::corpus(target);
         fs::create_dir_all(&directory)?;
         let examples = fs::read_to_string(root.join("../crates/sql").join(file))?;
         let examples = examples.lines().filter_map(|it| it.split_once(" ==> "));

@@ -3,7 +3,7 @@
 use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let directory = crate::fuzz_directory().join("corpus/streams_internal");
+    let directory = crate::corpus("streams_internal");
     fs::create_dir_all(&directory)?;
     let (time, one, null) = (&1_i64.to_be_bytes()[..], &[0, 0, 0, 1][..], &[0xff; 4][..]);
     let buffered = [time, time, one, b"t", one, &[0; 4], null, null, one, b"a", time].concat();

@@ -14,7 +14,7 @@ fn fixed(number: u8, value: u8) -> Vec<u8> {
 }
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/telemetry_otlp");
+    let folder = crate::corpus("telemetry_otlp");
     fs::create_dir_all(&folder)?;
     let values = [
         field(1, b"text"),

@@ -5,7 +5,7 @@ use std::fs;
 use tier::{Catalog, Event, Indexes, Layout, Manifest, ObjectKind, RemoteSegment, SegmentState};
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/tier_objects");
+    let folder = crate::corpus("tier_objects");
     fs::create_dir_all(&folder)?;
     let segment = RemoteSegment { next_offset: 9, image_offset: Some(1), ..Default::default() };
     let update = Event::update(&segment, SegmentState::DeleteStarted, 1, 2);

@@ -9,7 +9,7 @@ use txn::{Record, Status, TopicPartition, Transaction, TransactionVersion};
 use wire::Str;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus/txn_load");
+    let folder = crate::corpus("txn_load");
     fs::create_dir_all(&folder)?;
     let gone = entry(&record("x", None));
     for (name, status) in [

@@ -4,7 +4,7 @@ use std::fs;
 
 pub(crate) fn write_corpus() -> std::io::Result<()> {
     let root = crate::fuzz_directory();
-    let folder = root.join("corpus/web_request");
+    let folder = crate::corpus("web_request");
     fs::create_dir_all(&folder)?;
     for tests in ["rest", "schemas"] {
         for file in fs::read_dir(root.join("../crates/ottla/tests").join(tests))? {

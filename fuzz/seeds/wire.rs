@@ -33,7 +33,7 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> std::io::Result<()> {
-    let folder = crate::fuzz_directory().join("corpus").join(target);
+    let folder = crate::corpus(target);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(name), seed)
 }

@@ -1,6 +1,6 @@
 //! What either side of an AMQP 0-9-1 connection reads: frames, methods, tables and properties.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 

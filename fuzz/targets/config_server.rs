@@ -1,6 +1,6 @@
 //! Reads a properties file with any content, together with the default settings.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use config::{Query, ServerConfig, StaticConfig};
 use libfuzzer_sys::fuzz_target;

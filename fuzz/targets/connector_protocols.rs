@@ -1,6 +1,6 @@
 //! What connectors hear from the other side: syslog and AMQP 0-9-1.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 

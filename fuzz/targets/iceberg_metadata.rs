@@ -1,6 +1,6 @@
 //! Iceberg: table metadata, manifest lists and manifests, which other programs also write.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 #[allow(dead_code, reason = "the crate's tests use the rest")]
 #[path = "../../crates/lakehouse/iceberg/tests/format/fixture.rs"]

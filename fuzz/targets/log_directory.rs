@@ -1,7 +1,7 @@
 //! Opens a log directory with any bytes in any of its files. It must load or return an error,
 //! return only whole batches, return what was appended, and be the same after a restart.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! aborted transactions. A file that is accepted must be the same after writing and reading it
 //! again.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use log::{MetaProperties, checkpoint, clean_shutdown, partition_metadata, producer_snapshot};

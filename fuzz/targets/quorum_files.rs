@@ -1,7 +1,7 @@
 //! Reads the files of a quorum and the data that a leader sends: `quorum-state`, snapshots, batches
 //! with control records.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

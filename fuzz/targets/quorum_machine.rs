@@ -1,7 +1,7 @@
 //! Sends the quorum machine requests and answers that no correct node would send. It may refuse
 //! them or halt, but must not panic or loop forever.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

@@ -1,6 +1,6 @@
 //! Reads record batches of every magic, as from a socket or a segment.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

@@ -1,7 +1,7 @@
 //! Tests the four codecs: they decompress any bytes without a crash, and return what was
 //! compressed.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use records::{Codec, Compression, Compressor, Decompressor};

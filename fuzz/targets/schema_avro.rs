@@ -1,6 +1,6 @@
 //! Avro: schemas somebody registers, compared with each other, and records in both encodings.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use schema::avro::Schema;

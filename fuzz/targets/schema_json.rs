@@ -1,6 +1,6 @@
 //! JSON Schema: two schemas, compared, and a record checked against both.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use schema::json_schema::{Policy, Schema};

@@ -1,6 +1,6 @@
 //! Protobuf: schemas as text and as descriptors, compared with each other, and a message as JSON.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use schema::protobuf::Schema;

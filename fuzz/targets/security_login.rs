@@ -1,7 +1,7 @@
 //! Takes whatever clients and identity providers may send: messages of every mechanism, tokens with
 //! a set of keys, and the lines of login modules.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use security::{

@@ -1,8 +1,9 @@
 //! Loads any bytes, as keys and values in any order, into a shard of the share coordinator, and
 //! then sends it requests.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
+#[path = "entries.rs"]
 mod entries;
 
 use std::collections::BTreeSet;

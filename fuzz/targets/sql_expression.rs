@@ -1,6 +1,6 @@
 //! Constant SQL expressions, and with them the parsers of functions: patterns, JSON, paths and URLs.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use std::sync::{Arc, LazyLock};
 

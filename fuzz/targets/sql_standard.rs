@@ -1,6 +1,6 @@
 //! Scripts of standard SQL: parsed, bound against one table, and optimized.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use sql_algebra::{Relation, optimize};

@@ -1,6 +1,6 @@
 //! SQL scripts: whatever parses is written as text that parses to the same statement.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use sql_syntax::{Position, parse_statement, split, substitute};

@@ -1,6 +1,6 @@
 //! Puts a record into an internal topic of a stateful topology, and then processes valid input.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use std::sync::LazyLock;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Reads the metrics that clients push, from any bytes. The output must be JSON within the limit.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use libfuzzer_sys::fuzz_target;
 use telemetry::otlp::{Error, json_line};

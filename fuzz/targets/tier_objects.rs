@@ -1,6 +1,6 @@
 //! Reads what tiered storage gets from the metadata topic, the disk and the object store.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

@@ -1,6 +1,6 @@
 //! Paths, queries and credentials of HTTP requests, as text from any client.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

@@ -1,6 +1,6 @@
 //! Reads requests as they come from a connection.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

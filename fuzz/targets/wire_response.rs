@@ -1,6 +1,6 @@
 //! Reads responses as a client or another node does.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;

@@ -1,6 +1,6 @@
 //! Reads stored records: from the metadata log, the Raft log, internal topics and files.
 
-#![no_main]
+#![cfg_attr(not(test), no_main)]
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
