@@ -19,10 +19,10 @@ BUILD_SECONDS = 3 * 3600
 
 
 def cargo(command: list[str], target: str, output: Path, **variables: str) -> str:
-    """Runs a Cargo command on the program, with nothing optimized, and returns the compiler's warnings."""
+    """Runs a Cargo command on the program, and returns the compiler's warnings."""
     subprocess.run(["rustup", "--quiet", "target", "add", target], cwd=ROOT, check=True)
     options = ["--quiet", "--locked", "--keep-going", "--package", "ottla", "--target", target]
-    options += ["--target-dir", str(output), "--config", 'profile.dev.package."*".opt-level=0']
+    options += ["--target-dir", str(output)]
     env = {**os.environ, "CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_STRIP": "symbols", **variables}
     done = subprocess.run([*command, *options], cwd=ROOT, env=env, stderr=subprocess.PIPE, text=True, check=False)
     assert done.returncode == 0, done.stderr
