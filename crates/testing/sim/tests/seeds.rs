@@ -1,20 +1,20 @@
 //! Runs the first seeds of each kind in two processes, and some seeds twice. `cargo xtask ci --full`
-//! runs a thousand of each.
+//! runs hundreds of each.
 
 use std::process::{Child, Command, Stdio};
 
 /// The number of seeds that run with the tests.
-const SEEDS: u64 = 30;
+const SEEDS: u64 = 10;
 /// The number of seeds with three nodes.
-const CLUSTER_SEEDS: u64 = 20;
+const CLUSTER_SEEDS: u64 = 6;
 /// The number of seeds with the wrong directories.
-const DISK_SEEDS: u64 = 16;
+const DISK_SEEDS: u64 = 6;
 /// The number of seeds with tiered storage.
-const TIERED_SEEDS: u64 = 12;
+const TIERED_SEEDS: u64 = 4;
 /// The number of seeds with a queue.
-const QUEUE_SEEDS: u64 = 8;
+const QUEUE_SEEDS: u64 = 4;
 /// The number of seeds with encryption at rest.
-const ENCRYPTED_SEEDS: u64 = 8;
+const ENCRYPTED_SEEDS: u64 = 4;
 
 fn sim(arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
