@@ -264,6 +264,8 @@ def test_services(directory: pathlib.Path, minio: Minio, new_site: Callable[...,
     assert http("GET", f"{registry}/subjects") == [] and http("GET", f"{connect}/connectors") == []
     assert "--without-secrets" in error_of(lambda: new.ottla("backup", "restore", url, "--execute"))
     (directory / "passphrase").write_text("sesame\n")
+    # If the kill hit a prune, its lock would delay the restore by five minutes.
+    shutil.rmtree(minio.directory / "data" / "lake" / "services" / "locks", ignore_errors=True)
     new.ottla("backup", "restore", url, "--passphrase-file", directory / "passphrase", "--reuse-offsets", "--execute")
     eventually("the schemas are back", lambda: http("GET", f"{registry}/subjects/s1/versions/1")["id"], 2)
     assert http("POST", f"{registry}/subjects/s2/versions", schemas[2])["id"] == 3
