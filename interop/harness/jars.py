@@ -1,11 +1,10 @@
 """Installs Java libraries and Kafka Connect plugins from Maven Central into the cache, once."""
 
 import hashlib
-import subprocess
-import sys
 from pathlib import Path
 
 from harness.install import installed
+from harness.nodes import maven
 
 DEBEZIUM = "3.6.1.Final"
 #: The worker provides these to its plugins.
@@ -19,7 +18,7 @@ def of_project(name: str, project: str, *options: str) -> Path:
         directory.mkdir()
         (directory / "pom.xml").write_text(project)
         goal = ("dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={directory}")
-        subprocess.run(["mvn", "-q", "-B", "-f", directory / "pom.xml", *goal, *options], check=True, stdout=sys.stderr)
+        maven("-f", directory / "pom.xml", *goal, *options)
 
     return installed(f"{name}-{hashlib.sha256(repr((project, options)).encode()).hexdigest()[:8]}", install)
 
@@ -45,7 +44,6 @@ def single(artifact: str) -> Path:
     """Returns a directory with one jar, given as `GROUP:ARTIFACT:VERSION:jar:CLASSIFIER`."""
 
     def install(directory: Path) -> None:
-        goal = ("dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={directory}")
-        subprocess.run(["mvn", "-q", "-B", *goal], check=True, stdout=sys.stderr)
+        maven("dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={directory}")
 
     return installed("-".join(artifact.split(":")[1:]), install)

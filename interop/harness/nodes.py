@@ -1,5 +1,8 @@
 """Starts one broker on loopback, Apache Kafka or Ottla, on the same properties."""
 
+import contextlib
+import fcntl
+import functools
 import os
 import pathlib
 import random
@@ -9,6 +12,7 @@ import subprocess
 import sys
 import time
 import urllib.request
+from collections.abc import Iterator
 
 from harness.waiting import TIMEOUT_SECONDS
 
@@ -28,6 +32,25 @@ NO_HTTP = {f"{name}.listeners": " " for name in SERVICES}
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
+def lock_file(name: str) -> pathlib.Path:
+    CACHE.mkdir(parents=True, exist_ok=True)
+    return CACHE / f".{name}.lock"
+
+
+@contextlib.contextmanager
+def locked(name: str) -> Iterator[None]:
+    """Excludes the other suites that run at the same time."""
+    with lock_file(name).open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@functools.cache
+def reserved_ports() -> int:
+    """A process locks one byte for each of its ports, so that no other suite takes the port of a stopped server."""
+    return os.open(lock_file("ports"), os.O_WRONLY | os.O_CREAT, 0o666)
+
+
 def free_port():
     """A port nobody listens on, from below those the system gives to outgoing connections, and never the same twice."""
     for port in PORTS:
@@ -35,20 +58,27 @@ def free_port():
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 s.bind(("127.0.0.1", port))
+                fcntl.lockf(reserved_ports(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
                 return port
             except OSError:
                 continue
     raise RuntimeError("no port between 15000 and 32000 is free")
 
 
+def maven(*arguments: str | pathlib.Path) -> None:
+    # Maven before 3.9 does not lock its local repository.
+    with locked("maven"):
+        subprocess.run(["mvn", "-q", "-B", *arguments], check=True, stdout=sys.stderr)
+
+
+@locked("apache-kafka")
 def apache_libs(version=KAFKA):
     """The folder with Apache Kafka's jars, fetched once by Maven coordinates."""
     libs, pom = CACHE / f"apache-kafka-{version}", HERE / "apache" / "pom.xml"
     stamp = libs / ".complete"
     if not stamp.exists() or stamp.read_text() != pom.read_text():
         print(f"fetching Apache Kafka {version} (about 130 MB) ...", file=sys.stderr)
-        subprocess.run(["mvn", "-q", "-B", "-f", str(pom), f"-Dkafka.version={version}", "dependency:copy-dependencies",
-                        f"-DoutputDirectory={libs}"], check=True, stdout=sys.stderr)
+        maven("-f", pom, f"-Dkafka.version={version}", "dependency:copy-dependencies", f"-DoutputDirectory={libs}")
         stamp.write_text(pom.read_text())
     return libs
 
@@ -59,6 +89,7 @@ def java(main, *args, heap="-Xmx256m", version=KAFKA):
             "-cp", f"{JAVA_CLASSES}:{apache_libs(version)}/*", main, *args]
 
 
+@locked("javac")
 def java_program(name, *args):
     """The command line that runs one of the programs in java/, compiled where that is needed."""
     libs, classes, source = apache_libs(), JAVA_CLASSES, HERE / "java" / f"{name}.java"

@@ -55,6 +55,10 @@ def main(arguments: list[str]) -> int:
     # Programs that the tests start find the harness and the subsystem's modules too. The cloud libraries get static
     # keys, and must not look for others.
     env = {**os.environ, "PYTHONPATH": f"{HERE}:{subsystem}", "AWS_EC2_METADATA_DISABLED": "true"}
+    # Packages are installed without bytecode, so the first import writes it.
+    env.pop("PYTHONDONTWRITEBYTECODE", None)
+    # `.ci/run` means it for rustc, not for servers.
+    env.pop("MALLOC_CONF", None)
     if java := shutil.which("java"):
         env["PATH"] = f"{quick_java(java)}:{env['PATH']}"
     pytest = [str(python), "-m", "pytest", *arguments]

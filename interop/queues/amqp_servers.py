@@ -31,7 +31,7 @@ def classpath(group: str, artifact: str, version: str) -> str:
     def fetch(folder: pathlib.Path) -> None:
         client = [f"-Dclient.group={group}", f"-Dclient.artifact={artifact}", f"-Dclient.version={version}"]
         goal = ["dependency:copy-dependencies", f"-DoutputDirectory={folder}"]
-        subprocess.run(["mvn", "-q", "-B", "-f", str(CLIENTS / "pom.xml"), *client, *goal], check=True)
+        nodes.maven("-f", str(CLIENTS / "pom.xml"), *client, *goal)
 
     return f"{install.installed(f'{artifact}-{version}', fetch)}/*"
 

@@ -73,6 +73,7 @@ def test_client_in_two_tenants(name: str, directory: pathlib.Path, stack: ExitSt
     own = [f"PLAINTEXT://127.0.0.1:{node.port}", f"CONTROLLER://127.0.0.1:{node.controller_port}"]
     users = "".join(f' "user_{tenant}/admin"=pw' for tenant in TENANTS)
     node.settings = {
+        **nodes.NO_HTTP,
         **scenarios.settings(name, Ottla, directory), **AUTHORIZER, "sasl.enabled.mechanisms": "PLAIN",
         "listeners": ",".join([*own, *(f"{key}://127.0.0.1:{it.broker_port}" for key, it in proxies.items())]),
         "advertised.listeners": ",".join([*own, *(f"{key}://127.0.0.1:{it.port}" for key, it in proxies.items())]),

@@ -129,7 +129,7 @@ def with_psql(port: int) -> None:
 def with_jdbc(port: int) -> None:
     def fetch(folder: pathlib.Path) -> None:
         options = [f"-Dartifact=org.postgresql:postgresql:{JDBC}", f"-DoutputDirectory={folder}"]
-        subprocess.run(["mvn", "-q", "dependency:copy", *options], check=True)
+        nodes.maven("dependency:copy", *options)
 
     jar = install.installed(f"postgresql-jdbc-{JDBC}", fetch) / f"postgresql-{JDBC}.jar"
     program = pathlib.Path(__file__).with_name("PostgresClient.java")

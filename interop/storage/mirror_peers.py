@@ -2,7 +2,6 @@
 
 import pathlib
 import subprocess
-import sys
 
 from harness import install, nodes
 from harness.waiting import expect, until
@@ -17,7 +16,7 @@ def jars(artifact: str, version: str) -> list[pathlib.Path]:
         pom = nodes.HERE / "apache" / "artifact-pom.xml"
         coordinates = [f"-Dkafka.artifact={artifact}", f"-Dkafka.version={version}"]
         goal = ["dependency:copy-dependencies", f"-DoutputDirectory={folder}"]
-        subprocess.run(["mvn", "-q", "-B", "-f", str(pom), *coordinates, *goal], check=True, stdout=sys.stderr)
+        nodes.maven("-f", str(pom), *coordinates, *goal)
 
     return sorted(install.installed(f"apache-{artifact}-{version}", fetch).glob("*.jar"))
 

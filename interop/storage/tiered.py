@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import tempfile
 from collections.abc import Sequence
 
@@ -52,8 +51,8 @@ def local_storage(directory: pathlib.Path) -> Settings:
 
 def aiven_storage(directory: pathlib.Path) -> Settings:
     def fetch(libs: pathlib.Path) -> None:
-        subprocess.run(["mvn", "-q", "-B", "-f", nodes.HERE / "apache" / "aiven.xml", "dependency:copy-dependencies",
-                        f"-DoutputDirectory={libs}"], check=True)
+        nodes.maven("-f", nodes.HERE / "apache" / "aiven.xml", "dependency:copy-dependencies",
+                    f"-DoutputDirectory={libs}")
 
     libs, package = install.installed("aiven-tiered-storage", fetch), "io.aiven.kafka.tieredstorage"
     directory.mkdir()
@@ -74,7 +73,7 @@ class Apache(nodes.Apache):
 
         def fetch(libs: pathlib.Path) -> None:
             artifact = f"-Dartifact=org.apache.kafka:kafka-storage:{self.version}:jar:{classifier}"
-            subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={libs}"], check=True)
+            nodes.maven("dependency:copy", artifact, f"-DoutputDirectory={libs}")
 
         libs = install.installed(f"apache-kafka-storage-{self.version}-{classifier}", fetch)
         command: list[str] = super().command()

@@ -27,7 +27,7 @@ def classpath(classes: pathlib.Path) -> str:
 
     def fetch(folder: pathlib.Path) -> None:
         artifact = f"-Dartifact=org.apache.kafka:kafka-streams-test-utils:{nodes.KAFKA}"
-        subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={folder}"], check=True)
+        nodes.maven("dependency:copy", artifact, f"-DoutputDirectory={folder}")
 
     driver = install.installed(f"kafka-streams-test-utils-{nodes.KAFKA}", fetch)
     path = f"{classes}:{driver}/*:{nodes.apache_libs()}/*"

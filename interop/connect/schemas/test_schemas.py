@@ -17,7 +17,7 @@ import pytest
 from serializer_package import SERIALIZERS
 
 from harness import install
-from harness.nodes import NO_HTTP, Ottla, free_port
+from harness.nodes import NO_HTTP, Ottla, free_port, maven
 from harness.plugin import kept_after_failure
 from harness.waiting import TIMEOUT_SECONDS
 from harness.worker import start_broker
@@ -95,7 +95,7 @@ def test_node_serializers(node: Node, directory: Path) -> None:
 def test_java_serializers(node: Node, directory: Path) -> None:
     def install_jars(target: Path) -> None:
         for jar in JARS:
-            run("mvn", "-q", "-B", "dependency:copy", f"-Dartifact={jar}", f"-DoutputDirectory={target}")
+            maven("dependency:copy", f"-Dartifact={jar}", f"-DoutputDirectory={target}")
 
     libraries = install.installed(f"schemas-java-{digest(str(JARS))}", install_jars)
     run("javac", "-nowarn", "-cp", f"{libraries}/*", "-d", directory, HERE / "Schemas.java")
