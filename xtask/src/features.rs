@@ -34,6 +34,13 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
     for difference in differences(&linked("--package=xtask")?, &linked("--workspace")?) {
         lacking.entry(difference).or_default().insert("xtask");
     }
+    // CI builds the workspace with the operator, and tests it without.
+    let feature = "--features=ottla-operator/kubernetes";
+    let with_operator = units(&tree(&["--workspace", feature, "--edges", "normal,build,dev"])?);
+    let others = all.into_iter().filter(|(it, _)| !it.starts_with("ottla-operator ")).collect();
+    for difference in differences(&others, &with_operator) {
+        lacking.entry(difference).or_default().insert("the workspace without the operator");
+    }
     for (difference, names) in &lacking {
         let first = names.first().copied().unwrap_or_default();
         println!("{difference} when {first} is built alone ({} packages in all)", names.len());

@@ -2,7 +2,7 @@
 //! in `.ci/lint/exempt.txt`. mypy skips tests. The tools are installed below `target/lint`, in the
 //! versions that `.ci/lint` pins. It also compiles and lints the wrappers for Node.js and Java.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,12 +32,16 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         let mut ruff = Command::new(tools.join("ruff"));
         ruff.args(["check", "--quiet", "--no-cache", "--config", ".ci/lint/ruff.toml"]);
         failed.extend((!succeeds(ruff.args(&python))?).then_some("ruff"));
-        // One run for each file, since scripts in different directories may share a module name.
+        // One run for each directory, since scripts in different ones may share a module name.
+        let mut directories: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for file in python.iter().filter(|file| !is_test(file)) {
+            directories.entry(file.rsplit_once('/').unwrap_or_default().0).or_default().push(file);
+        }
+        for (directory, files) in directories {
             let mut mypy = Command::new(tools.join("mypy"));
-            mypy.args(["--config-file", ".ci/lint/mypy.ini", file]);
+            mypy.args(["--config-file", ".ci/lint/mypy.ini"]).args(files);
             // As when it runs, a module finds those of its subsystem, such as `interop/cdc`.
-            mypy.env("MYPYPATH", subsystem(file));
+            mypy.env("MYPYPATH", PathBuf::from_iter(Path::new(directory).iter().take(2)));
             failed.extend((!succeeds(&mut mypy)?).then_some("mypy"));
         }
     }
@@ -87,10 +91,6 @@ fn select<'a>(files: &BTreeSet<&'a str>, exempt: &str) -> Result<Scripts<'a>, St
         }
     }
     Ok(scripts)
-}
-
-fn subsystem(file: &str) -> PathBuf {
-    Path::new(file).parent().into_iter().flatten().take(2).collect()
 }
 
 fn is_test(file: &str) -> bool {

@@ -7,6 +7,8 @@
 //! | `--full` | Adds fuzzing, long simulations and every interop suite that this host can run |
 //! | `--changed [--since REVISION]` | Adds those of them that the changes since `main` touch |
 //! | `--only NAME,...` | Runs only these steps |
+//! | `--skip NAME,...` | Leaves out these steps |
+//! | `--jobs N` | Runs up to N steps at a time, and prints the output of each when it ends |
 //! | `--shard K/N` | Runs one of N parts of about equal length |
 //! | `--strict` | Fails a step that this host cannot run |
 //! | `--resume` | Skips the steps that have passed on the same source |
@@ -17,11 +19,13 @@
 mod process;
 mod requirements;
 mod results;
+mod schedule;
 mod selection;
 mod source;
 mod steps;
 
 use std::error::Error;
+use std::num::NonZeroUsize;
 use std::ops::AddAssign;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -52,6 +56,8 @@ impl AddAssign for Count {
 struct Options {
     tier: Tier,
     only: Vec<String>,
+    skip: Vec<String>,
+    jobs: Option<NonZeroUsize>,
     /// The revision that `--changed` compares with.
     since: Option<String>,
     shard: Option<Shard>,
@@ -72,6 +78,11 @@ impl Options {
                 "--changed" => _ = options.since.get_or_insert_with(|| "main".to_owned()),
                 "--since" => options.since = Some(value()?.clone()),
                 "--only" => options.only.extend(value()?.split(',').map(str::to_owned)),
+                "--skip" => options.skip.extend(value()?.split(',').map(str::to_owned)),
+                "--jobs" => {
+                    let jobs = value()?.parse().map_err(|_| "--jobs needs a positive number")?;
+                    options.jobs = Some(jobs);
+                }
                 "--shard" => options.shard = Some(value()?.parse()?),
                 "--strict" => options.is_strict = true,
                 "--resume" => options.resumes = true,
@@ -83,7 +94,8 @@ impl Options {
                 }
             }
         }
-        match options.only.iter().find(|name| STEPS.iter().all(|step| step.name != *name)) {
+        let mut names = options.only.iter().chain(&options.skip);
+        match names.find(|name| STEPS.iter().all(|step| step.name != *name)) {
             Some(name) => Err(format!("unknown step {name}: see `cargo xtask ci --full --list`")),
             None => Ok(options),
         }
@@ -103,12 +115,13 @@ impl Options {
                 self.only.iter().any(|name| name == step.name)
             }
         };
-        let mut steps = STEPS.iter().filter(is_selected).collect();
+        let mut steps: Vec<_> = STEPS.iter().filter(is_selected).collect();
         if let Some(shard) = self.shard {
             shard.retain(&mut steps);
         }
+        steps.retain(|step| self.skip.iter().all(|name| name != step.name));
         if steps.is_empty() {
-            return Err("this shard has no step: use fewer shards".into());
+            return Err("no step is left: use fewer shards, or skip fewer steps".into());
         }
         Ok(steps)
     }
@@ -159,32 +172,29 @@ fn run_steps(options: &Options, steps: &[&Step], results: Option<&Results>) -> O
     let started = Instant::now();
     let mut total = Count::default();
     let (mut failed, mut skipped) = (Vec::new(), Vec::new());
-    for step in steps {
-        let name = step.name;
-        if let Some(count) = passed.get(name) {
-            println!("\n== {name}: has passed before");
-            total += *count;
+    let jobs = options.jobs.unwrap_or(NonZeroUsize::MIN);
+    let run_or_resume = |step: &&Step| match passed.get(step.name) {
+        Some(count) => {
+            println!("\n== {}: has passed before", step.name);
+            Ok(*count)
+        }
+        None => run_step(options, step, &xtask, results),
+    };
+    for phase in steps.chunk_by(|a, b| a.phase == b.phase) {
+        // Each later step would compile the same crates again, and fail.
+        if failed.contains(&"build") {
+            skipped.extend(phase.iter().map(|step| (step.name, "the build failed".to_owned())));
             continue;
         }
-        println!("\n== {name}");
-        let begun = Instant::now();
-        let count = match attempt(step, &xtask)? {
-            Ok(count) => count,
-            Err(reason) if options.may_skip(step) => {
-                println!("== {name}: not run: {reason}");
-                skipped.push((name, reason));
-                continue;
+        for (step, verdict) in phase.iter().zip(schedule::run(phase, jobs, run_or_resume)) {
+            match verdict {
+                Ok(count) => {
+                    total += count;
+                    failed.extend((count.failed > 0).then_some(step.name));
+                }
+                Err(reason) => skipped.push((step.name, reason)),
             }
-            Err(reason) => {
-                println!("cannot run: {reason}");
-                Count { passed: 0, failed: 1 }
-            }
-        };
-        let seconds = begun.elapsed().as_secs();
-        println!("== {name}: {} ({seconds} s)", if count.failed == 0 { "ok" } else { "FAILED" });
-        results.map_or(Ok(()), |results| results.add(name, seconds, count))?;
-        total += count;
-        failed.extend((count.failed > 0).then_some(name));
+        }
     }
     println!("\n== total: {} s", started.elapsed().as_secs());
     for (name, reason) in skipped {
@@ -201,19 +211,57 @@ fn run_steps(options: &Options, steps: &[&Step], results: Option<&Results>) -> O
     Ok(())
 }
 
-/// Returns the counts of a step, or why this host cannot run all of it.
-fn attempt(step: &Step, xtask: &Path) -> Result<Result<Count, String>, Box<dyn Error>> {
-    if let Some(reason) = step.obstacle() {
-        return Ok(Err(reason));
+/// Runs a step, prints its output and records its result. Returns its counts, or why it was skipped.
+fn run_step(
+    options: &Options,
+    step: &Step,
+    xtask: &Path,
+    results: Option<&Results>,
+) -> Result<Count, String> {
+    let name = step.name;
+    let is_alone = options.jobs.is_none_or(|jobs| jobs.get() == 1);
+    let mut buffered = String::new();
+    let mut show = |line: &str| {
+        if is_alone { println!("{line}") } else { buffered.extend([line, "\n"]) }
+    };
+    if !is_alone {
+        println!("== {name}: started");
     }
-    Ok(match process::run(command(step, xtask), step.limit())? {
-        Ending::Counted(count) => Ok(count),
-        Ending::Incomplete => Err("the host lacks what the skipped tests need".to_owned()),
-        Ending::TimedOut => {
-            println!("killed after {} minutes", step.limit().as_secs() / 60);
-            Ok(Count { passed: 0, failed: 1 })
+    show(&format!("\n== {name}"));
+    let begun = Instant::now();
+    let count = match attempt(step, xtask, &mut show) {
+        Ok(count) => count,
+        Err(reason) if options.may_skip(step) => {
+            println!("{buffered}== {name}: not run: {reason}");
+            return Err(reason);
         }
-    })
+        Err(reason) => {
+            show(&format!("cannot run: {reason}"));
+            Count { passed: 0, failed: 1 }
+        }
+    };
+    let seconds = begun.elapsed().as_secs();
+    let verdict = if count.failed == 0 { "ok" } else { "FAILED" };
+    println!("{buffered}== {name}: {verdict} ({seconds} s)");
+    if let Some(Err(error)) = results.map(|results| results.add(name, seconds, count)) {
+        println!("cannot record the result for --resume: {error}");
+    }
+    Ok(count)
+}
+
+/// Returns the counts of a step, or why this host cannot run all of it.
+fn attempt(step: &Step, xtask: &Path, mut show: impl FnMut(&str)) -> Result<Count, String> {
+    if let Some(reason) = step.obstacle() {
+        return Err(reason);
+    }
+    let failure = match process::run(command(step, xtask), step.limit(), &mut show) {
+        Ok(Ending::Counted(count)) => return Ok(count),
+        Ok(Ending::Incomplete) => return Err("the host lacks what the skipped tests need".into()),
+        Ok(Ending::TimedOut) => format!("killed after {} minutes", step.limit().as_secs() / 60),
+        Err(error) => format!("cannot run: {error}"),
+    };
+    show(&failure);
+    Ok(Count { passed: 0, failed: 1 })
 }
 
 fn command(step: &Step, xtask: &Path) -> Command {
@@ -247,6 +295,9 @@ mod tests {
         assert_eq!(selected("--only cdc,tidy"), ["tidy", "cdc"]);
         assert_eq!(selected("--only cdc,tidy --shard 2/2"), ["tidy"]);
         assert!(options("--only cdc --shard 2/2").unwrap().steps().is_err());
+        assert_eq!(selected("--only cdc,tidy --skip cdc"), ["tidy"]);
+        assert!(options("--skip cdx").unwrap_err().contains("cdx"));
+        assert!(options("--jobs 0").unwrap_err().contains("--jobs"));
         assert!(options("--only cdx").unwrap_err().contains("cdx"));
     }
 

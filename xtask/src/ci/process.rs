@@ -1,4 +1,4 @@
-//! Runs the process of a step: shows its output, counts its tests, and ends it at a deadline.
+//! Runs the process of a step: passes on its output, counts its tests, and ends it at a deadline.
 
 use std::error::Error;
 use std::io::{BufRead, BufReader};
@@ -20,11 +20,19 @@ pub(super) enum Ending {
     TimedOut,
 }
 
-/// Runs one step. A step without tests counts as one.
-pub(super) fn run(mut command: Command, limit: Duration) -> Result<Ending, Box<dyn Error>> {
+/// Runs one step, and calls `show` with the lines of its output. A step without tests counts as one.
+pub(super) fn run(
+    mut command: Command,
+    limit: Duration,
+    mut show: impl FnMut(&str),
+) -> Result<Ending, Box<dyn Error>> {
     let deadline = Instant::now() + limit;
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
-    let output = BufReader::new(child.stdout.take().ok_or("the step has no output")?);
+    let (output, writer) = std::io::pipe()?;
+    let mut child =
+        command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
+    // It holds the pipe open.
+    drop(command);
+    let output = BufReader::new(output);
     let (sender, lines) = mpsc::channel();
     // A server that the step leaves behind keeps the pipe open, so nothing waits for this thread.
     std::thread::spawn(move || output.split(b'\n').flatten().try_for_each(|it| sender.send(it)));
@@ -40,7 +48,7 @@ pub(super) fn run(mut command: Command, limit: Duration) -> Result<Ending, Box<d
                 let line = String::from_utf8_lossy(&line);
                 tests += test_result(&line).or_else(|| pytest_result(&line)).unwrap_or_default();
                 if !is_noise(&line) {
-                    println!("{line}");
+                    show(&line);
                 }
             }
             Err(error) => match child.try_wait()? {
@@ -132,7 +140,7 @@ mod tests {
     fn shell(script: &str, limit: Duration) -> Ending {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
-        run(command, limit).unwrap()
+        run(command, limit, |_| ()).unwrap()
     }
 
     #[test]

@@ -19,6 +19,17 @@ pub(super) enum Tier {
     Full,
 }
 
+/// Steps of different phases never run at the same time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    Check,
+    /// Other steps would spend their time limits waiting for Cargo's lock.
+    Build,
+    Test,
+    /// Suites that mostly wait, and whose clients must meet timeouts of a second or two.
+    Timed,
+}
+
 /// A command, by its arguments separated by spaces.
 #[derive(Debug)]
 pub(super) enum Action {
@@ -45,17 +56,14 @@ impl Action {
 /// Shows the command as a shell takes it.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quoted = |word: &str| {
+            if word.contains([' ', '[']) { format!("'{word}'") } else { word.to_owned() }
+        };
         if let Some((name, value)) = self.variable {
-            write!(f, "{name}={value} ")?;
+            write!(f, "{name}={} ", quoted(value))?;
         }
         f.write_str(if matches!(self.action, Action::Cargo(_)) { "cargo" } else { "cargo xtask" })?;
-        self.action.arguments().iter().try_for_each(|argument| {
-            if argument.contains([' ', '[']) {
-                write!(f, " '{argument}'")
-            } else {
-                write!(f, " {argument}")
-            }
-        })
+        self.action.arguments().iter().try_for_each(|argument| write!(f, " {}", quoted(argument)))
     }
 }
 
@@ -63,6 +71,7 @@ impl fmt::Display for Step {
 pub(super) struct Step {
     pub(super) name: &'static str,
     pub(super) tier: Tier,
+    pub(super) phase: Phase,
     pub(super) action: Action,
     /// About how long it takes on two cores, once the development build exists.
     pub(super) minutes: u64,
@@ -95,6 +104,10 @@ impl Step {
         }
     }
 
+    const fn during(self, phase: Phase) -> Self {
+        Self { phase, ..self }
+    }
+
     const fn takes(self, minutes: u64) -> Self {
         Self { minutes, ..self }
     }
@@ -117,7 +130,9 @@ impl Step {
 }
 
 const fn step(tier: Tier, name: &'static str, action: Action) -> Step {
-    Step { name, tier, action, minutes: 1, crates: "", variable: None, commands: "" }
+    let is_test = matches!(tier, Tier::Full) || matches!(action, Action::Pytest(_));
+    let phase = if is_test { Phase::Test } else { Phase::Check };
+    Step { name, tier, phase, action, minutes: 1, crates: "", variable: None, commands: "" }
 }
 
 const fn cargo(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
@@ -150,29 +165,21 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Quick, "licenses", "check-licenses"),
     xtask(Tier::Default, "scripts", "lint-scripts").needs("python3 node npm mvn").takes(2),
     xtask(Tier::Default, "workflows", "lint-workflows").needs("micromamba"),
-    // The feature adds the operator's binary, which is outside the default build.
-    cargo(
-        Tier::Quick,
-        "clippy",
-        "clippy --quiet --workspace --all-targets --features ottla-operator/kubernetes -- -D warnings",
-    ).takes(8),
-    cargo(
-        Tier::Default,
-        "clippy-fuzz",
-        "clippy --quiet --manifest-path fuzz/Cargo.toml -- -D warnings",
-    ).takes(3),
+    xtask(Tier::Default, "web", "web --check").needs("node npm"),
     // Every other step has the simulator, which the release build lacks.
     cargo(Tier::Default, "clippy-env", "clippy --quiet --package ottla-env -- -D warnings"),
-    cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").takes(22),
     // The fallbacks for systems other than Linux.
     cargo(Tier::Default, "clippy-portable", "clippy --quiet --package ottla-env --features portable -- -D warnings"),
     cargo(Tier::Default, "portable", "test --package ottla-workspace-features --package ottla-env --lib --features ottla-env/portable"),
-    // From here on, steps use the binary that the tests built.
-    xtask(Tier::Quick, "reference", "docs --check"),
-    xtask(Tier::Default, "web", "web --check").needs("node npm"),
+    // The feature adds the operator's binary, which is outside the default build. Both steps must
+    // select the same targets, since `.ci/run` lints during the second and skips the first.
+    cargo(Tier::Quick, "clippy", "clippy --quiet --workspace --all-targets --features ottla-operator/kubernetes -- -D warnings").during(Phase::Build).takes(12),
+    cargo(Tier::Default, "build", "build --quiet --keep-going --workspace --all-targets --features ottla-operator/kubernetes").during(Phase::Build).takes(15),
+    cargo(Tier::Quick, "tests", "test --workspace --no-fail-fast").during(Phase::Test).takes(10),
+    cargo(Tier::Default, "operator-tests", "test --package ottla-workspace-features --package ottla-operator --features ottla-operator/kubernetes").during(Phase::Test),
+    xtask(Tier::Quick, "reference", "docs --check").during(Phase::Test),
     // Each product meets a real peer.
-    short("clients", "broker/test_clients.py -k recorded").takes(4),
-    short("slow-disk", "broker/test_slow_disk.py"),
+    short("operator", "kubernetes/test_topics.py::test_topics").takes(2),
     short("cdc-round-trip", "cdc/test_round_trip.py"),
     short("generated", "cdc/differential -k short"),
     short("s3", "connect/test_s3.py"),
@@ -183,17 +190,18 @@ pub(super) const STEPS: &[Step] = &[
     short("ldap", "security/identity/test_ldap.py -k roles"),
     short("tenant", "security/test_tenants.py -k kcat"),
     short("sql-clients", "sql/test_postgres.py -k clients"),
-    short("sql-views", "standard_sql/test_oracle.py -k views"),
+    short("sql-views", "standard_sql/test_oracle.py -k views").with("STANDARD_SQL_SEEDS", "0..2"),
     short("iceberg", "lakehouse/test_guide.py"),
-    short("share-consumer", "queues/test_share_queues.py -k features"),
     short("restore", "storage/test_backup.py -k services"),
     short("vault", "storage/test_encryption.py -k vault"),
     short("link", "storage/test_mirror.py -k secure and unfenced"),
-    short("console", "console/test_console.py -k ottla").takes(2),
-    short("wheel", "packages/test_python.py -k guide or killed"),
+    short("console", "console/test_console.py -k ottla and not created_user").with("CONSOLE_TASKS", "^(?!.*: screen )").takes(2),
     short("testcontainers", "container/test_quick.py"),
-    short("operator", "kubernetes/test_topics.py::test_topics").takes(4),
     short("shop", "platform/test_sequence.py -k killed").takes(3),
+    short("clients", "broker/test_clients.py -k recorded and not group").during(Phase::Timed).takes(2),
+    short("client-groups", "broker/test_clients.py -k recorded and group").during(Phase::Timed).takes(2),
+    short("share-consumer", "queues/test_share_queues.py -k features").during(Phase::Timed),
+    short("slow-disk", "broker/test_slow_disk.py").during(Phase::Timed),
     xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax sql-binder amqp-codec iceberg fuzz/"),
     xtask(Tier::Full, "sim", "sim").takes(20).tests("sim"),
     xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(10).tests("sim"),
@@ -290,6 +298,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("mirror", "storage/test_mirror.py", "mirror connector-mirror node cli").takes(8),
     suite("mirror-maker", "storage/test_mirror_maker.py", "connector-mirror crates/ottla/src/"),
     suite("standby", "storage/test_standby.py", "mirror ottla").takes(15),
+    suite("console-screens", "console/test_console.py -k ottla", "console").takes(4),
     suite("console-apache", "console/test_console.py -k apache or demo", "console").takes(5),
     suite("console-operations", "console/test_operations.py", "console backup mirror").takes(2),
     suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
