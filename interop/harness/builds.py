@@ -39,6 +39,9 @@ def previous_source(directory: Path) -> Iterator[tuple[Path, dict[str, str]]]:
     source.mkdir(parents=True)
     archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+    # With the same profiles, which end each manifest, the two trees share their compiled libraries.
+    old, new = ((tree / "Cargo.toml").read_text().partition("\n[profile.") for tree in (source, ROOT))
+    (source / "Cargo.toml").write_text("".join([old[0], *new[1:]]))
     # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
     yield source, {"RUSTC_WORKSPACE_WRAPPER": str(install.script(directory / "wrapper", 'exec "$@"'))}
     shutil.rmtree(source)

@@ -39,7 +39,7 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
     let with_operator = units(&tree(&["--workspace", feature, "--edges", "normal,build,dev"])?);
     let others = all.into_iter().filter(|(it, _)| !it.starts_with("ottla-operator ")).collect();
     for difference in differences(&others, &with_operator) {
-        lacking.entry(difference).or_default().insert("the workspace without the operator");
+        lacking.entry(difference).or_default().insert("the default workspace");
     }
     for (difference, names) in &lacking {
         let first = names.first().copied().unwrap_or_default();

@@ -12,8 +12,9 @@ use super::Count;
 
 /// Variables with these prefixes name another binary or other tests, so a result holds only for the
 /// same values.
-const VARIABLES: &str = "AMQP_ ANSWERS_ CONSOLE_ FORMAT_ KAFKA_VERSION MONGODB_SEED OTTLA PYTEST_ \
-                         QUEUE_KIND SECONDS_OF_LOAD SHOP_ SINKS_ SQL_SEEDS STREAMS_ SYSLOG_";
+const VARIABLES: &str = "AMQP_ ANSWERS_ CONSOLE_ EXPRESSION_SEEDS FORMAT_ KAFKA_VERSION \
+                         MONGODB_SEED OTTLA PYTEST_ QUEUE_KIND SECONDS_OF_LOAD SEEDS SHOP_ SINKS_ \
+                         SQL_SEEDS STANDARD_SQL_SEEDS STREAMS_ SYSLOG_";
 
 pub(super) struct Results {
     file: PathBuf,

@@ -93,7 +93,7 @@ impl Step {
 
     /// Returns the time after which it counts as hung. That includes a first build on a busy host.
     pub(super) fn limit(&self) -> Duration {
-        Duration::from_secs(60 * (30 + 3 * self.minutes))
+        Duration::from_secs(60 * (60 + 3 * self.minutes))
     }
 
     /// Returns the path of its tests below `interop/`, if it is an interop suite.
@@ -298,7 +298,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("mirror", "storage/test_mirror.py", "mirror connector-mirror node cli").takes(8),
     suite("mirror-maker", "storage/test_mirror_maker.py", "connector-mirror crates/ottla/src/"),
     suite("standby", "storage/test_standby.py", "mirror ottla").takes(15),
-    suite("console-screens", "console/test_console.py -k ottla", "console").takes(4),
+    suite("console-screens", "console/test_console.py -k ottla", "console crates/ottla/src/").takes(4),
     suite("console-apache", "console/test_console.py -k apache or demo", "console").takes(5),
     suite("console-operations", "console/test_operations.py", "console backup mirror").takes(2),
     suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
