@@ -53,12 +53,13 @@ def reserved_ports() -> int:
 
 def free_port():
     """A port nobody listens on, from below those the system gives to outgoing connections, and never the same twice."""
+    reserved = reserved_ports()
     for port in PORTS:
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
                 s.bind(("127.0.0.1", port))
-                fcntl.lockf(reserved_ports(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+                fcntl.lockf(reserved, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
                 return port
             except OSError:
                 continue
