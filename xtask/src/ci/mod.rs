@@ -8,7 +8,7 @@
 //! | `--changed [--since REVISION]` | Adds those of them that the changes since `main` touch |
 //! | `--only NAME,...` | Runs only these steps |
 //! | `--skip NAME,...` | Leaves out these steps |
-//! | `--jobs N` | Runs up to N steps at a time, and prints the output of each when it ends |
+//! | `--jobs N` | Runs up to N steps at a time, and starts each line with its step's name |
 //! | `--shard K/N` | Runs one of N parts of about equal length |
 //! | `--strict` | Fails a step that this host cannot run |
 //! | `--resume` | Skips the steps that have passed on the same source |
@@ -220,19 +220,13 @@ fn run_step(
 ) -> Result<Count, String> {
     let name = step.name;
     let is_alone = options.jobs.is_none_or(|jobs| jobs.get() == 1);
-    let mut buffered = String::new();
-    let mut show = |line: &str| {
-        if is_alone { println!("{line}") } else { buffered.extend([line, "\n"]) }
-    };
-    if !is_alone {
-        println!("== {name}: started");
-    }
-    show(&format!("\n== {name}"));
+    let show = |line: &str| if is_alone { println!("{line}") } else { println!("{name} | {line}") };
+    println!("\n== {name}");
     let begun = Instant::now();
-    let count = match attempt(step, xtask, &mut show) {
+    let count = match attempt(step, xtask, show) {
         Ok(count) => count,
         Err(reason) if options.may_skip(step) => {
-            println!("{buffered}== {name}: not run: {reason}");
+            println!("== {name}: not run: {reason}");
             return Err(reason);
         }
         Err(reason) => {
@@ -242,7 +236,7 @@ fn run_step(
     };
     let seconds = begun.elapsed().as_secs();
     let verdict = if count.failed == 0 { "ok" } else { "FAILED" };
-    println!("{buffered}== {name}: {verdict} ({seconds} s)");
+    println!("== {name}: {verdict} ({seconds} s)");
     if let Some(Err(error)) = results.map(|results| results.add(name, seconds, count)) {
         println!("cannot record the result for --resume: {error}");
     }
