@@ -6,9 +6,9 @@ from types import ModuleType
 import pytest
 from suites import kafka_python_suite, librdkafka_suite, suite
 
-from harness.nodes import Node
+from harness.nodes import Node, locked
 
-HEADERS = [f"/usr/include/{name}" for name in ("zlib.h", "openssl/ssl.h", "rapidjson/rapidjson.h")]
+HEADERS = [f"/usr/include/{name}" for name in ("zlib.h", "zstd.h", "openssl/ssl.h", "rapidjson/rapidjson.h")]
 BUILDS_LIBRDKAFKA = pytest.mark.requires("Apache Kafka", "npm", "make", "gcc", "g++", *HEADERS)
 
 
@@ -21,5 +21,7 @@ BUILDS_LIBRDKAFKA = pytest.mark.requires("Apache Kafka", "npm", "make", "gcc", "
     ],
 )
 def test_suite(name: str, module: ModuleType, kind: type[Node], directory: Path, pytestconfig: pytest.Config) -> None:
-    counts = suite.run(name, module, kind, directory, *map(pytestconfig.getoption, ("only", "all", "jobs")))
+    # Each run rewrites scripts in the suite's source directory.
+    with locked(name):
+        counts = suite.run(name, module, kind, directory, *map(pytestconfig.getoption, ("only", "all", "jobs")))
     assert counts["passed"] and not counts["failed"], counts

@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import tarfile
 import xml.etree.ElementTree
 
 from harness import install, nodes
@@ -30,8 +29,7 @@ def prepare():
     FOLDER.mkdir(parents=True, exist_ok=True)
     pip = [python(), "-m", "pip"]
     subprocess.run([*pip, "download", "-q", "--no-binary", ":all:", "--no-deps", f"kafka-python=={VERSION}"], cwd=FOLDER, check=True)
-    with tarfile.open(next(FOLDER.glob("*.tar.gz"))) as archive:
-        archive.extractall(FOLDER, filter="data")
+    subprocess.run(["tar", "-xf", next(FOLDER.glob("*.tar.gz"))], cwd=FOLDER, check=True)
     (SOURCES / "test" / "__init__.py").touch()
     (SOURCES / "test" / "service.py").write_bytes((HERE / "kafka_python" / "service.py").read_bytes())
     (FOLDER / ".complete").touch()

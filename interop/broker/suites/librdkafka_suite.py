@@ -1,6 +1,6 @@
 """librdkafka's integration tests, as they come inside an npm package.
 
-Tests that its table calls local need no broker and are not run; those from 0170 on are about share groups.
+Tests that its table calls local need no broker and are not run.
 """
 
 import concurrent.futures
@@ -8,7 +8,6 @@ import os
 import re
 import subprocess
 import sys
-import tarfile
 import time
 
 from harness import nodes
@@ -19,7 +18,9 @@ FOLDER = nodes.CACHE / "librdkafka"
 SOURCES = FOLDER / "package" / "deps" / "librdkafka"
 TESTS = SOURCES / "tests"
 SECONDS_MAX = 900
-EVERYWHERE = {"num.partitions": 4, "broker.rack": "RACK1", "group.initial.rebalance.delay.ms": 3000}
+EVERYWHERE = {"num.partitions": 4, "broker.rack": "RACK1", "group.initial.rebalance.delay.ms": 3000,
+              "group.share.min.record.lock.duration.ms": 1000, "share.coordinator.state.topic.replication.factor": 1,
+              "share.coordinator.state.topic.min.isr": 1}
 #: What librdkafka calls a scenario is how the broker is set up.
 SETTINGS = {"default": EVERYWHERE, "noautocreate": {**EVERYWHERE, "auto.create.topics.enable": "false"}}
 
@@ -31,8 +32,7 @@ def prepare():
     if (FOLDER / ".built").exists():
         return
     subprocess.run(["npm", "pack", "--silent", PACKAGE], cwd=FOLDER, check=True, stdout=subprocess.DEVNULL)
-    with tarfile.open(next(FOLDER.glob("*.tgz"))) as archive:
-        archive.extractall(FOLDER, filter="data")
+    subprocess.run(["tar", "-xf", next(FOLDER.glob("*.tgz"))], cwd=FOLDER, check=True)
     print("librdkafka: building, some minutes ...", file=sys.stderr)
     jobs = f"-j{os.cpu_count()}"
     with (FOLDER / "build.log").open("wb") as log:
@@ -67,7 +67,7 @@ def table():
     text = (TESTS / "test.c").read_text()
     for name, rest in re.findall(r"^ {4}_TEST\((\w+),(.*?)\),\n(?=    _TEST|#|\n)", text, re.M | re.S):
         scenario = re.search(r'\.scenario = "(\w+)', rest)
-        if name < "0170" and "TEST_F_LOCAL" not in rest:
+        if "TEST_F_LOCAL" not in rest:
             yield name, scenario.group(1) if scenario else "default"
 
 
@@ -151,7 +151,7 @@ def verdict(text, test, part):
     if not found:
         failure = re.search(r'^### Test "\d.*? failed at .*? at .*: ###\n(.*)$', text, re.M)
         return "failed", failure.group(1) if failure else ""
-    if part:
+    if part and found.group(1) in ("PASSED", "SKIPPED"):
         runs = re.findall(rf"\[ [^\[\]\n]*{re.escape(part)}.*: (PASS|SKIP)\b:?(.*) \]", text)
         if not any(word == "PASS" for word, _ in runs):
             return "skipped", runs[0][1].strip() if runs else "needs no broker, or not this one"
