@@ -120,7 +120,7 @@ def shop(request: pytest.FixtureRequest, unreachable: str) -> Iterator[Shop]:
 @pytest.fixture(scope="module")
 def visit(shop: Shop) -> Visit:
     """Runs the tasks once, since other tests need the user whom they create."""
-    shots = nodes.fresh(nodes.CACHE / "console" / "shots" / shop.kind)
+    shots = nodes.fresh(nodes.CACHE / "console" / ("selected-shots" if SELECTED else "shots") / shop.kind)
     shots.mkdir(parents=True)
     programs = browser.copy_with_packages(HERE, shop.node.folder / "programs")
     lines = shop.node.folder / "lines.txt"

@@ -28,8 +28,10 @@ def built(variable: str, path: str, *options: str) -> Path:
     """Returns the path in the variable, or else `path` below a target directory after `cargo build OPTIONS`."""
     if variable in os.environ:
         return (ROOT / os.environ[variable]).resolve()
-    cargo(ROOT, CACHE / "builds", "build", *options)
-    return CACHE / "builds" / path
+    # Builds with different features have the same file name.
+    output = CACHE / "builds" / variable.lower()
+    cargo(ROOT, output, "build", *options)
+    return output / path
 
 
 @contextlib.contextmanager

@@ -27,7 +27,11 @@ def prepare_node():
 
 def with_kafkajs(program):
     """Returns the command that runs a Node.js program which imports KafkaJS."""
-    return ["node", shutil.copy(program, prepare_node())]
+    copy = prepare_node() / program.name
+    # Another suite may be reading the copy.
+    with nodes.locked(copy.name):
+        shutil.copy(program, copy.with_suffix(".new")).replace(copy)
+    return ["node", str(copy)]
 
 
 def java_scenario(main):
