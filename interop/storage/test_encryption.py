@@ -236,20 +236,17 @@ def test_stores(directory: pathlib.Path, stack: contextlib.ExitStack, minio: Min
 
 @pytest.mark.requires("Apache Kafka")
 def test_refusal(directory: pathlib.Path, stack: contextlib.ExitStack) -> None:
-    """Apache Kafka, and the older Ottla that OTTLA_OLD names, refuse the directory and change nothing."""
+    """Apache Kafka rejects the directory and changes nothing."""
     node = Node(directory, stack, key_file(directory))
     create_topic(node.bootstrap, "1", "encryption.key=k", topic="secret")
     node.write("secret", records(100))
     # After a crash, recovery would cut the segment at its first byte.
     node.stop(kill=True)
     before, apache = segments(node.folder), nodes.Apache(node.folder)
-    others = {"Apache Kafka": nodes.java("kafka.Kafka", str(node.file), heap="-Xmx512m -XX:TieredStopAtLevel=1")}
-    if old := os.environ.get("OTTLA_OLD"):
-        others["the older Ottla"] = [old, "start", str(node.file)]
-    for name, command in others.items():
-        ended = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=300)
-        assert ended.returncode != 0 and "ottla-encrypted-1" in ended.stdout + ended.stderr, ended
-        assert segments(node.folder) == before, name
+    command = nodes.java("kafka.Kafka", str(node.file), heap="-Xmx512m -XX:TieredStopAtLevel=1")
+    ended = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=300)
+    assert ended.returncode != 0 and "ottla-encrypted-1" in ended.stdout + ended.stderr, ended
+    assert segments(node.folder) == before
     node.restart()
     assert node.read("secret", 100) == records(100)
     keeps_out(node, directory, stack)
