@@ -1,5 +1,6 @@
 """Background load, and records of what became of it. All times are those of `time.monotonic`."""
 
+import collections
 import contextlib
 import dataclasses
 import http.server
@@ -45,13 +46,15 @@ class Loop:
 
 
 class Arrivals:
-    """When each value first arrived at the end of a pipeline."""
+    """When each value first arrived at the end of a pipeline, and how often."""
 
     def __init__(self) -> None:
         self.times: dict[str, float] = {}
+        self.counts: collections.Counter[str] = collections.Counter()
 
     def add(self, values: Iterable[str]) -> None:
         for value in values:
+            self.counts[value] += 1
             self.times.setdefault(value, time.monotonic())
 
     def missing(self, values: Iterable[str]) -> list[str]:

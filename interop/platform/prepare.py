@@ -1,6 +1,7 @@
 """Installs and builds what the platform tests need, before they lose the network."""
 
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -18,5 +19,5 @@ if __name__ == "__main__":
     Minio.program()
     if "OTTLA_WORD_COUNT" not in os.environ:
         builds.cargo(ROOT, builds.TARGET, "build", "--package", "ottla-streams", "--example", "word_count")
-    if any("test_upgrade" in argument or argument.rstrip("/") == "platform" for argument in sys.argv[1:]):
+    if any(re.search(r"test_upgrade|test_sequence|^platform/?$", argument) for argument in sys.argv[1:]):
         builds.previous_release()

@@ -1,9 +1,12 @@
 """A tenant with a connector, a query and a registry of its own, and who may read what."""
 
+import functools
 import json
+from collections.abc import Callable
 
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
+from pika.exceptions import AMQPError
 
 from harness.hosts import RUNNER
 from harness.load import Arrivals
@@ -11,9 +14,10 @@ from harness.waiting import Failure, expect, succeed
 from shop.clicks import CLICKS
 from shop.kafka import REQUEST_SECONDS, Login
 from shop.ledger import WrongOutput
+from shop.messages import Amqp, amqp_channel
 from shop.product import Product
 from shop.relay import Relay
-from shop.site import CONNECT, PARTITIONS, REGISTRY, VALUE, Site
+from shop.site import CONNECT, PARTITIONS, REGISTRY, SQL, VALUE, Site
 from shop.stored import Registry
 
 TENANT = "acme/admin"
@@ -69,6 +73,17 @@ def never(names: object, what: str) -> None:
         raise WrongOutput(f"{what} without a grant: {names}")
 
 
+def is_denied(request: Callable[[], object], denial: str) -> bool:
+    """Tells whether the request fails with this text. Any other error is raised."""
+    try:
+        request()
+    except (Failure, AMQPError) as error:
+        if denial not in str(error):
+            raise
+        return True
+    return False
+
+
 class Access(Product):
     """The analyst may read one topic, and the tenant only its own. A former user may read nothing."""
 
@@ -77,10 +92,14 @@ class Access(Product):
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.former: list[Login] = []
+        self.readers: set[str] = set()
         for user in ("analyst", "intern"):
             site.create_login(f"user create {user} --prefix {user}.")
-            site.ottla(f"role grant DeveloperRead --to User:{user} --topic {CLICKS}")
-        self.readers = {"analyst", "intern"}
+            self.grant(user)
+
+    def grant(self, user: str) -> None:
+        self.site.ottla(f"role grant DeveloperRead --to User:{user} --topic {CLICKS}")
+        self.readers.add(user)
 
     def check(self) -> None:
         site = self.site
@@ -94,11 +113,24 @@ class Access(Product):
         site.ledger.check("acme", site.kafka(TENANT).values(CLICKS))
         foreign = site.kafka(TENANT).topics() & {"cards", "history", "invoices", "acme.clicks"}
         never(foreign, "the tenant sees topics")
+        self.check_forbidden_reads()
         for login in self.former:
+            expect(is_denied(site.kafka(login).authenticate, "_AUTHENTICATION"), f"the former {login.user} can connect")
             for node in site.nodes():
-                try:
-                    node.http(REGISTRY, "GET", "/subjects", login=str(login))
-                except Failure as error:
-                    expect(": 401 " in str(error), str(error))
-                else:
-                    raise Failure(f"the former {login.user} can log in at {node.name}")
+                request = functools.partial(node.http, REGISTRY, "GET", "/subjects", login=str(login))
+                expect(is_denied(request, ": 401 "), f"the former {login.user} can log in at {node.name}")
+
+    def check_forbidden_reads(self) -> None:
+        site = self.site
+        query = {"ksql": "SELECT * FROM baskets WHERE customer = 'c0';"}
+
+        def get_parcel() -> None:
+            with amqp_channel(site, "analyst") as channel:
+                channel.basic_get(Amqp.queue)
+
+        denials = {
+            "Kafka": is_denied(lambda: site.kafka("analyst").read("cards"), "TOPIC_AUTHORIZATION_FAILED"),
+            "SQL": is_denied(lambda: site.http(SQL, "POST", "/query", query, "analyst"), ": 403 "),
+            "AMQP": is_denied(get_parcel, "ACCESS_REFUSED"),
+        }
+        never([service for service, denied in denials.items() if not denied], "the analyst reads through services")

@@ -11,7 +11,7 @@ from typing import TypeVar
 from harness.load import Loop
 from harness.waiting import expect, until
 from shop.access import Access, Tenant, TenantRegistry
-from shop.clicks import Copier, RestProxy, S3Sink, Streams
+from shop.clicks import Copier, RestProxy, S3Sink, SqlStream, Streams
 from shop.ledger import WrongOutput
 from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc, JdbcSink, SqlJoin, SqlView, SqlWindow
@@ -25,11 +25,12 @@ P = TypeVar("P", bound=Product)
 #: In the order in which they are deployed.
 PRODUCTS: list[type[Product]] = [
     *(RestProxy, Registry, Tiered, Encrypted, Offsets, PushQueue, Amqp, AmqpThroughTopic, Streams, Copier, S3Sink),
-    *(Cdc, JdbcSink, SqlJoin, SqlWindow, SqlView, AppendTable, UpsertTable, Tenant, TenantRegistry, Access, Replicas),
+    *(Cdc, JdbcSink, SqlJoin, SqlWindow, SqlStream, SqlView, AppendTable, UpsertTable),
+    *(Tenant, TenantRegistry, Access, Replicas),
 ]
 #: How long a product may take to recover: well above a session timeout of 45 s, which it may have to wait for.
 RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))
-#: How long a product with a listed fault is given once the others have recovered.
+#: How long a product that has already failed is given once the others have recovered.
 FAULTY_SECONDS = 20
 FEED_PAUSE_SECONDS = 2
 

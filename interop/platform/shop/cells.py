@@ -12,7 +12,7 @@ from shop.product import Product
 from shop.site import Site
 
 EVENTS: list[Event] = [
-    *(events.kill, events.hang, events.lost_disk, events.backlog, events.growth),
+    *(events.kill, events.hang, events.cut_off, events.lost_disk, events.backlog, events.growth),
     *(restores.restore, restores.restore_to_time, standby.failback, standby.failover),
     *(events.topic_recreated, events.user_recreated, events.user_recreated_in_console, events.tenant_recreated),
     *(events.key_rotated, events.registry_away, events.store_away),
@@ -31,7 +31,8 @@ class Table:
         column = self.columns.setdefault(event.__name__, {})
         column[product] = "FAILED"
         assert not error, error
-        column[product] = "ok"
+        is_new = event is events.rolling_upgrade and not product.is_in_previous_release
+        column[product] = "ok (deployed afterwards)" if is_new else "ok"
 
     def render(self) -> str:
         if not self.columns:
@@ -52,3 +53,12 @@ def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:
     shop.errors.clear()
     event(shop, dice)
     return shop.settle(list(shop.errors)) | shop.errors
+
+
+def play(root: Path, sequence: list[Event], dice: random.Random, program: str = "ottla") -> None:
+    """Takes one shop through the events, up to the first that a product fails."""
+    with opened(root, program) as shop:
+        for number, event in enumerate(sequence, 1):
+            errors = {product.name: error for product, error in undergo(shop, event, dice).items()}
+            past = ", ".join(it.__name__ for it in sequence[:number])
+            assert not errors, f"after {past}: {errors}\n{shop.site.last_warnings()}"

@@ -1,4 +1,4 @@
-"""Clicks: from the REST Proxy to a Streams application, a transactional copier and S3."""
+"""Clicks: from the REST Proxy to a Streams application, a transactional copier, a query and S3."""
 
 import collections
 import json
@@ -30,9 +30,9 @@ class RestProxy(Product):
         super().__init__(site)
         site.create_topic(CLICKS)
 
-    def feed(self) -> None:
-        with self.site.ledger.writing(CLICKS, PARTITIONS) as values:
-            body = {"records": [{"partition": index, "value": value} for index, value in enumerate(values)]}
+    def feed(self, count: int = PARTITIONS) -> None:
+        with self.site.ledger.writing(CLICKS, count) as values:
+            body = {"records": [{"partition": index % PARTITIONS, "value": it} for index, it in enumerate(values)]}
             media_type = "application/vnd.kafka.json.v2+json"
             response = self.site.http(REST, "POST", f"/topics/{CLICKS}", body, media_type=media_type)
             expect(not any(offset["error"] for offset in response["offsets"]), str(response))
@@ -98,6 +98,18 @@ class Copier(Application):
     def check(self) -> None:
         self.check_that_it_runs()
         self.site.ledger.check(CLICKS, clicks(self.site, self.topic), once=True)
+
+
+class SqlStream(Product):
+    name = "SQL stream"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
+        site.sql(f"CREATE STREAM clicks (id STRING) WITH (KAFKA_TOPIC='{CLICKS}', VALUE_FORMAT='KAFKA');")
+        site.sql("CREATE STREAM pages WITH (KAFKA_TOPIC='pages', VALUE_FORMAT='JSON') AS SELECT * FROM clicks;")
+
+    def check(self) -> None:
+        self.site.ledger.check(CLICKS, clicks(self.site, "pages"))
 
 
 class S3Sink(Product):

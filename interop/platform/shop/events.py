@@ -1,5 +1,6 @@
 """What happens to the shop. Each event leaves three healthy nodes behind, and follows the guide's steps."""
 
+import contextlib
 import functools
 import random
 import time
@@ -11,9 +12,10 @@ from harness.hosts import Host
 from harness.waiting import expect, succeed
 from shop.access import Access, Tenant, TenantRegistry
 from shop.business import Shop
-from shop.clicks import CLICKS
+from shop.clicks import CLICKS, RestProxy
+from shop.messages import PushQueue
 from shop.orders import Cdc
-from shop.site import CONSOLE, KEY
+from shop.site import CONNECT, CONSOLE, KEY, REGISTRY
 from shop.tables import AppendTable
 
 Event = Callable[[Shop, random.Random], None]
@@ -38,13 +40,22 @@ def kill(shop: Shop, dice: random.Random) -> None:
 
 
 def hang(shop: Shop, dice: random.Random) -> None:
-    node = dice.choice(shop.site.cluster.nodes)
     with shop.busy():
-        shop.site.silent.add(node)
-        with node.silenced(dice.choice(list(Fault))):
+        with shop.site.silenced(dice.choice(shop.site.cluster.nodes), Fault.SIGSTOP):
             time.sleep(OUTAGE_SECONDS)
-        shop.site.silent.remove(node)
         wait_until_whole(shop)
+
+
+def cut_off(shop: Shop, dice: random.Random) -> None:
+    """A node keeps running while all its packets are lost. It returns once every product works without it."""
+    with contextlib.ExitStack() as outage:
+        with shop.busy():
+            outage.enter_context(shop.site.silenced(dice.choice(shop.site.cluster.nodes), Fault.PACKET_LOSS))
+            time.sleep(OUTAGE_SECONDS)
+        shop.check("while a node is cut off")
+        with shop.busy():
+            outage.close()
+            wait_until_whole(shop)
 
 
 def join(shop: Shop, host: Host) -> None:
@@ -59,17 +70,31 @@ def lost_disk(shop: Shop, dice: random.Random) -> None:
     lost = cluster.node_id(host)
     with shop.busy():
         shop.site.wipe(host)
+    shop.check("with two nodes")
+    with shop.busy():
         join(shop, host)
         succeed(lambda: cluster.ottla(f"cluster drain {lost} --execute"))
         wait_until_whole(shop)
 
 
 def backlog(shop: Shop, _dice: random.Random) -> None:
-    """The queries are paused while eight hours of orders arrive."""
-    shop.site.sql("PAUSE ALL;")
+    """Queries, sinks, applications and the push subscription pause while eight hours of orders arrive."""
+    site = shop.site
+
+    def switch(action: str) -> None:
+        site.sql(f"{action} ALL;")
+        site.ottla(f"queue push {action} reminders")
+        for connector in ("lake", "reports"):
+            site.http(CONNECT, "PUT", f"/connectors/{connector}/{action}")
+
+    switch("pause")
+    shop.stop_applications()
     shop[Cdc].feed(count=3000, ms_apart=10_000)
+    shop[RestProxy].feed(count=3000)
+    shop[PushQueue].feed(count=300)
     succeed(shop[Cdc].check)
-    shop.site.sql("RESUME ALL;")
+    switch("resume")
+    shop.start_applications()
 
 
 def growth(shop: Shop, _dice: random.Random) -> None:
@@ -78,7 +103,9 @@ def growth(shop: Shop, _dice: random.Random) -> None:
     with shop.busy():
         join(shop, spare)
         cluster.ottla("cluster balance --execute")
-        command = f"ottla cluster drain {cluster.node_id(spare)} --execute {cluster.options()}"
+        added = cluster.node_id(spare)
+        expect(any(added in ids for _, ids in shop.site.kafka().replicas()), "the new node has no replica")
+        command = f"ottla cluster drain {added} --execute {cluster.options()}"
         drain = cluster.spawn("drain", f"{command} 2>&1")
         assert drain.stdout
         lines = []
@@ -127,6 +154,7 @@ def user_recreated_in_console(shop: Shop, _dice: random.Random) -> None:
 
 def replace_intern(shop: Shop, delete: Callable[[], object]) -> None:
     """The new intern has the name of the old one, and none of its permissions."""
+    shop[Access].grant("intern")
     with shop.busy():
         shop[Access].former.append(shop.site.logins["intern"])
         delete()
@@ -172,11 +200,14 @@ def registry_away(shop: Shop, _dice: random.Random) -> None:
         # The rule for local addresses comes first by default.
         host.shell("ip rule del priority 0 || true; ip rule add priority 2 lookup local || true")
         host.shell(f"ip {rule.format('add')}; ss --kill dport = 8081 >/dev/null || true")
+        host.shell(f"! curl -s --noproxy '*' localhost:{REGISTRY}")
     shop[Cdc].sql(f"ALTER TABLE orders ADD note_{next(site.serial)} text")
     with shop.busy():
         time.sleep(OUTAGE_SECONDS)
     for host in site.cluster.hosts:
         host.shell(f"ip {rule.format('del')}")
+    shop.check("while errors are tolerated")
+    succeed(lambda: shop[Cdc].configure({"errors.tolerance": "none"}))
 
 
 def store_away(shop: Shop, _dice: random.Random) -> None:

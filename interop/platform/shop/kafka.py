@@ -8,10 +8,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from harness.formation import setting
-from harness.waiting import expect
+from harness.waiting import Failure, expect
 
 REQUEST_SECONDS = 15
 
@@ -56,6 +56,21 @@ class Client:
 
     def topics(self) -> set[str]:
         return set(Producer(self.settings).list_topics(timeout=REQUEST_SECONDS).topics)
+
+    def replicas(self) -> list[tuple[str, list[int]]]:
+        """Returns the topic and the brokers of each partition."""
+        topics = Producer(self.settings).list_topics(timeout=REQUEST_SECONDS).topics
+        return [(name, each.replicas) for name, topic in topics.items() for each in topic.partitions.values()]
+
+    def authenticate(self) -> None:
+        """librdkafka reports a rejected password only to a callback, and tries again."""
+        errors: list[KafkaError] = []
+        producer = Producer(self.settings | {"error_cb": errors.append})
+        try:
+            producer.list_topics(timeout=2)
+        except KafkaException as error:
+            producer.poll(0)
+            raise Failure(f"cannot connect: {errors}") from error
 
     def read(self, topic: str) -> list[tuple[bytes, bytes]]:
         """Returns the keys and values of all committed records, in order within each partition."""

@@ -1,6 +1,7 @@
 """Queues: one with a delay and a push subscription, and two for AMQP."""
 
 import contextlib
+import json
 from collections.abc import Iterator
 from typing import Any
 
@@ -17,14 +18,51 @@ from shop.site import AMQP, PARTITIONS, Site
 DELAY_SECONDS = 3
 
 
-class PushQueue(Product):
-    """The jobs of a second queue are due in a day, so they wait through every event."""
+@contextlib.contextmanager
+def amqp_channel(site: Site, user: str = "shop") -> Iterator[Any]:
+    login = site.logins[user]
+    credentials = pika.PlainCredentials(login.user, login.password)
+    parameters = pika.ConnectionParameters("127.0.0.1", AMQP, credentials=credentials, heartbeat=REQUEST_SECONDS)
+    with site.any_node().local():
+        connection = pika.BlockingConnection(parameters)
+    with connection:
+        yield connection.channel()
 
-    name = "Delayed queue with push"
+
+class Queue(Product):
+    """Delivery is at least once, but what was acknowledged before the first event must not return."""
+
+    queue: str
+    #: Whether a message may be put into the queue again, after its first copy was acknowledged.
+    is_routed_again = False
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self.arrivals = Arrivals()
+        #: How often each value had arrived when the queue was first empty.
+        self.settled: dict[str, int] = {}
+
+    def check_depth(self, queue: str, expected: int) -> None:
+        listed = json.loads(self.site.ottla("queue --format json"))
+        depths = {it["name"].removeprefix("amqp."): it["depth"] for it in listed}
+        expect(depths.get(queue) == expected, f"{queue} should have {expected} messages: {depths}")
+
+    def check(self) -> None:
+        if again := sorted(value for value, count in self.settled.items() if self.arrivals.counts[value] > count):
+            raise WrongOutput(f"{len(again)} acknowledged messages were delivered again, such as {again[:3]}")
+        self.site.ledger.check(self.queue, list(self.arrivals.times))
+        self.check_depth(self.queue, 0)
+        if not self.settled and not self.is_routed_again:
+            self.settled = dict(self.arrivals.counts)
+
+
+class PushQueue(Queue):
+    """The jobs of a second queue are due in a day, so they wait through every event."""
+
+    name, queue = "Delayed queue with push", "reminders"
+
+    def __init__(self, site: Site) -> None:
+        super().__init__(site)
         self.relay = Relay.to_endpoint(site, self.arrivals)
         self.url = f"http://{self.relay.address}/"
         site.ottla(f"config set broker all push.allowed.urls={self.url}")
@@ -34,21 +72,22 @@ class PushQueue(Product):
         with site.ledger.writing("renewals", PARTITIONS) as values:
             site.kafka().write("renewals", values)
 
-    def feed(self) -> None:
-        with self.site.ledger.writing("reminders", PARTITIONS) as values:
+    def feed(self, count: int = PARTITIONS) -> None:
+        with self.site.ledger.writing("reminders", count) as values:
             self.site.kafka().write("reminders", values)
 
     def check(self) -> None:
         arrived, sent = dict(self.arrivals.times), self.site.ledger.sent["reminders"]
         if renewals := sorted(arrived.keys() & self.site.ledger.sent["renewals"].keys()):
             raise WrongOutput(f"these jobs came a day early: {renewals}")
-        self.site.ledger.check("reminders", arrived)
+        super().check()
+        self.check_depth("renewals", PARTITIONS)
         # Record timestamps have whole milliseconds.
         early = [value for value, at in arrived.items() if at < sent[value] + DELAY_SECONDS - 0.01]
         expect(not early, f"{len(early)} values came before their delay had passed, such as {early[:3]}")
 
 
-class Amqp(Product):
+class Amqp(Queue):
     """Messages wait in their queue through an event: only the check consumes them."""
 
     name = "AMQP"
@@ -57,8 +96,7 @@ class Amqp(Product):
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
-        self.consumed: set[str] = set()
-        with self.channel() as channel:
+        with amqp_channel(self.site) as channel:
             channel.queue_declare(self.queue, durable=True)
             self.declare_route(channel)
 
@@ -66,37 +104,27 @@ class Amqp(Product):
         channel.exchange_declare(self.exchange, "fanout", durable=True)
         channel.queue_bind(self.queue, self.exchange)
 
-    @contextlib.contextmanager
-    def channel(self) -> Iterator[Any]:
-        login = self.site.logins["shop"]
-        credentials = pika.PlainCredentials(login.user, login.password)
-        parameters = pika.ConnectionParameters("127.0.0.1", AMQP, credentials=credentials, heartbeat=REQUEST_SECONDS)
-        with self.site.any_node().local():
-            connection = pika.BlockingConnection(parameters)
-        with connection:
-            yield connection.channel()
-
     def feed(self) -> None:
-        with self.site.ledger.writing(self.queue, PARTITIONS) as values, self.channel() as channel:
+        with self.site.ledger.writing(self.queue, PARTITIONS) as values, amqp_channel(self.site) as channel:
             channel.confirm_delivery()
             for value in values:
                 channel.basic_publish(self.exchange, "", value.encode(), self.properties, mandatory=True)
 
     def check(self) -> None:
-        with self.channel() as channel:
+        with amqp_channel(self.site) as channel:
             for method, _, body in channel.consume(self.queue, inactivity_timeout=2):
                 if not method:
                     break
-                self.consumed.add(body.decode())
+                self.arrivals.add([body.decode()])
                 channel.basic_ack(method.delivery_tag)
-        self.site.ledger.check(self.queue, self.consumed)
+        super().check()
 
 
 class AmqpThroughTopic(Amqp):
     """Messages pass a delayed exchange and a Kafka topic. One is due in a day, so it waits through every event."""
 
     name = "AMQP with delays and a topic"
-    is_in_previous_release = False
+    is_in_previous_release, is_routed_again = False, True
     exchange, queue = "later", "pickups"
     properties = pika.BasicProperties(headers={"x-delay": DELAY_SECONDS * 1000})
 
@@ -112,6 +140,8 @@ class AmqpThroughTopic(Amqp):
         channel.basic_publish(self.exchange, "", b"tomorrow", pika.BasicProperties(headers={"x-delay": 86_400_000}))
 
     def check(self) -> None:
-        if "tomorrow" in self.consumed:
+        if "tomorrow" in self.arrivals.times:
             raise WrongOutput("a message came a day early")
         super().check()
+        listed = self.site.ottla("queue 2>&1")
+        expect("in no queue: 1;" in listed, f"one message should wait for tomorrow: {listed}")

@@ -8,10 +8,11 @@ import os
 import re
 import secrets
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness.cluster import JSON, Cluster, Node
+from harness.cluster import JSON, Cluster, Fault, Node
 from harness.formation import Formation
 from harness.hosts import RUNNER, Host, run
 from harness.servers import Minio, Postgres
@@ -102,6 +103,13 @@ class Site:
     def wipe(self, host: Host) -> None:
         host.kill()
         shutil.rmtree(self.cluster.directory(host), ignore_errors=True)
+
+    @contextlib.contextmanager
+    def silenced(self, node: Node, fault: Fault) -> Iterator[None]:
+        self.silent.add(node)
+        with node.silenced(fault):
+            yield
+        self.silent.remove(node)
 
     def add_key_version(self, version: int) -> None:
         with self.key_file.open("a") as file:

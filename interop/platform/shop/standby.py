@@ -57,6 +57,7 @@ def failover(shop: Shop, _dice: random.Random) -> None:
 def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
     """Yields a standby and its link. After the block has moved the shop, a role is revoked, and the shop returns."""
     site, primary, link = shop.site, shop.site.primary, f"dr{next(shop.site.serial)}"
+    shop[Access].grant("intern")
     with one_sender_for_each_value(shop):
         standby = start_standby(shop)
         standby.ottla(f"mirror create {link} {primary.as_source}")
@@ -64,9 +65,8 @@ def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
         wait_until_copied(standby, link)
         succeed(lambda: standby.ottla(f"mirror verify {link} {primary.as_source}"))
         yield standby, link
-        if "intern" in shop[Access].readers:
-            standby.ottla(f"role revoke DeveloperRead --from User:intern --topic {CLICKS}")
-            shop[Access].readers.remove("intern")
+        standby.ottla(f"role revoke DeveloperRead --from User:intern --topic {CLICKS}")
+        shop[Access].readers.remove("intern")
         standby.ottla(f"mirror reverse {link} --to-config {primary.properties} {standby.as_source} --execute")
         shop.check("with the link reversed")
         wait_until_copied(primary, link)

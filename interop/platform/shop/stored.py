@@ -2,8 +2,9 @@
 
 import contextlib
 import json
+from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, TopicPartition
 
 from harness.waiting import expect
 from shop.kafka import REQUEST_SECONDS
@@ -26,9 +27,11 @@ class Topic(Product):
     def check(self) -> None:
         self.site.ledger.check(self.topic, self.site.kafka().values(self.topic), once=True)
 
-    def on_disks(self) -> bytes:
+    def segments(self) -> list[Path]:
         directories = [self.site.cluster.directory(node.host) for node in self.site.nodes()]
-        return b"".join(file.read_bytes() for it in directories for file in it.glob(f"{self.topic}-?/*.log"))
+        files = [file for it in directories for file in it.glob(f"{self.topic}-?/*.log")]
+        expect(files, f"no disk has a segment of {self.topic}")
+        return files
 
 
 class Tiered(Topic):
@@ -38,9 +41,8 @@ class Tiered(Topic):
     settings = ("remote.storage.enable=true", "retention.ms=-1", "local.retention.ms=2000", f"encryption.key={KEY}")
 
     def check(self) -> None:
-        directories = [self.site.cluster.directory(node.host) for node in self.site.nodes()]
-        first = [file for it in directories for file in it.glob(f"{self.topic}-?/{0:020}.log") if file.stat().st_size]
-        expect(not first, f"the first segments are still local, such as {first[:1]}")
+        local = [file for file in self.segments() if file.stat().st_size]
+        expect(not local, f"{len(local)} segments are still local, such as {local[:1]}")
         super().check()
 
 
@@ -50,7 +52,7 @@ class Encrypted(Topic):
 
     def check(self) -> None:
         super().check()
-        stored = self.on_disks()
+        stored = b"".join(file.read_bytes() for file in self.segments())
         expect(stored and b"value_" not in stored, "the disks have records in clear, or none")
 
 
@@ -84,10 +86,9 @@ class Replicas(Product):
     name = "Replication factor"
 
     def check(self) -> None:
-        topics = Producer(self.site.kafka().settings).list_topics(timeout=REQUEST_SECONDS).topics
-        count = len(self.site.active.nodes)
-        few = {name for name, it in topics.items() for each in it.partitions.values() if len(each.replicas) < count}
-        expect(topics and not few, f"these topics have fewer than {count} replicas: {sorted(few)}")
+        replicas, count = self.site.kafka().replicas(), len(self.site.active.nodes)
+        few = {topic for topic, brokers in replicas if len(brokers) < count}
+        expect(replicas and not few, f"these topics have fewer than {count} replicas: {sorted(few)}")
 
 
 def schema(name: str) -> dict[str, str]:

@@ -14,7 +14,7 @@ use super::Count;
 /// same values.
 const VARIABLES: &str = "AMQP_ ANSWERS_ CONSOLE_ EXPRESSION_SEEDS FORMAT_ KAFKA_VERSION \
                          MONGODB_SEED OTTLA PYTEST_ QUEUE_KIND SECONDS_OF_LOAD SEEDS SHOP_ SINKS_ \
-                         SQL_SEEDS STANDARD_SQL_SEEDS STREAMS_ SYSLOG_";
+                         SQL_SEEDS STANDARD_SQL_SEEDS STREAMS_ SYSLOG_ TEST_CONSUMER_";
 
 pub(super) struct Results {
     file: PathBuf,

@@ -52,7 +52,7 @@ pub(super) struct Change {
     /// The changed paths below `interop/`.
     suites: Vec<String>,
     files: Vec<String>,
-    /// The versions of dependencies or of the compiler have changed.
+    /// The dependencies, the compiler or its flags have changed.
     is_global: bool,
 }
 
@@ -74,7 +74,8 @@ impl Change {
             suites: below.filter(|file| *file != "README.md").map(str::to_owned).collect(),
             files: files.to_vec(),
             is_global: files.iter().any(|it| {
-                ["Cargo.lock", "Cargo.toml", "rust-toolchain.toml"].contains(&it.as_str())
+                [".cargo/config.toml", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"]
+                    .contains(&it.as_str())
             }),
         }
     }
@@ -148,6 +149,8 @@ mod tests {
         assert!(amqp.contains(&"amqp") && amqp.contains(&"platform") && !amqp.contains(&"cdc"));
         assert!(touched("crates/kafka/log/src/lib.rs", &crates).contains(&"kills"));
         assert!(touched("crates/connect/connectors/cdc/src/lib.rs", &crates).contains(&"cdc"));
+        let services = touched("crates/ottla/src/services/mod.rs", &crates);
+        assert!(["amqp", "connect", "sql"].iter().all(|name| services.contains(name)));
         assert_eq!(touched("crates/sql/README.md", &crates), [""; 0]);
         assert_eq!(touched("docs/guide/sql.md", &crates), ["sql"]);
         assert_eq!(touched("docs/guide/tls.md", &crates), [""; 0]);
