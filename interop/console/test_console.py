@@ -1,6 +1,6 @@
 """The console in Chromium and through MCP: built into Ottla, and as `ottla console` in front of Apache Kafka.
 
-Screenshots are written to target/interop/console/shots. CONSOLE_TASKS is a regular expression that selects among
+Screenshots are written below target/interop/console. CONSOLE_TASKS is a regular expression that selects among
 the tasks and screens in `tasks/`.
 """
 

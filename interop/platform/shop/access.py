@@ -96,6 +96,11 @@ class Access(Product):
         for user in ("analyst", "intern"):
             site.create_login(f"user create {user} --prefix {user}.")
             self.grant(user)
+        # Without this ACL, a forbidden read would end before its Fetch request.
+        site.cluster.client.shell(
+            f"ottla kafka-acls --bootstrap-server {site.active.bootstrap} --command-config {site.admin_properties} "
+            "--add --allow-principal User:analyst --operation Describe --topic cards"
+        )
 
     def grant(self, user: str) -> None:
         self.site.ottla(f"role grant DeveloperRead --to User:{user} --topic {CLICKS}")
@@ -104,7 +109,7 @@ class Access(Product):
     def check(self) -> None:
         site = self.site
         for user in ("analyst", "intern"):
-            visible = site.kafka(user).topics()
+            visible = site.kafka(user).topics() - ({"cards"} if user == "analyst" else set())
             never(visible - {CLICKS}, f"{user} sees topics")
             expect(visible == ({CLICKS} if user in self.readers else set()), f"{user} sees the topics {visible}")
             subjects = site.http(REGISTRY, "GET", "/subjects", user=user)
@@ -115,7 +120,7 @@ class Access(Product):
         never(foreign, "the tenant sees topics")
         self.check_forbidden_reads()
         for login in self.former:
-            expect(is_denied(site.kafka(login).authenticate, "_AUTHENTICATION"), f"the former {login.user} can connect")
+            expect(site.kafka(login).is_rejected(), f"no broker rejects the former {login.user}")
             for node in site.nodes():
                 request = functools.partial(node.http, REGISTRY, "GET", "/subjects", login=str(login))
                 expect(is_denied(request, ": 401 "), f"the former {login.user} can log in at {node.name}")
@@ -129,7 +134,7 @@ class Access(Product):
                 channel.basic_get(Amqp.queue)
 
         denials = {
-            "Kafka": is_denied(lambda: site.kafka("analyst").read("cards"), "TOPIC_AUTHORIZATION_FAILED"),
+            "Kafka": is_denied(lambda: site.kafka("analyst").read("cards"), "cannot read cards: "),
             "SQL": is_denied(lambda: site.http(SQL, "POST", "/query", query, "analyst"), ": 403 "),
             "AMQP": is_denied(get_parcel, "ACCESS_REFUSED"),
         }

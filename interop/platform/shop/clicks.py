@@ -101,15 +101,15 @@ class Copier(Application):
 
 
 class SqlStream(Product):
-    name = "SQL stream"
+    name, topic = "SQL stream", "pages"
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         site.sql(f"CREATE STREAM clicks (id STRING) WITH (KAFKA_TOPIC='{CLICKS}', VALUE_FORMAT='KAFKA');")
-        site.sql("CREATE STREAM pages WITH (KAFKA_TOPIC='pages', VALUE_FORMAT='JSON') AS SELECT * FROM clicks;")
+        site.sql(f"CREATE STREAM pages WITH (KAFKA_TOPIC='{self.topic}', VALUE_FORMAT='JSON') AS SELECT * FROM clicks;")
 
     def check(self) -> None:
-        self.site.ledger.check(CLICKS, clicks(self.site, "pages"))
+        self.site.ledger.check(CLICKS, clicks(self.site, self.topic))
 
 
 class S3Sink(Product):

@@ -8,10 +8,10 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 
 from harness.formation import setting
-from harness.waiting import Failure, expect
+from harness.waiting import expect
 
 REQUEST_SECONDS = 15
 
@@ -62,15 +62,16 @@ class Client:
         topics = Producer(self.settings).list_topics(timeout=REQUEST_SECONDS).topics
         return [(name, each.replicas) for name, topic in topics.items() for each in topic.partitions.values()]
 
-    def authenticate(self) -> None:
-        """librdkafka reports a rejected password only to a callback, and tries again."""
+    def is_rejected(self) -> bool:
+        """Tells whether authentication fails. librdkafka reports that only to a callback."""
         errors: list[KafkaError] = []
         producer = Producer(self.settings | {"error_cb": errors.append})
-        try:
-            producer.list_topics(timeout=2)
-        except KafkaException as error:
-            producer.poll(0)
-            raise Failure(f"cannot connect: {errors}") from error
+        deadline = time.monotonic() + REQUEST_SECONDS
+        while time.monotonic() < deadline:
+            producer.poll(0.1)
+            if any(error.code() == KafkaError._AUTHENTICATION for error in errors):
+                return True
+        return False
 
     def read(self, topic: str) -> list[tuple[bytes, bytes]]:
         """Returns the keys and values of all committed records, in order within each partition."""

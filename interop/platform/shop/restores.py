@@ -10,7 +10,7 @@ from confluent_kafka.admin import AdminClient
 from harness import formation
 from harness.waiting import expect, succeed, until
 from shop.business import RECOVERY_SECONDS, Shop
-from shop.clicks import CLICKS, Copier, RestProxy, S3Sink, Streams
+from shop.clicks import CLICKS, Copier, RestProxy, S3Sink, SqlStream, Streams
 from shop.events import wait_until_whole
 from shop.kafka import REQUEST_SECONDS
 from shop.messages import Amqp, AmqpThroughTopic, PushQueue
@@ -45,7 +45,7 @@ def write_lost_clicks(shop: Shop) -> set[str]:
     ledger = shop.site.ledger
     before = set(ledger.acknowledged[CLICKS])
     succeed(shop[RestProxy].feed)
-    for consumer in (shop[S3Sink], shop[Copier], shop[Streams], shop[AppendTable]):
+    for consumer in (shop[S3Sink], shop[Copier], shop[Streams], shop[SqlStream], shop[AppendTable]):
         succeed(consumer.check)
     lost = ledger.acknowledged[CLICKS] - before
     ledger.give_up(CLICKS, lost)
@@ -93,7 +93,7 @@ def restore_to_time(shop: Shop, _dice: random.Random) -> None:
     site.kafka().write(Tiered.topic, [f"bad record {number}" for number in range(2 * PARTITIONS)])
     site.ottla(f"backup create {location}")
     rebuild(shop, f"{location} --at {datetime.datetime.fromtimestamp(at, datetime.UTC):%Y-%m-%dT%H:%M:%S}")
-    for topic in (CLICKS, Copier.topic, Streams.topic):
+    for topic in (CLICKS, Copier.topic, Streams.topic, SqlStream.topic):
         found = later.intersection(VALUE.findall(str(site.kafka().read(topic))))
         expect(not found, f"{topic} has clicks from after the time of the restore: {sorted(found)}")
     # The slot may have advanced since that time.
