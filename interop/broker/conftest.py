@@ -16,7 +16,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--versions", default=nodes.KAFKA, help="releases of Apache Kafka for the directories, separated by commas")
     add("--only", default="", help="of a client's own suite, run the tests whose names contain this")
     add("--all", action="store_true", help="of a client's own suite, also run the tests that are left out")
-    add("--jobs", type=int, default=2, help="how many of librdkafka's tests run at once")
+    add("--jobs", type=int, default=4, help="how many of librdkafka's tests run at once")
 
 
 @pytest.fixture

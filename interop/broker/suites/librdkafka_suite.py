@@ -1,6 +1,6 @@
 """librdkafka's integration tests, as they come inside an npm package.
 
-Tests that its table calls local need no broker and are not run.
+Tests that its table calls local, which need no broker, or manual are not run.
 """
 
 import concurrent.futures
@@ -67,7 +67,7 @@ def table():
     text = (TESTS / "test.c").read_text()
     for name, rest in re.findall(r"^ {4}_TEST\((\w+),(.*?)\),\n(?=    _TEST|#|\n)", text, re.M | re.S):
         scenario = re.search(r'\.scenario = "(\w+)', rest)
-        if "TEST_F_LOCAL" not in rest:
+        if "TEST_F_LOCAL" not in rest and "TEST_F_MANUAL" not in rest:
             yield name, scenario.group(1) if scenario else "default"
 
 
