@@ -74,6 +74,29 @@ fn every_registry_registers_at_once_and_reads_its_own_write() {
     });
 }
 
+#[test]
+fn a_registry_that_lags_does_not_report_a_new_schema_as_unknown() {
+    for request in ["GET /schemas/ids/3", "GET /subjects/s3/versions/latest"] {
+        on_three_hosts(1, async |env, hosts, [writer, reader, _]| {
+            assert_eq!(register(&writer, "s1").await, 1);
+            assert_eq!(register(&reader, "s2").await, 2);
+            hosts[1].pause();
+            assert_eq!(register(&writer, "s3").await, 3);
+            let lookup = || ask(&reader, request, "");
+            let undecided = lookup().await;
+            assert!(undecided.starts_with("500"), "{undecided}");
+            let resume = async {
+                env.sleep(Duration::from_millis(100)).await;
+                hosts[1].resume();
+            };
+            let (found, ()) = tokio::join!(biased; lookup(), resume);
+            assert!(found.starts_with("200"), "{found}");
+            let missing = ask(&reader, "GET /schemas/ids/4", "").await;
+            assert!(missing.starts_with("404"), "{missing}");
+        });
+    }
+}
+
 /// The registries also join their group with these requests, so the leader changes under them.
 #[test]
 fn concurrent_registrations_get_distinct_ids() {

@@ -100,6 +100,11 @@ pub(crate) async fn answer(registry: &Registry, request: Request) -> Result<Resp
     let settings = Arc::clone(registry.settings());
     let store = registry.store().await?;
     follow_alias(&mut call, &store.state(), &path);
+    // A record can reach a consumer before its schema reaches this registry. After a 404, the
+    // consumer would treat it as a bad record.
+    if !writes && schemas::is_unknown(&store.state(), &path, &call) {
+        Box::pin(store.refresh()).await?;
+    }
     if writes && method != web::Method::GET {
         audit::begin(route, &call);
     }

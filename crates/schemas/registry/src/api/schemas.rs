@@ -95,6 +95,17 @@ pub(super) fn owners(state: &State, call: &Call, is_guid: bool) -> Vec<String> {
     sharing.map(|version| version.subject.to_string()).take(OWNERS_MAX).collect()
 }
 
+/// Whether the path names a schema that the state lacks.
+pub(super) fn is_unknown(state: &State, path: &[String], call: &Call) -> bool {
+    let [first, second, _, rest @ ..] = path else { return false };
+    match (first.as_str(), second.as_str()) {
+        ("schemas", "ids") => matches!(by_id(state, call), Err(Error::NoSuchSchema(_))),
+        ("schemas", "guids") => by_guid(state, call).is_none(),
+        ("subjects", _) => !rest.is_empty() && super::versions::find(state, call).is_err(),
+        _ => false,
+    }
+}
+
 fn by_guid<'a>(state: &'a State, call: &Call) -> Option<&'a Version> {
     let ContextId { context, id } = ids(state, call.argument(0)).into_iter().next()?;
     let context = Subject { context: &context, name: "" }.qualified();

@@ -38,7 +38,7 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
 }
 
 /// The version of the path. One of the default context is looked for in the others, too.
-fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
+pub(super) fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
     let (subject, version, filter) =
         (path_subject(call), path_version(call)?, deleted_filter(call));
     let wanted = Subject::read(&subject);

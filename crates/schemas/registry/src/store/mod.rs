@@ -130,7 +130,7 @@ impl Store {
         let mut writer = store.writer.lock().await;
         match store.catch_up(&mut writer.last, FIRST_READING_MAX).await {
             Err(Error::Store { source, .. }) if is_read_only(&source) => {
-                store.read_mirror().await?
+                store.read_to_end(FIRST_READING_MAX).await?
             }
             result => result?,
         }
@@ -138,14 +138,26 @@ impl Store {
         Ok(store)
     }
 
-    /// Waits until the state has every record of a topic that only a mirror link writes to.
-    async fn read_mirror(&self) -> Result<(), Error> {
+    /// Waits until the state has all that other registries have acknowledged.
+    pub(crate) async fn refresh(&self) -> Result<(), Error> {
+        let read = tokio::time::timeout(self.timeout, self.read_to_end(self.timeout)).await;
+        read.unwrap_or_else(|_| {
+            Err(Error::TimedOut(format!(
+                "topic {} was not read to its end within {} ms",
+                self.topic.name(),
+                self.timeout.as_millis()
+            )))
+        })
+    }
+
+    /// Like [`Store::catch_up`], but without a write, which a mirror topic rejects.
+    async fn read_to_end(&self, limit: Duration) -> Result<(), Error> {
         let ends = self.topic.cluster().retrying(|| self.topic.end_offsets(vec![0], false)).await;
         let ends = ends.map_err(|source| Error::Store {
             what: "cannot find the end of the schemas topic",
             source: Arc::new(source),
         })?;
-        self.reach(ends.get(&0).map_or(-1, |end| end - 1), FIRST_READING_MAX).await
+        self.reach(ends.get(&0).map_or(-1, |end| end - 1), limit).await
     }
 
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
