@@ -20,7 +20,10 @@ TESTS = SOURCES / "tests"
 SECONDS_MAX = 900
 EVERYWHERE = {"num.partitions": 4, "broker.rack": "RACK1", "group.initial.rebalance.delay.ms": 3000,
               "group.share.min.record.lock.duration.ms": 1000, "share.coordinator.state.topic.replication.factor": 1,
-              "share.coordinator.state.topic.min.isr": 1}
+              "share.coordinator.state.topic.min.isr": 1,
+              # A share consumer hangs if its first assignment arrives during close(), with Apache Kafka as well.
+              # Several tests close it after 5 s, which is the default interval.
+              "group.share.heartbeat.interval.ms": 1300, "group.share.min.heartbeat.interval.ms": 1300}
 #: What librdkafka calls a scenario is how the broker is set up.
 SETTINGS = {"default": EVERYWHERE, "noautocreate": {**EVERYWHERE, "auto.create.topics.enable": "false"}}
 
