@@ -4,13 +4,14 @@ import faulthandler
 import json
 import os
 import sys
+import threading
 import time
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
 
-def restart(error: KafkaException) -> None:
+def restart(error: object) -> None:
     """Starts a new process, as a supervisor would: closing a consumer has no timeout."""
     print(error, file=sys.stderr, flush=True)
     time.sleep(1)
@@ -31,12 +32,16 @@ def copy(settings: dict[str, Any], source: str, target: str) -> None:
             # The log shows where a call hangs.
             faulthandler.dump_traceback_later(60)
             if messages := [message for message in consumer.consume(200, 0.5) if not message.error()]:
+                # With a silent coordinator, send_offsets_to_transaction can block beyond its timeout.
+                watchdog = threading.Timer(40, restart, ["the transaction has outlasted its timeouts"])
+                watchdog.start()
                 producer.begin_transaction()
                 for message in messages:
                     producer.produce(target, message.value(), message.key())
                 positions = consumer.position(consumer.assignment())
                 producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), 15)
                 producer.commit_transaction(15)
+                watchdog.cancel()
     except KafkaException as error:
         restart(error)
 
