@@ -12,7 +12,7 @@ from shop.product import Product
 from shop.site import Site
 
 EVENTS: list[Event] = [
-    *(events.kill, events.hang, events.cut_off, events.lost_disk, events.backlog, events.growth),
+    *(events.kill, events.hang, events.network_partition, events.lost_disk, events.backlog, events.growth),
     *(restores.restore, restores.restore_to_time, standby.failback, standby.failover),
     *(events.topic_recreated, events.user_recreated, events.user_recreated_in_console, events.tenant_recreated),
     *(events.key_rotated, events.registry_away, events.store_away),

@@ -46,13 +46,13 @@ def hang(shop: Shop, dice: random.Random) -> None:
         wait_until_whole(shop)
 
 
-def cut_off(shop: Shop, dice: random.Random) -> None:
+def network_partition(shop: Shop, dice: random.Random) -> None:
     """A node keeps running while all its packets are lost. It returns once every product works without it."""
     with contextlib.ExitStack() as outage:
         with shop.busy():
             outage.enter_context(shop.site.silenced(dice.choice(shop.site.cluster.nodes), Fault.PACKET_LOSS))
             time.sleep(OUTAGE_SECONDS)
-        shop.check("while a node is cut off")
+        shop.check("during the network partition")
         with shop.busy():
             outage.close()
             wait_until_whole(shop)

@@ -51,7 +51,7 @@ class Queue(Product):
         self.site.ledger.check(self.queue, list(self.arrivals.times))
         self.check_depth(self.queue, 0)
         if again := sorted(value for value, count in self.settled.items() if self.arrivals.counts[value] > count):
-            raise WrongOutput(f"{len(again)} acknowledged messages were delivered again, such as {again[:3]}")
+            raise WrongOutput(f"{len(again)} acknowledged messages were redelivered, such as {again[:3]}")
         if not self.settled and not self.is_routed_again:
             self.settled = dict(self.arrivals.counts)
 
