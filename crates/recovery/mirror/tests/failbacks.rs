@@ -45,6 +45,30 @@ fn a_failback_keeps_the_topic_and_gives_out_no_offset_twice() {
 }
 
 #[test]
+fn the_transactions_of_an_earlier_cluster_fence_no_producer_of_a_later_one() {
+    run(6, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        let c = world.site("c", 1, &[]).await;
+        // Every cluster allocates the same IDs.
+        let commit_with_many_ids = async |site: &Site| {
+            for index in 0..20 {
+                let writer = site.producer(Some(&format!("writer-{index}")));
+                writer.init_transactions().await.unwrap();
+                writer.begin_transaction().unwrap();
+                write(&writer, ("t", 0), "k", Some(site.cluster_id)).await.unwrap();
+                writer.commit_transaction().await.unwrap();
+            }
+        };
+        a.create("t", 1, &[]).await;
+        commit_with_many_ids(&a).await;
+        b.mirror(&a).await.command(Command::Promote).await;
+        c.mirror(&b).await.command(Command::Promote).await;
+        commit_with_many_ids(&c).await;
+        assert_eq!(c.values("t").await, [["a"; 20], ["c"; 20]].concat());
+    });
+}
+
+#[test]
 fn access_and_offsets_follow_the_cluster_that_was_active_last() {
     run(2, async |world| {
         let (a, b) = (world.site("a", 1, &AUTHORIZER).await, world.site("b", 1, &AUTHORIZER).await);

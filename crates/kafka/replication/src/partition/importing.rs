@@ -16,6 +16,8 @@ use crate::error::AppendError;
 /// Ends the `mirror.link` of a source topic whose producers have moved to its mirror. Its open
 /// transactions can still end.
 const FENCED: &str = ":fenced";
+/// Ends the `mirror.link` of a topic that nothing is copied to anymore.
+const STOPPING: &str = ":stopping";
 
 impl Partition {
     /// Checks that the mirror `link` ("" for other writers) may append. The caller holds the lock.
@@ -63,7 +65,8 @@ impl Partition {
         drop(state);
         let abort = EndTxnMarker { committed: false, coordinator_epoch: 0 };
         let markers = producers.iter().flat_map(|producer| {
-            marker_epochs(producer).map(|epoch| abort.batch(producer.producer_id, epoch, now_ms))
+            marker_epochs(producer, link.ends_with(STOPPING))
+                .map(|epoch| abort.batch(producer.producer_id, epoch, now_ms))
         });
         let mut stamped = Vec::new();
         for (offset, marker) in (end..).zip(markers) {
@@ -149,11 +152,18 @@ fn stamp(
 
 /// The producer epochs of the markers that end a producer. Its sequence numbers are forgotten when
 /// its epoch changes, and at epoch 0 it is not fenced whichever epoch it has now.
-fn marker_epochs(producer: &ActiveProducer) -> impl Iterator<Item = i16> + use<> {
+///
+/// In a mirror of a mirror or of a restored topic, an ID may be that of a third cluster's producer,
+/// whose epochs would fence the local one. So a mirror that stops `resets_epochs` of all.
+fn marker_epochs(
+    producer: &ActiveProducer,
+    resets_epochs: bool,
+) -> impl Iterator<Item = i16> + use<> {
     let is_open = producer.current_txn_first_offset.is_some();
+    let may_fence = resets_epochs && (producer.epoch > 0 || producer.coordinator_epoch > 0);
     let epochs = match producer.producer_id & IMPORTED_PRODUCER != 0 {
         true => [is_open.then_some(producer.epoch), None],
-        false if !is_open && producer.last_sequence < 0 => [None, None],
+        false if !is_open && !may_fence && producer.last_sequence < 0 => [None, None],
         false => [(producer.epoch == 0).then_some(1), Some(0)],
     };
     epochs.into_iter().flatten()
