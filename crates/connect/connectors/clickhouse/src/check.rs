@@ -68,7 +68,7 @@ async fn check_tables(
             Ok(table) => table,
             Err(error) => return report.bad("tables", error.to_string()),
         };
-        if table.columns.is_empty() {
+        if !table.exists() {
             report
                 .bad("tables", format!("table {name} for topic {topic} does not exist; create it"));
             continue;

@@ -133,8 +133,8 @@ const CLUSTER: Setting =
         .group("Tables");
 const REFRESH: Setting = Setting::long(
     "tableRefreshInterval",
-    "How often the columns of a table are read again, in seconds. 0 means every minute. A new \
-     field always causes a refresh.",
+    "How often the columns of a table are read again, in seconds. 0 means every minute. A field \
+     without a column causes a refresh in each batch.",
 )
 .default("0")
 .between(0, 600)

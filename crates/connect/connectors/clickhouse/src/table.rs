@@ -77,6 +77,10 @@ impl Table {
         Ok(Table { columns, positions })
     }
 
+    pub(crate) fn exists(&self) -> bool {
+        !self.columns.is_empty()
+    }
+
     pub(crate) fn position(&self, name: &str) -> Option<usize> {
         self.positions.get(name).copied()
     }
@@ -115,8 +119,20 @@ impl Table {
 struct Cached {
     table: Arc<Table>,
     expires: Instant,
+    /// Whether the table was read for the current batch.
+    is_current: bool,
     /// Fields that are known to have no column.
     ignored: HashSet<String>,
+}
+
+impl Cached {
+    fn suffices_for(&self, row: &Row) -> bool {
+        let Cached { table, ignored, .. } = self;
+        if !self.is_current {
+            return table.exists() && row.unmatched(table).is_empty();
+        }
+        ignored.len() >= IGNORED_MAX || row.unmatched(table).iter().all(|it| ignored.contains(it))
+    }
 }
 
 /// The tables that a task writes to.
@@ -137,6 +153,12 @@ impl Tables {
         self.cached.values_mut().for_each(|cached| cached.expires = now);
     }
 
+    /// Before the new batch loses a field or a record, its table is read again: the missing column
+    /// or table may have been created.
+    pub(crate) fn begin_batch(&mut self) {
+        self.cached.values_mut().for_each(|cached| cached.is_current = false);
+    }
+
     /// Returns a table, with the columns that a row needs if they may be added.
     pub(crate) async fn get(
         &mut self,
@@ -144,42 +166,45 @@ impl Tables {
         name: &TableName,
         row: &Row,
     ) -> Result<Arc<Table>, RemoteError> {
-        if let Some(Cached { table, expires, ignored }) = self.cached.get(name) {
-            let is_known = |field: &String| ignored.contains(field);
-            if self.env.now() < *expires
-                && (ignored.len() >= IGNORED_MAX || row.unmatched(table).iter().all(is_known))
-            {
-                return Ok(Arc::clone(table));
-            }
+        if let Some(cached) = self.cached.get(name)
+            && self.env.now() < cached.expires
+            && cached.suffices_for(row)
+        {
+            return Ok(Arc::clone(&cached.table));
         }
         let mut table = Table::read(server, name).await?;
-        if table.columns.is_empty() && !self.config.skips_missing_tables {
+        if !table.exists() && !self.config.skips_missing_tables {
             return Err(RemoteError::Fatal(format!(
                 "table {name} does not exist; create it, or map the topic with topic2TableMap"
             )));
         }
-        if self.config.evolve && !table.columns.is_empty() {
-            self.add_columns(server, name, &table, row).await?;
+        if self.config.evolve
+            && table.exists()
+            && self.add_columns(server, name, &table, row).await?
+        {
             table = Table::read(server, name).await?;
         }
-        let mut ignored = self.cached.remove(name).map(|old| old.ignored).unwrap_or_default();
+        let old = self.cached.remove(name).filter(|old| old.table.exists() == table.exists());
+        let mut ignored = old.map(|old| old.ignored).unwrap_or_default();
         for field in row.unmatched(&table) {
             if ignored.len() < IGNORED_MAX && ignored.insert(field.clone()) {
                 tracing::warn!(table = %name, field, "ignoring a field that has no column");
             }
         }
         let (table, expires) = (Arc::new(table), self.env.now() + self.config.refresh);
-        self.cached.insert(name.clone(), Cached { table: Arc::clone(&table), expires, ignored });
+        let cached = Cached { table: Arc::clone(&table), expires, is_current: true, ignored };
+        self.cached.insert(name.clone(), cached);
         Ok(table)
     }
 
+    /// Returns whether it added any.
     async fn add_columns(
         &self,
         server: &mut Server,
         name: &TableName,
         table: &Table,
         row: &Row,
-    ) -> Result<(), RemoteError> {
+    ) -> Result<bool, RemoteError> {
         let mut missing = Vec::new();
         for (field, _, schema) in row.fields() {
             let Some(schema) = schema.filter(|_| !row.has_column(table, field)) else {
@@ -193,7 +218,7 @@ impl Tables {
             })?;
             missing.push((field, type_name));
         }
-        for (field, type_name) in missing {
+        for (field, type_name) in &missing {
             let statement = format!(
                 "ALTER TABLE {}{} ADD COLUMN IF NOT EXISTS {} {type_name}",
                 name.quoted(),
@@ -203,6 +228,6 @@ impl Tables {
             server.run(&statement, &[], Bytes::new()).await?;
             tracing::info!(table = %name, column = field, "added a column");
         }
-        Ok(())
+        Ok(!missing.is_empty())
     }
 }

@@ -97,6 +97,7 @@ impl Writer {
         let dates = DateRules { is_wide, saturates: self.config.saturates_dates };
         let mut tables: BTreeMap<TableName, Vec<_>> = BTreeMap::new();
         let mut is_refreshed = false;
+        self.tables.begin_batch();
         for (at, record) in records.iter().enumerate() {
             let row = match Row::of(&self.config, record, &mut self.versions) {
                 Ok(Some(row)) => row,
@@ -134,7 +135,7 @@ impl Writer {
         dates: DateRules,
     ) -> Result<Option<Result<Vec<u8>, Refused>>, Error> {
         let table = self.tables.get(&mut self.server, name, row).await?;
-        if table.columns.is_empty() {
+        if !table.exists() {
             return Ok(None);
         }
         if let Some(reason) = row.change.and_then(|it| table.unfit_for_changes(it.is_deleted)) {

@@ -17,8 +17,11 @@ fn server(mut insert: impl FnMut(&Seen) -> Option<&'static str> + Send + 'static
 }
 
 fn writer(env: &Env, errors: &Arc<Reported>) -> Writer {
-    let given =
-        [("hostname", "server"), ("port", "80"), ("ssl", "false"), ("debeziumCDCEnabled", "true")];
+    writer_with(env, errors, ("debeziumCDCEnabled", "true"))
+}
+
+fn writer_with(env: &Env, errors: &Arc<Reported>, setting: (&str, &str)) -> Writer {
+    let given = [("hostname", "server"), ("port", "80"), ("ssl", "false"), setting];
     let config = Config::read(&settings(&given)).expect("valid settings");
     Writer::new(env, config.into(), Arc::<Reported>::clone(errors)).expect("a writer")
 }
@@ -81,6 +84,29 @@ fn a_field_fills_the_column_that_differs_only_in_case() {
         writer(&env, &errors).insert(&records, None).await.expect("written");
         assert_eq!(inserts(&server)[0].body, "{\"total\":1}\n{\"total\":3}\n");
         assert_eq!(errors.take(), [(2, "several fields map to column total".to_owned())]);
+    });
+}
+
+#[test]
+fn the_next_batch_fills_a_table_or_column_that_was_missing() {
+    let mut lookups = ["", r#"{"name":"id","type":"Int16"}"#, COLUMNS].into_iter();
+    let server = Mock::new(move |seen| match &seen.line {
+        line if line.contains("system.columns") => {
+            (200, lookups.next().expect("a complete table is cached").to_owned())
+        }
+        line if line.contains("query=SELECT") => (200, r#"{"result":"MergeTree"}"#.to_owned()),
+        _ => (200, String::new()),
+    });
+    server.run(async |env| {
+        let mut writer =
+            writer_with(&env, &Arc::default(), ("suppressTableExistenceException", "true"));
+        let whole = "{\"id\":1,\"total\":2}\n";
+        for line in ["", "{\"id\":1}\n", whole, whole] {
+            let batch = [record("t", 0, whole), record("t", 1, whole)];
+            writer.insert(&batch, None).await.expect("written");
+            let written: String = inserts(&server).into_iter().map(|seen| seen.body).collect();
+            assert_eq!(written, line.repeat(2));
+        }
     });
 }
 
