@@ -85,6 +85,8 @@ fn a_registry_that_lags_does_not_report_a_new_schema_as_unknown() {
             let lookup = || ask(&reader, request, "");
             let undecided = lookup().await;
             assert!(undecided.starts_with("500"), "{undecided}");
+            let invalid = ask(&reader, "GET /subjects/s3/versions/abc", "").await;
+            assert!(invalid.starts_with("422"), "{invalid}");
             let resume = async {
                 env.sleep(Duration::from_millis(100)).await;
                 hosts[1].resume();

@@ -101,7 +101,7 @@ pub(super) fn is_unknown(state: &State, path: &[String], call: &Call) -> bool {
     match (first.as_str(), second.as_str()) {
         ("schemas", "ids") => matches!(by_id(state, call), Err(Error::NoSuchSchema(_))),
         ("schemas", "guids") => by_guid(state, call).is_none(),
-        ("subjects", _) => !rest.is_empty() && super::versions::find(state, call).is_err(),
+        ("subjects", _) => !rest.is_empty() && super::versions::is_unknown(state, call),
         _ => false,
     }
 }

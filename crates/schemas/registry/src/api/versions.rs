@@ -38,7 +38,7 @@ pub(super) fn list(state: &State, _: &Settings, call: &Call) -> Result<Response,
 }
 
 /// The version of the path. One of the default context is looked for in the others, too.
-pub(super) fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
+fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Error> {
     let (subject, version, filter) =
         (path_subject(call), path_version(call)?, deleted_filter(call));
     let wanted = Subject::read(&subject);
@@ -50,6 +50,10 @@ pub(super) fn find<'a>(state: &'a State, call: &Call) -> Result<&'a Version, Err
     let found = state.find(&subject, version, filter).or_else(elsewhere);
     let otherwise = Error::VersionNotFound(version);
     found.map(AsRef::as_ref).ok_or_else(|| missing(state, &subject, filter, otherwise))
+}
+
+pub(super) fn is_unknown(state: &State, call: &Call) -> bool {
+    path_version(call).is_ok() && find(state, call).is_err()
 }
 
 pub(super) fn get(state: &State, _: &Settings, call: &Call) -> Result<Response, Error> {
