@@ -1,6 +1,9 @@
-"""Schemas that are deleted under a persistent query, or evolve under a query on an undeclared topic."""
+"""Schemas that are deleted, registered or evolved while a query runs."""
+
+import json
 
 import httpx
+from confluent_kafka import Producer
 from sql_harness import Api, SqlNode, eventually
 
 COPY = "CREATE OR REPLACE STREAM copy AS SELECT * FROM orders;"
@@ -44,3 +47,28 @@ def test_evolved_schema(node: SqlNode) -> None:
         api.execute("ALTER STREAM declared ADD COLUMN note STRING; INSERT INTO declared VALUES (2, 'new');")
         assert "there is no column for the member 'NOTE'" in next(lines)
     assert api.rows("SELECT id, note FROM events;") == [[1, None], [2, "new"]]
+
+
+def test_schema_id_that_is_registered_after_a_stray_record(node: SqlNode) -> None:
+    api, producer = Api(node.url), Producer({"bootstrap.servers": node.bootstrap})
+    registry = httpx.Client(base_url=str(node.settings["schema.registry.listeners"]), trust_env=False)
+    api.execute(
+        "CREATE STREAM orders (id INT) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, VALUE_FORMAT='AVRO');"
+        "CREATE STREAM copy WITH (VALUE_FORMAT='JSON') AS SELECT * FROM orders;"
+    )
+    next_id = registry.get("/subjects/orders-value/versions/latest").json()["id"] + 1
+
+    def produce(order: int) -> None:
+        producer.produce("orders", next_id.to_bytes(5) + bytes([2 * order]))
+        assert producer.flush(30) == 0
+
+    def is_copied(order: int) -> bool:
+        produce(order)
+        return [order] in api.rows("SELECT * FROM copy;")
+
+    produce(1)
+    api.execute("INSERT INTO orders VALUES (2);")
+    eventually(lambda: api.rows("SELECT * FROM copy;"), [[2]])
+    schema = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}
+    assert registry.post("/subjects/other/versions", json={"schema": json.dumps(schema)}).json()["id"] == next_id
+    eventually(lambda: is_copied(3), True)

@@ -1,6 +1,6 @@
 //! Tests of all formats through [`Layout`].
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sql_syntax::parse_type;
 use sql_types::{SqlType, Value};
@@ -168,6 +168,24 @@ fn a_given_avro_schema_is_written_exactly() {
     );
     assert!(matches!(read(&layout, None, &bytes), Err(Error::Unavailable(_))));
     assert!(self::layout(FormatKind::Avro, "OTHER INT").writer(schema).is_err());
+}
+
+#[test]
+fn a_schema_that_was_unknown_is_used_once_it_is_registered() {
+    struct Late(OnceLock<RegistrySchema>);
+    impl Schemas for Late {
+        fn by_id(&self, _: SchemaId) -> Result<RegistrySchema> {
+            self.0.get().cloned().ok_or_else(|| Error::invalid("unknown"))
+        }
+    }
+    let registry = Arc::new(Late(OnceLock::new()));
+    let reader = layout(FormatKind::Avro, "N BIGINT").reader(&[], Arc::clone(&registry) as _);
+    let (reader, record, mut row) = (reader.expect("reader"), [0, 0, 0, 0, 7, 2], [Value::Null]);
+    assert_eq!(reader.read(&record, None, &mut row), Err(Error::invalid("unknown")));
+    let schema = r#"{"type":"record","name":"R","fields":[{"name":"n","type":"long"}]}"#;
+    registry.0.set(registered("AVRO", schema)).expect("not yet registered");
+    assert_eq!(reader.read(&record, None, &mut row), Ok(true));
+    assert_eq!(row, [Value::Bigint(1)]);
 }
 
 #[test]

@@ -79,8 +79,8 @@ impl EventReader {
                 self.described.get(*schema, make)?.read(target, payload.as_bytes(), row)
             }
             Event::Registered(frame) => {
-                let decoder = self.registered.get(&frame.id, || {
-                    let schema = self.schemas.by_id(frame.id)?;
+                let fetch = || self.schemas.by_id(frame.id);
+                let decoder = self.registered.get_or_fetch(&frame.id, fetch, |schema| {
                     let mut payload = schema.payload(&[0])?;
                     if schema.schema_type == "JSON" {
                         // Its own codec would replace a NULL with the column's default.

@@ -35,7 +35,7 @@ pub struct RegistrySchema {
     pub references: Vec<(String, String)>,
 }
 
-/// Where a [`crate::Reader`] finds the schemas that records name. It asks once for each.
+/// Where a [`crate::Reader`] finds the schemas that records name. It asks again only after an error.
 pub trait Schemas: Send + Sync {
     /// # Errors
     /// [`Error::Invalid`] if the registry has no such schema, else [`Error::Unavailable`].

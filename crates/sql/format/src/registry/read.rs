@@ -57,8 +57,8 @@ impl RegistryReader {
             _ => (Vec::new(), frame.payload()),
         };
         let key = (frame.id, message);
-        let decoder = known.get(&key, || {
-            let schema = schemas.by_id(key.0)?;
+        let fetch = || schemas.by_id(key.0);
+        let decoder = known.get_or_fetch(&key, fetch, |schema| {
             schema.check_type(layout.format.kind.schema_type().unwrap_or_default())?;
             Decoder::new(layout, &schema, &key.1)
         });

@@ -148,7 +148,8 @@ impl RowReader {
     }
 
     fn framed(&self, frame: &Frame<'_>, row: &mut [Value]) -> Result<bool> {
-        match &*self.registered.get(&frame.id, || self.compile(self.schemas.by_id(frame.id)?))? {
+        let fetch = || self.schemas.by_id(frame.id);
+        match &*self.registered.get_or_fetch(&frame.id, fetch, |schema| self.compile(schema))? {
             Registered::Json => self.json(utf8(frame.payload())?, row),
             Registered::Single(decoder) => self.decode(decoder, frame.payload(), row),
             Registered::Protobuf(schema, messages) => {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use env::Env;
+use env::{Env, Instant};
 use parking_lot::Mutex;
 use sql::{Hooks, Host};
 use sql_format::{Error, RegistrySchema, SchemaId, Schemas};
@@ -16,6 +16,8 @@ use crate::user::User;
 
 /// How long a query's thread waits for Schema Registry. Then the query fails and restarts.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an ID counts as unknown, so that a backlog of bad records does not cost a request each.
+const UNKNOWN_TTL: Duration = Duration::from_millis(100);
 const CACHED_MAX: usize = 1_000;
 
 struct EnvContext(Env);
@@ -43,7 +45,12 @@ pub(crate) fn writer_schemas(server: &Server, user: &Arc<User>) -> Arc<dyn Schem
 }
 
 /// The schemas that a user has fetched by ID.
-pub(crate) type SchemaCache = Mutex<HashMap<SchemaId, RegistrySchema>>;
+pub(crate) type SchemaCache = Mutex<HashMap<SchemaId, Lookup>>;
+
+pub(crate) enum Lookup {
+    Found(RegistrySchema),
+    UnknownUntil(Instant),
+}
 
 /// Deserializers are synchronous. They run on the queries' threads, and wait for the API's thread.
 struct WriterSchemas {
@@ -53,11 +60,15 @@ struct WriterSchemas {
 
 impl Schemas for WriterSchemas {
     fn by_id(&self, id: SchemaId) -> Result<RegistrySchema, Error> {
-        if let Some(schema) = self.user.schemas.lock().get(&id) {
-            return Ok(schema.clone());
+        match self.user.schemas.lock().get(&id) {
+            Some(Lookup::Found(schema)) => return Ok(schema.clone()),
+            Some(Lookup::UnknownUntil(end)) if self.env.now() < *end => return Err(unknown(id)),
+            _ => {}
         }
-        let (user, (sender, fetched)) = (Arc::clone(&self.user), mpsc::sync_channel(1));
-        drop(self.env.spawn("sql schema", async move { _ = sender.send(fetch(&user, id).await) }));
+        let (env, user) = (self.env.clone(), Arc::clone(&self.user));
+        let (sender, fetched) = mpsc::sync_channel(1);
+        let request = async move { _ = sender.send(fetch(&env, &user, id).await) };
+        drop(self.env.spawn("sql schema", request));
         // A simulation has one thread. There the restarted query finds the schema in the cache.
         let timeout = if self.env.is_sim() { Duration::ZERO } else { FETCH_TIMEOUT };
         fetched
@@ -66,16 +77,23 @@ impl Schemas for WriterSchemas {
     }
 }
 
-async fn fetch(user: &User, id: SchemaId) -> Result<RegistrySchema, Error> {
+fn unknown(id: SchemaId) -> Error {
+    Error::Invalid(format!("Schema {id} is not in Schema Registry"))
+}
+
+async fn fetch(env: &Env, user: &User, id: SchemaId) -> Result<RegistrySchema, Error> {
     let unavailable = |error: crate::error::ApiError| Error::Unavailable(error.message);
     let registry = user.registry().map_err(unavailable)?;
     let found = facts::with_references(registry, registry.schema(id, None).await).await;
-    let missing = || Error::Invalid(format!("Schema {id} is not in Schema Registry"));
-    let schema = found.map_err(unavailable)?.ok_or_else(missing)?;
+    let found = found.map_err(unavailable)?;
     let mut cache = user.schemas.lock();
     if cache.len() >= CACHED_MAX {
         cache.clear();
     }
-    cache.insert(id, schema.clone());
+    let Some(schema) = found else {
+        cache.insert(id, Lookup::UnknownUntil(env.now() + UNKNOWN_TTL));
+        return Err(unknown(id));
+    };
+    cache.insert(id, Lookup::Found(schema.clone()));
     Ok(schema)
 }
