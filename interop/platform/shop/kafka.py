@@ -87,6 +87,7 @@ class Client:
                 for message in consumer.consume(500, 0.05):
                     if not (error := message.error()):
                         records.append((message.key() or b"", message.value() or b""))
+                        deadline = time.monotonic() + REQUEST_SECONDS
                     elif error.code() == KafkaError._PARTITION_EOF:
                         unread.discard(message.partition() or 0)
                     else:
