@@ -26,7 +26,7 @@ impl<K: Eq + Hash, V, const MAX: usize> Cache<K, V, MAX> {
         self.get_or_fetch(key, || Ok(()), |()| make())
     }
 
-    /// An error of `fetch` is not kept: the registry may have the schema later.
+    /// An error of `fetch` is not cached: the registry may have the schema later.
     pub(crate) fn get_or_fetch<Q, S>(
         &self,
         key: &Q,

@@ -16,7 +16,7 @@ use crate::error::AppendError;
 /// Ends the `mirror.link` of a source topic whose producers have moved to its mirror. Its open
 /// transactions can still end.
 const FENCED: &str = ":fenced";
-/// Ends the `mirror.link` of a topic that nothing is copied to anymore.
+/// The suffix of a topic's `mirror.link` while its link stops.
 const STOPPING: &str = ":stopping";
 
 impl Partition {
@@ -154,7 +154,7 @@ fn stamp(
 /// its epoch changes, and at epoch 0 it is not fenced whichever epoch it has now.
 ///
 /// In a mirror of a mirror or of a restored topic, an ID may be that of a third cluster's producer,
-/// whose epochs would fence the local one. So a mirror that stops `resets_epochs` of all.
+/// whose epochs would fence the local one. So `resets_epochs` is set when a link stops.
 fn marker_epochs(
     producer: &ActiveProducer,
     resets_epochs: bool,
