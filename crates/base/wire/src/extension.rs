@@ -142,6 +142,12 @@ pub mod report {
     pub const QUEUE_RECORDS: &str = "ottla.queue.records:";
 }
 
+/// The suffix of a source topic's `mirror.link` once its producers have moved to its mirror. Its
+/// open transactions can still end.
+pub const LINK_FENCED: &str = ":fenced";
+/// The suffix of a topic's `mirror.link` while its link stops.
+pub const LINK_STOPPING: &str = ":stopping";
+
 /// Set in the IDs of imported producers. No controller allocates such an ID.
 pub const IMPORTED_PRODUCER: i64 = 1 << 62;
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use client_core::{Admin, Cluster, ConfigChange, ConfigEntry, TOPIC_RESOURCE};
 use config::table;
 use wire::Str;
+use wire::extension::{LINK_FENCED, LINK_STOPPING};
 
 use crate::Error;
 use crate::error::During as _;
@@ -39,12 +40,12 @@ const NEVER: [&str; 5] = [
 
 /// The gate's value while a link stops: it admits neither clients nor copiers.
 pub(crate) fn stopping(link: &str) -> String {
-    format!("{link}:stopping")
+    format!("{link}{LINK_STOPPING}")
 }
 
 /// The gate's value in a source that has handed the topic over.
 pub(crate) fn fenced(link: &str) -> String {
-    format!("{link}:fenced")
+    format!("{link}{LINK_FENCED}")
 }
 
 #[derive(Clone, Debug, Default)]

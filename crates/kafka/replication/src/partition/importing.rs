@@ -8,16 +8,10 @@
 use records::{EndTxnMarker, Producer, StampedBatch};
 use replica::ActiveProducer;
 use wire::Bytes;
-use wire::extension::{IMPORTED_PRODUCER, mirrored_producer_id};
+use wire::extension::{IMPORTED_PRODUCER, LINK_FENCED, LINK_STOPPING, mirrored_producer_id};
 
 use super::{ALL, Appended, Partition, Visibility};
 use crate::error::AppendError;
-
-/// Ends the `mirror.link` of a source topic whose producers have moved to its mirror. Its open
-/// transactions can still end.
-const FENCED: &str = ":fenced";
-/// The suffix of a topic's `mirror.link` while its link stops.
-const STOPPING: &str = ":stopping";
 
 impl Partition {
     /// Checks that the mirror `link` ("" for other writers) may append. The caller holds the lock.
@@ -25,7 +19,7 @@ impl Partition {
         match self.settings.load().mirror_link.as_str() {
             own if own == link => Ok(()),
             "" => Err(AppendError::NotMirrored),
-            own if own.ends_with(FENCED) => Err(AppendError::TopicFenced(own.to_owned())),
+            own if own.ends_with(LINK_FENCED) => Err(AppendError::TopicFenced(own.to_owned())),
             own => Err(AppendError::Mirrored(own.to_owned())),
         }
     }
@@ -65,7 +59,7 @@ impl Partition {
         drop(state);
         let abort = EndTxnMarker { committed: false, coordinator_epoch: 0 };
         let markers = producers.iter().flat_map(|producer| {
-            marker_epochs(producer, link.ends_with(STOPPING))
+            marker_epochs(producer, link.ends_with(LINK_STOPPING))
                 .map(|epoch| abort.batch(producer.producer_id, epoch, now_ms))
         });
         let mut stamped = Vec::new();
