@@ -145,6 +145,8 @@ enum Until {
     Records,
     Rebalance,
     RebalanceOrLag,
+    /// A rebalance or a change of any position.
+    Progress,
     /// A rebalance or its announcement, which comes before any records.
     Event,
 }
@@ -270,6 +272,20 @@ impl Consumer {
         Box::pin(self.poll_until(timeout, Until::RebalanceOrLag, Self::take_partitions))
     }
 
+    /// Like [`poll_once`](Self::poll_once), but also returns when a position moves without a record,
+    /// as it does past a transaction marker.
+    pub(crate) fn poll_progress(
+        &mut self,
+        timeout: Duration,
+    ) -> CallFuture<'_, Vec<ConsumedRecord>> {
+        Box::pin(self.poll_until(timeout, Until::Progress, Self::take_ready))
+    }
+
+    /// Returns the positions, with 0 for those that are unknown.
+    fn progress(&self) -> Vec<i64> {
+        self.assigned.values().map(|state| state.position.unwrap_or(0)).collect()
+    }
+
     async fn poll_until<T>(
         &mut self,
         timeout: Duration,
@@ -278,6 +294,7 @@ impl Consumer {
     ) -> Result<Vec<T>, Error> {
         let env = self.cluster.env().clone();
         let deadline = env.now() + timeout;
+        let start = (until == Until::Progress).then(|| self.progress());
         if self.is_long_lived {
             // A caller that always finds records would never let the connections run.
             tokio::task::yield_now().await;
@@ -312,7 +329,8 @@ impl Consumer {
             }
             let now = env.now();
             let has_news = (until != Until::Records && !self.rebalances.is_empty())
-                || (until == Until::RebalanceOrLag && has_new_lag);
+                || (until == Until::RebalanceOrLag && has_new_lag)
+                || start.as_ref().is_some_and(|start| *start != self.progress());
             if now >= deadline || has_news {
                 return Ok(Vec::new());
             }

@@ -214,6 +214,6 @@ impl Replay {
         if self.position() >= end {
             return Ok(None);
         }
-        self.consumer.poll(POLL_TIMEOUT).await.map(Some)
+        self.consumer.poll_progress(POLL_TIMEOUT).await.map(Some)
     }
 }

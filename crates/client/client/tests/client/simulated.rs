@@ -1,12 +1,12 @@
-//! Groups, topic writers and log truncation, on a simulated node.
+//! Groups, topic writers, state topics and log truncation, on a simulated node.
 
 use std::time::Duration;
 
 use client_core::{
     Admin, ClientConfig, Cluster, CommittedOffset, CommittedOffsets, Consumer, ConsumerConfig,
-    Endpoint, Error, InternalTopic, NewTopic, OffsetReset, Producer, ProducerConfig,
-    ProducerRecord, Rebalance, Str, StreamsAssignment, StreamsMember, StreamsMemberConfig,
-    StreamsTasks, Subtopology, remove_streams_member,
+    Endpoint, Error, Follow, Follower, InternalTopic, NewTopic, OffsetReset, Producer,
+    ProducerConfig, ProducerRecord, Rebalance, StateTopic, Str, StreamsAssignment, StreamsMember,
+    StreamsMemberConfig, StreamsTasks, Subtopology, remove_streams_member,
 };
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Sim, SimNode};
@@ -290,5 +290,34 @@ fn a_write_to_a_deleted_partition_says_so() {
         writer.write(Some(3), cluster.env().clock().wall_ms(), None, None, &[]).unwrap();
         let error = producer.flush_checked().await.unwrap_err().to_string();
         assert!(error.contains("t-3") && error.contains("its topic was deleted"), "{error}");
+    });
+}
+
+#[test]
+fn the_readers_of_a_state_topic_pass_a_last_marker_at_once() {
+    const SOON: Duration = Duration::from_millis(100);
+    simulate(async |cluster, _| {
+        let topic = StateTopic::new(cluster, TOPIC);
+        let follow = Follow {
+            task: "follow",
+            partitions: vec![0, 1],
+            consumer: ConsumerConfig::default(),
+            poll_timeout: MINUTE,
+            retry_delay: MINUTE,
+        };
+        let follower = Follower::start(&topic, follow, Box::new(|polled| _ = polled.unwrap()));
+        let config = ProducerConfig { transactional_id: Some("id".into()), ..Default::default() };
+        let producer = Producer::new(cluster, config);
+        producer.init_transactions().await.unwrap();
+        producer.begin_transaction().unwrap();
+        write(cluster, &producer, &[0, 1], 1).await;
+        assert!(follower.reach(&[(0, 1), (1, 1)].into(), MINUTE).await);
+        producer.commit_transaction().await.unwrap();
+        assert!(follower.reach(&[(0, 2), (1, 2)].into(), SOON).await);
+
+        let mut replay = topic.replay();
+        replay.seek(1);
+        let records = tokio::time::timeout(SOON, replay.next(2)).await.expect("no long poll");
+        assert_eq!((records.unwrap(), replay.position()), (Some(Vec::new()), 2));
     });
 }
