@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from harness import formation
 from harness.cluster import Node
 from harness.waiting import expect, succeed
-from shop.access import Access, Tenant
+from shop.access import Access
 from shop.business import Shop
 from shop.clicks import CLICKS
 from shop.events import wait_until_whole
@@ -38,9 +38,6 @@ def failover(shop: Shop, _dice: random.Random) -> None:
     site = shop.site
     with linked_standby(shop) as (standby, link):
         succeed(shop[Amqp].feed)
-        # The markers of an earlier promotion count as a sink's lag until a record follows them.
-        for _ in range(10):
-            succeed(shop[Tenant].feed)
         shop[Cdc].advance_slot()
         succeed(lambda: check_offsets(site.primary, standby))
         wait_until_copied(standby, link)

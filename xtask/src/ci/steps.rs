@@ -184,6 +184,7 @@ pub(super) const STEPS: &[Step] = &[
     short("generated", "cdc/differential -k short"),
     short("s3", "connect/test_s3.py"),
     short("connect-errors", "connect/test_errors.py"),
+    short("connect-offsets", "connect/test_offsets.py"),
     short("connect-defaults", "connect/test_defaults.py"),
     short("formats-short", "connect/formats -k few"),
     short("secure-cluster", "security/test_secure_round_trip.py"),

@@ -219,7 +219,7 @@ pub trait SinkTask: Send {
     async fn put(&mut self, records: &[SinkRecord]) -> Result<(), Error>;
 
     /// Makes records safe, and returns for each partition the offset from which a new task would
-    /// have to read. `read` has the offsets after the last records that were put. What is
+    /// have to read. `read` has the offsets below which all records were put. What is
     /// returned may be less, if records have to wait for others.
     ///
     /// # Errors

@@ -44,7 +44,7 @@ pub(super) struct SinkRun<'a> {
     pub(super) pipeline: Pipeline,
     pub(super) errors: Arc<ErrorPolicy>,
     pub(super) consumer: Consumer,
-    /// The offsets after the last records that the sink has.
+    /// The offsets below which the sink has all records.
     put: BTreeMap<TopicPartition, i64>,
     cluster: Cluster,
     /// The partitions that the sink has opened, by the consumer's names for them.
@@ -111,8 +111,12 @@ impl<'a> SinkRun<'a> {
         self.context.works().await;
         loop {
             match self.commands.next() {
-                Command::Stop => return Ok(()),
+                Command::Stop => {
+                    self.pass_markers();
+                    return Ok(());
+                }
                 Command::Pause => {
+                    self.pass_markers();
                     self.commit(task).await?;
                     self.rest(task).await?;
                     continue;
@@ -121,6 +125,7 @@ impl<'a> SinkRun<'a> {
             }
             if env.now() >= commit_due {
                 commit_due = env.now() + interval;
+                self.pass_markers();
                 self.commit(task).await?;
             }
             let records = self.poll(task).await?;
@@ -141,6 +146,18 @@ impl<'a> SinkRun<'a> {
                 self.context.wait(&failure.message, &mut self.commands, backoff).await;
             } else if self.outage.is_none() {
                 self.context.goes_on().await;
+            }
+        }
+    }
+
+    /// Moves the offsets to commit past the transaction markers and aborted records that end a
+    /// partition. Only valid between batches, when every polled record was put or rewound.
+    fn pass_markers(&mut self) {
+        for (at, partition) in &self.opened {
+            if let Some(end) = self.consumer.end_offset(at).filter(|end| *end > 0)
+                && self.consumer.position(at) == Some(end)
+            {
+                self.put.insert(partition.clone(), end);
             }
         }
     }
