@@ -26,6 +26,8 @@ EVERYWHERE = {"num.partitions": 4, "broker.rack": "RACK1", "group.initial.rebala
               "group.share.heartbeat.interval.ms": 1300, "group.share.min.heartbeat.interval.ms": 1300}
 #: What librdkafka calls a scenario is how the broker is set up.
 SETTINGS = {"default": EVERYWHERE, "noautocreate": {**EVERYWHERE, "auto.create.topics.enable": "false"}}
+#: Sub-tests that are split by an argument. Their titles have it as `NAME: VALUE`.
+VARIANTS = {"u_multiple_subscription_changes": [f"subscription_variation={number}" for number in range(3)]}
 
 
 def prepare():
@@ -79,7 +81,7 @@ def parts(name, reasons):
     if not any(left_out.startswith(f"{name}/") for left_out in reasons):
         return [name]
     known = functions(next(TESTS.glob(f"{name[:4]}-*.c*")))
-    return [f"{name}/{part}" for part in dict.fromkeys(known)]
+    return [f"{name}/{part}" for function in dict.fromkeys(known) for part in VARIANTS.get(function, [function])]
 
 
 def functions(source):
@@ -129,8 +131,9 @@ def one(node, scenario, number, part, names):
     output = node.folder / f"{number}{re.sub(r'[^a-zA-Z0-9_.]+', '-', '-' + part).rstrip('-')}.log"
     environment = {**os.environ, "LD_LIBRARY_PATH": "../src:../src-cpp", "TESTS": number, "TEST_KAFKA_VERSION": "4.3.0",
                    "RDKAFKA_TEST_CONF": str(node.folder / "test.conf"), "KAFKA_PATH": str(FOLDER), "BROKERS": node.bootstrap}
+    title = part.replace("=", ": ")
     if part:
-        environment["SUBTESTS"] = f"{part}:"
+        environment["SUBTESTS"] = title if "=" in part else f"{title}:"
     started, late = time.time(), False
     with output.open("wb") as log:
         try:
@@ -140,7 +143,7 @@ def one(node, scenario, number, part, names):
             late = True
     results = []
     for name in names:
-        outcome, why = verdict(output.read_text(errors="replace"), name.partition("/")[0], part)
+        outcome, why = verdict(output.read_text(errors="replace"), name.partition("/")[0], title)
         if outcome == "failed":
             why = f"did not end in {SECONDS_MAX} s" if late else f"{why or 'ended without a verdict'}; see {output}"
         results.append((name, outcome, time.time() - started, why))
