@@ -86,16 +86,15 @@ impl Reader {
             if !polled.as_ref().is_ok_and(Vec::is_empty) {
                 apply(polled);
             }
-            if has_failed {
-                self.env.sleep(self.follow.retry_delay).await;
-                continue;
-            }
             let positions = self.follow.partitions.iter().map(|index| {
                 (*index, self.consumer.position(&(self.topic.clone(), *index)).unwrap_or_default())
             });
             let positions: Offsets = positions.collect();
             if *self.positions.borrow() != positions {
                 self.positions.send_replace(positions);
+            }
+            if has_failed {
+                self.env.sleep(self.follow.retry_delay).await;
             }
         }
     }
