@@ -45,6 +45,27 @@ impl PartitionState {
         self.epoch.is_some_and(|epoch| self.validated.unwrap_or(epoch) < leader_epoch)
     }
 
+    /// Follows `auto.offset.reset` from a position that the log does not have.
+    pub(super) fn reset_out_of_range(
+        &mut self,
+        (topic, partition): &(Str, i32),
+        position: i64,
+        config: &ConsumerConfig,
+    ) -> Result<(), Error> {
+        let target = match config.offset_reset {
+            OffsetReset::Earliest => "earliest",
+            OffsetReset::Latest => "latest",
+            OffsetReset::None => return Err(Error::NoOffset(format!("{topic}-{partition}"))),
+        };
+        tracing::warn!(
+            group = config.group_id.as_deref(),
+            "offset {position} of {topic}-{partition} is out of range, so records may have been \
+             deleted unread; continuing at the {target} offset"
+        );
+        self.restart(None, Some(config.offset_reset));
+        Ok(())
+    }
+
     /// Moves the position past fetched records.
     pub(super) fn advance(&mut self, position: i64) {
         self.position = Some(position);

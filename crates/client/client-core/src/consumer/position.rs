@@ -275,10 +275,7 @@ impl Consumer {
                         }
                     }
                     Some(ErrorCode::OffsetOutOfRange) => {
-                        if self.config.offset_reset == OffsetReset::None {
-                            return Err(Error::NoOffset(format!("{}-{}", at.0, at.1)));
-                        }
-                        state.restart(None, Some(self.config.offset_reset));
+                        state.reset_out_of_range(&at, position, &self.config)?;
                     }
                     // This error returns each time, although its code counts as retriable.
                     Some(code @ ErrorCode::CorruptMessage) => {
