@@ -38,6 +38,7 @@ def prepare():
         return
     subprocess.run(["npm", "pack", "--silent", PACKAGE], cwd=FOLDER, check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["tar", "-xf", next(FOLDER.glob("*.tgz"))], cwd=FOLDER, check=True)
+    close_before_destroying()
     print("librdkafka: building, some minutes ...", file=sys.stderr)
     jobs = f"-j{os.cpu_count()}"
     with (FOLDER / "build.log").open("wb") as log:
@@ -51,6 +52,14 @@ def prepare():
             if done.returncode != 0:
                 raise Failure(f"librdkafka: {' '.join(command)} failed, see {FOLDER / 'build.log'}")
     (FOLDER / ".built").touch()
+
+
+def close_before_destroying() -> None:
+    """Test 0113 destroys every other consumer without closing it. With KIP-848, that hangs if the consumer has just
+    been assigned the partitions of a closed one, with Apache Kafka as well."""
+    source = TESTS / "0113-cooperative_rebalance.cpp"
+    before, after = source.read_text().split("if (i & 1)")
+    source.write_text(f"{before}if (i & 1 || !test_consumer_group_protocol_classic()){after}")
 
 
 def kafka_path():
