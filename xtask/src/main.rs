@@ -133,7 +133,7 @@ fn main() -> ExitCode {
     match (task.run)(&arguments[1..]) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            println!("xtask {}: {error}", task.name);
+            eprintln!("xtask {}: {error}", task.name);
             ExitCode::FAILURE
         }
     }

@@ -1,20 +1,7 @@
 //! `ci [OPTIONS]`: runs every check that a change must pass, the fastest first. `check` runs only the
 //! steps that compile nothing.
 //!
-//! | Option | Effect |
-//! |---|---|
-//! | `--quick` | Leaves out everything that needs other software |
-//! | `--full` | Adds fuzzing, long simulations and every interop suite that this host can run |
-//! | `--changed [--since REVISION]` | Adds those of them that the changes since `main` touch |
-//! | `--only NAME,...` | Runs only these steps |
-//! | `--skip NAME,...` | Leaves out these steps |
-//! | `--jobs N` | Runs up to N steps at a time, and starts each line with its step's name |
-//! | `--shard K/N` | Runs one of N parts of about equal length |
-//! | `--strict` | Fails a step that this host cannot run |
-//! | `--resume` | Skips the steps that have passed on the same source |
-//! | `--list` | Prints the steps instead |
-//!
-//! The last line is `N passed, N failed`. It counts each test, and each other step.
+//! [`HELP`] lists the options.
 
 mod process;
 mod requirements;
@@ -24,6 +11,7 @@ mod selection;
 mod source;
 mod steps;
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::num::NonZeroUsize;
 use std::ops::AddAssign;
@@ -37,6 +25,23 @@ use self::selection::{Change, Shard};
 use self::source::Source;
 use self::steps::{Action, STEPS, Step, Tier};
 use crate::{Outcome, workspace};
+
+const HELP: &str = "\
+cargo xtask ci [OPTIONS]
+
+  --quick           Leave out everything that needs other software
+  --full            Add fuzzing, long simulations and every interop suite that this host can run
+  --changed         Add those of them that the changes since main touch
+  --since REVISION  Like --changed, from another revision
+  --only NAME,...   Run only these steps
+  --skip NAME,...   Leave out these steps
+  --jobs N          Run up to N steps at a time, and start each line with its step's name
+  --shard K/N       Run one of N parts of about equal length
+  --strict          Fail a step that this host cannot run
+  --resume          Skip the steps that have passed on the same source
+  --list            Print the steps instead of running them
+
+The last line is `N passed, N failed`. It counts each test, and each other step.";
 
 /// The numbers of tests and steps that passed and failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -88,9 +93,7 @@ impl Options {
                 "--resume" => options.resumes = true,
                 "--list" => options.list = true,
                 other => {
-                    return Err(format!(
-                        "unexpected argument {other}; CONTRIBUTING.md lists the options"
-                    ));
+                    return Err(format!("unexpected argument {other}: see `cargo xtask ci --help`"));
                 }
             }
         }
@@ -126,6 +129,11 @@ impl Options {
         Ok(steps)
     }
 
+    /// Returns the steps that `--resume` skips, with their counts.
+    fn resumed(&self, results: Option<&Results>) -> BTreeMap<String, Count> {
+        results.filter(|_| self.resumes).map(Results::passed).unwrap_or_default()
+    }
+
     /// Only the optional suites may be skipped, and only if they were not requested by name.
     fn may_skip(&self, step: &Step) -> bool {
         step.tier == Tier::Full && self.only.is_empty() && !self.is_strict
@@ -133,22 +141,27 @@ impl Options {
 }
 
 pub(crate) fn run(arguments: &[String]) -> Outcome {
-    let options = Options::parse(arguments)?;
-    let steps = options.steps()?;
-    if options.list {
-        for step in steps {
-            let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
-            let Step { name, minutes, .. } = step;
-            println!("{name:<22} {minutes:>2} min  {step}{}", reason.unwrap_or_default());
-        }
+    if arguments.iter().any(|argument| matches!(argument.as_str(), "--help" | "-h")) {
+        println!("{HELP}");
         return Ok(());
     }
+    let options = Options::parse(arguments)?;
+    let steps = options.steps()?;
     // Without Git there is nothing to resume from, which matters only to those who ask for it.
     let results = match Source::read() {
         Ok(source) => Some(Results::new(source.tree)?),
         Err(error) if options.resumes => return Err(error),
         Err(_) => None,
     };
+    if options.list {
+        let passed = options.resumed(results.as_ref());
+        for step in steps.iter().filter(|step| !passed.contains_key(step.name)) {
+            let reason = step.obstacle().map(|reason| format!("  (cannot run: {reason})"));
+            let Step { name, minutes, .. } = step;
+            println!("{name:<22} {minutes:>2} min  {step}{}", reason.unwrap_or_default());
+        }
+        return Ok(());
+    }
     run_steps(&options, &steps, results.as_ref())
 }
 
@@ -168,7 +181,7 @@ fn directory() -> std::io::Result<PathBuf> {
 
 fn run_steps(options: &Options, steps: &[&Step], results: Option<&Results>) -> Outcome {
     let xtask = std::env::current_exe()?;
-    let passed = results.filter(|_| options.resumes).map(Results::passed).unwrap_or_default();
+    let passed = options.resumed(results);
     let started = Instant::now();
     let mut total = Count::default();
     let (mut failed, mut skipped) = (Vec::new(), Vec::new());
