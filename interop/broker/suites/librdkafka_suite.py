@@ -9,12 +9,14 @@ import re
 import subprocess
 import sys
 import time
+import zlib
 
 from harness import nodes
 from harness.waiting import Failure
 
 PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
-FOLDER = nodes.CACHE / "librdkafka"
+CLOSES_FIRST = "if (i & 1 || !test_consumer_group_protocol_classic())"
+FOLDER = nodes.CACHE / f"librdkafka-{zlib.crc32((PACKAGE + CLOSES_FIRST).encode()):08x}"
 SOURCES = FOLDER / "package" / "deps" / "librdkafka"
 TESTS = SOURCES / "tests"
 SECONDS_MAX = 900
@@ -59,7 +61,7 @@ def close_before_destroying() -> None:
     been assigned the partitions of a closed one, with Apache Kafka as well."""
     source = TESTS / "0113-cooperative_rebalance.cpp"
     before, after = source.read_text().split("if (i & 1)")
-    source.write_text(f"{before}if (i & 1 || !test_consumer_group_protocol_classic()){after}")
+    source.write_text(before + CLOSES_FIRST + after)
 
 
 def kafka_path():
@@ -168,6 +170,8 @@ def verdict(text, test, part):
         return "failed", failure.group(1) if failure else ""
     if part and found.group(1) in ("PASSED", "SKIPPED"):
         runs = re.findall(rf"\[ [^\[\]\n]*{re.escape(part)}.*: (PASS|SKIP)\b:?(.*) \]", text)
+        if ": " in part and not runs:
+            return "failed", "no sub-test has this variant in its title"
         if not any(word == "PASS" for word, _ in runs):
             return "skipped", runs[0][1].strip() if runs else "needs no broker, or not this one"
     return {"PASSED": "passed", "SKIPPED": "skipped"}.get(found.group(1), "failed"), found.group(2)
