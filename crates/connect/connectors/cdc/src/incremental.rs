@@ -33,6 +33,8 @@ pub(crate) struct Incremental<M> {
     /// Tables that are read as a whole, before changes are followed again.
     blocking: Vec<PendingTable>,
     window: Option<Window<M>>,
+    /// The PostgreSQL transactions that must become visible before the next read.
+    pub(crate) awaited: Vec<u32>,
     is_paused: bool,
     notices: Vec<Notice>,
 }
@@ -183,6 +185,7 @@ impl<M: AsRef<Table>> Incremental<M> {
             jobs: all().filter(|json| !is_blocking(json)).filter_map(job).collect(),
             blocking: all().filter(is_blocking).filter_map(job).collect(),
             window: None,
+            awaited: serde_json::from_value(json[0]["awaited"].clone()).unwrap_or_default(),
             is_paused: false,
             notices: Vec::new(),
         }
@@ -203,7 +206,10 @@ impl<M: AsRef<Table>> Incremental<M> {
             json
         };
         let blocking = self.blocking.iter().map(|one| job(one, true));
-        let jobs: Vec<Json> = self.jobs.iter().map(|one| job(one, false)).chain(blocking).collect();
+        let mut jobs = Vec::from_iter(self.jobs.iter().map(|one| job(one, false)).chain(blocking));
+        if let Some(first) = jobs.first_mut().filter(|_| !self.awaited.is_empty()) {
+            first["awaited"] = json!(self.awaited);
+        }
         (!jobs.is_empty()).then(|| Json::Array(jobs).to_string().into())
     }
 
@@ -212,8 +218,10 @@ impl<M: AsRef<Table>> Incremental<M> {
         !self.blocking.is_empty()
     }
 
-    /// Takes the tables of a blocking snapshot.
+    /// Takes the tables of a blocking snapshot. A chunk on its way would follow their newer rows, so
+    /// it is read again.
     pub(crate) fn take_blocking(&mut self) -> Vec<PendingTable> {
+        self.window = None;
         std::mem::take(&mut self.blocking)
     }
 
@@ -389,11 +397,28 @@ impl<M: AsRef<Table>> Incremental<M> {
         }
     }
 
+    /// Treats all further changes as newer than the chunk, although its opening signal is still to come.
+    pub(crate) fn open_window(&mut self) {
+        if let Some(window) = &mut self.window {
+            window.is_open = true;
+        }
+    }
+
+    /// Returns the window if it is open and has rows of this table.
+    fn window_of(&mut self, path: &[Arc<str>; 2]) -> Option<&mut Window<M>> {
+        self.window.as_mut().filter(|it| it.is_open && (*it.mapped).as_ref().path == *path)
+    }
+
+    /// Leaves out the whole chunk if its table has been truncated since.
+    pub(crate) fn truncated(&mut self, path: &[Arc<str>; 2]) {
+        if let Some(window) = self.window_of(path) {
+            window.rows.fill(None);
+        }
+    }
+
     /// Leaves out a row of the chunk that has changed since.
     pub(crate) fn changed(&mut self, table: &Table, row: &Option<RowValues>) {
-        let Some(window) = self.window.as_mut().filter(|window| window.is_open) else { return };
-        let is_same = (*window.mapped).as_ref().path == table.path;
-        let Some(row) = row.as_ref().filter(|_| is_same) else { return };
+        let (Some(window), Some(row)) = (self.window_of(&table.path), row) else { return };
         if let Some(place) = window.key_text(table, row).and_then(|key| window.places.get(&key)) {
             window.rows[*place] = None;
         }

@@ -28,6 +28,7 @@ mod stream;
 mod transaction;
 mod types;
 mod verify;
+mod visibility;
 mod xa;
 
 use std::sync::Arc;

@@ -18,6 +18,7 @@ use super::rows::Rows;
 use super::server::{self, Current, Server, check_log};
 use super::snapshot::{Snapshot, begin};
 use super::stream::Stream;
+use super::visibility::wait_for_commits;
 use crate::feed::Outbox;
 use crate::incremental::Incremental;
 use crate::options::SnapshotMode;
@@ -87,6 +88,7 @@ async fn run(
         return Ok(());
     }
     let position = BinlogPosition { snapshot: None, progress: None, ..position };
+    let flavor = server.flavor;
     let mut catalog = Catalog::new((env, config, history), server, schemas);
     catalog.forget_uncaptured(&position).await?;
     if is_resumed && mode == SnapshotMode::Recovery {
@@ -97,6 +99,7 @@ async fn run(
     let mut stream = Stream::new(catalog, output);
     loop {
         if stream.output.incremental.is_blocked() {
+            wait_for_commits(env, &mut queries, flavor).await?;
             blocking_snapshot(&mut stream.output, &mut queries).await?;
         }
         stream.follow(&mut queries).await?;

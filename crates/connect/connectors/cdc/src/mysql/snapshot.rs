@@ -14,6 +14,7 @@ use super::position::BinlogPosition;
 use super::rows::Rows;
 use super::server::{self, Current, Server, end_of_log};
 use super::source::Origin;
+use super::visibility::wait_for_commits;
 use crate::feed::Outbox;
 use crate::options::SnapshotMode;
 use crate::progress::Progress;
@@ -58,7 +59,9 @@ impl Snapshot<'_> {
         // Without a lock the position comes first: what changes in between is read twice.
         let before = end_of_log(self.connection, flavor, now).await?;
         let locked = locking != Locking::None && self.lock().await?;
-        self.begin().await?;
+        if locked {
+            self.begin().await?;
+        }
         let mut place =
             if locked { end_of_log(self.connection, flavor, now).await? } else { before };
         place.snapshot = Some(false);
@@ -73,7 +76,11 @@ impl Snapshot<'_> {
             place.file_origin = Some(file_origin(self.config, &place.file).await?);
             self.out.checkpoint(place.clone()).await;
         }
-        self.finish(&schemas, &place, rows).await?;
+        if rows && !locked {
+            self.read_current(&place, rows).await?;
+        } else {
+            self.finish(&schemas, &place, rows).await?;
+        }
         Ok((place, schemas))
     }
 
@@ -87,6 +94,12 @@ impl Snapshot<'_> {
         if rows {
             self.connect_further().await?;
         }
+        self.read_current(place, rows).await
+    }
+
+    /// Reads the rows at a moment after `place`, with the definitions of that moment.
+    async fn read_current(&mut self, place: &BinlogPosition, rows: bool) -> Result<(), MySqlError> {
+        wait_for_commits(self.env, self.connection, self.server.flavor).await?;
         self.begin().await?;
         let (databases, tables) = self.definitions().await?;
         let mut schemas = Schemas::default();

@@ -392,6 +392,7 @@ impl<'a> Stream<'a> {
         }
         match statement {
             Statement::Truncate(id) => {
+                self.output.incremental.truncated(&[&id.0, &id.1].map(|it| it.as_str().into()));
                 if let Some(mapped) = self.catalog.truncated(id).await? {
                     // Debezium has the times of statements in milliseconds.
                     self.output.committed_at -= self.output.committed_at % 1000;

@@ -25,12 +25,14 @@ mod resume;
 mod rewind;
 mod settings;
 mod setup;
+mod signals;
 mod slot;
 mod snapshot;
 mod source;
 mod source_type;
 mod stream;
 mod text;
+mod visibility;
 mod warnings;
 
 use std::sync::Arc;

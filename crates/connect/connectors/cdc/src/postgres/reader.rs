@@ -20,6 +20,7 @@ use super::setup::{self, Alteration};
 use super::slot::{self, Slot};
 use super::snapshot::{self, Snapshot};
 use super::stream::{self, NEW_TABLE, Stream};
+use super::visibility::Visibility;
 use crate::feed::Outbox;
 use crate::incremental::{Incremental, PendingTable};
 use crate::options::SnapshotMode;
@@ -191,7 +192,7 @@ impl Reader<'_> {
         let mut types = Types::default();
         let mut incremental = Incremental::restore(position.incremental.as_deref());
         loop {
-            if incremental.is_blocked() {
+            if incremental.is_blocked() && incremental.awaited.is_empty() {
                 // The server would end a connection on which nobody listens for long.
                 drop(changes);
                 let jobs = incremental.take_blocking();
@@ -222,6 +223,7 @@ impl Reader<'_> {
                 relations: HashMap::new(),
                 messages: MessageSchemas::new(&config.options, &config.source.schema, binary),
                 transaction: None,
+                visibility: Visibility::new(incremental.awaited.clone()),
                 incremental,
                 signal_table: None,
                 signaled: capture.tables.clone(),

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use connector::{Data, Record, Value};
@@ -19,9 +20,10 @@ use super::position::{PgPosition, lsn_text};
 use super::relation::{Describer, Mapped};
 use super::resume::{Resume, ResumeAction};
 use super::source::Origin;
-use super::{chunks, quote, setup};
+use super::visibility::Visibility;
+use super::{quote, setup};
 use crate::feed::Outbox;
-use crate::incremental::{Incremental, PendingTable, Signal};
+use crate::incremental::{Incremental, PendingTable};
 use crate::records::{Operation, Recorder};
 
 /// The time from 1970 to 2000, where PostgreSQL begins to count, in microseconds.
@@ -30,6 +32,8 @@ pub(super) const EPOCH: i64 = 946_684_800_000_000;
 pub(super) const NEW_TABLE: &str = "new-table";
 /// The publication is checked once in so many status intervals.
 const WATCH_INTERVALS: u32 = 3;
+/// How often a snapshot checks whether the streamed transactions have become visible.
+const VISIBILITY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Follows changes.
 pub(crate) struct Stream<'a> {
@@ -50,6 +54,7 @@ pub(crate) struct Stream<'a> {
     pub(crate) messages: MessageSchemas,
     pub(crate) transaction: Option<OpenTransaction>,
     pub(crate) incremental: Incremental<Mapped>,
+    pub(crate) visibility: Visibility,
     /// The server's number of the table of signals, and the names of its columns.
     pub(crate) signal_table: Option<(u32, Vec<String>)>,
     /// What the publication sent when it was last checked.
@@ -89,7 +94,7 @@ impl Stream<'_> {
     pub(crate) async fn follow(&mut self) -> Result<(), PgError> {
         self.start().await?;
         let heartbeat = self.config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
-        let heartbeat = heartbeat.map(std::time::Duration::from_millis);
+        let heartbeat = heartbeat.map(Duration::from_millis);
         let mut next_status = self.env.now() + self.config.status_interval;
         let mut next_beat = heartbeat.map(|every| self.env.now() + every);
         let watch_interval = self.config.status_interval * WATCH_INTERVALS;
@@ -97,12 +102,23 @@ impl Stream<'_> {
         loop {
             if self.transaction.is_none() {
                 let now = self.env.now();
+                if now >= next_watch || self.visibility.is_full() {
+                    self.visibility.prune(self.queries).await?;
+                }
                 if now >= next_watch && !self.resume.is_waiting() {
                     self.watch().await?;
                     next_watch = self.env.now() + watch_interval;
                 }
+                let must_wait = self.must_wait().await?;
                 if now >= self.next_checkpoint {
                     self.checkpoint().await;
+                }
+                // Streaming pauses too, or newer transactions could keep the snapshot waiting.
+                if must_wait {
+                    self.out.flush().await;
+                    self.status(false).await?;
+                    self.env.sleep_until(self.env.now() + VISIBILITY_INTERVAL).await;
+                    continue;
                 }
                 if self.incremental.is_blocked() {
                     return Ok(());
@@ -257,6 +273,9 @@ impl Stream<'_> {
                 self.transaction = Some(OpenTransaction { xid, lsn, at, is_announced, replicated });
                 self.position.changes_at_lsn = None;
                 self.resume.begin(xid);
+                if self.visibility.add(xid) {
+                    self.incremental.open_window();
+                }
             }
             Change::Commit { end_lsn } => self.commit(end_lsn).await,
             Change::Origin { lsn, name } => {
@@ -340,6 +359,7 @@ impl Stream<'_> {
     async fn truncate(&mut self, lsn: u64, relations: Vec<u32>) -> Result<(), PgError> {
         for relation in relations {
             if let Some(mapped) = self.mapped(relation)? {
+                self.incremental.truncated(&mapped.table.path);
                 self.write(lsn, &mapped, Operation::Truncate, (None, None), 64).await;
             }
         }
@@ -389,7 +409,7 @@ impl Stream<'_> {
         self.config.source.value(&self.origin(path))
     }
 
-    fn origin<'a>(&'a self, path: &'a [Arc<str>; 2]) -> Origin<'a> {
+    pub(super) fn origin<'a>(&'a self, path: &'a [Arc<str>; 2]) -> Origin<'a> {
         let open = self.transaction.as_ref();
         Origin {
             at: open.map_or_else(|| self.env.clock().wall_ms() * 1000, |open| open.at),
@@ -417,73 +437,6 @@ impl Stream<'_> {
         {
             records.extend(self.recorder.begin(&id, open.at / 1000));
         }
-    }
-
-    /// Looks whether a new row is a signal.
-    async fn signal(&mut self, relation: u32, new: &[Cell]) -> Result<(), PgError> {
-        let Some((_, names)) = self.signal_table.as_ref().filter(|(id, _)| *id == relation) else {
-            return Ok(());
-        };
-        let text = |cell: &Cell| match cell {
-            Cell::Text(text) => Some(String::from_utf8_lossy(text).into_owned()),
-            Cell::Null | Cell::Unchanged => None,
-        };
-        let columns = names.iter().map(String::as_str).zip(new.iter().map(text));
-        let signal = Signal::read(columns);
-        let mut captured = Vec::new();
-        if signal.kind == "execute-snapshot" {
-            self.signaled = setup::capture(self.queries, self.config).await?.tables;
-            captured.extend(self.signaled.iter().map(|captured| captured.table.path()));
-        }
-        let chunk = self.incremental.signal(&signal, &captured);
-        let state = self.incremental.state();
-        let rows = chunk.as_ref().map_or(0, |chunk| chunk.rows.len());
-        let Some(chunk) = chunk.filter(|_| rows > 0) else {
-            self.position.incremental = state;
-            self.tell().await;
-            return Ok(());
-        };
-        for (at, row) in chunk.rows.into_iter().enumerate() {
-            if at + 1 == rows {
-                // Only now the whole chunk is handed over.
-                self.position.incremental.clone_from(&state);
-            }
-            let source = self.config.source.value(&Origin {
-                snapshot: "incremental",
-                ..self.origin(&chunk.mapped.table.path)
-            });
-            let mut records = Vec::with_capacity(1);
-            let rows = (None, Some(row));
-            let table = &chunk.mapped.table;
-            self.recorder.change(table, Operation::Read, rows, source, "", &mut records);
-            self.push(records, 256).await;
-        }
-        self.tell().await;
-        Ok(())
-    }
-
-    /// Says what has become of snapshots.
-    async fn tell(&mut self) {
-        for notice in self.incremental.take_notices() {
-            let record = self.recorder.notice(notice);
-            self.push(record.into_iter().collect(), 256).await;
-        }
-    }
-
-    /// Reads a chunk if a signal asked for it and none is on its way.
-    async fn read_chunk(&mut self) -> Result<(), PgError> {
-        let signals = self.config.options.signals.as_ref();
-        let Some(signals) = signals.filter(|_| self.incremental.due().is_some()) else {
-            return Ok(());
-        };
-        let mut describer =
-            Describer { connection: self.queries, types: self.types, config: self.config };
-        let from = (self.env, self.config, signals.as_str());
-        chunks::read(&mut self.incremental, from, &mut describer, &self.signaled).await?;
-        // The table may have been given up.
-        self.position.incremental = self.incremental.state();
-        self.tell().await;
-        Ok(())
     }
 
     async fn commit(&mut self, end_lsn: u64) {
@@ -534,7 +487,7 @@ impl Stream<'_> {
         Ok(())
     }
 
-    async fn push(&mut self, records: Vec<Record>, size: usize) {
+    pub(super) async fn push(&mut self, records: Vec<Record>, size: usize) {
         if !records.is_empty() {
             self.handed_over += 1;
             let position = PgPosition { number: self.handed_over, ..self.position.clone() };
