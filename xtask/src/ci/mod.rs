@@ -93,7 +93,9 @@ impl Options {
                 "--resume" => options.resumes = true,
                 "--list" => options.list = true,
                 other => {
-                    return Err(format!("unexpected argument {other}: see `cargo xtask ci --help`"));
+                    return Err(format!(
+                        "unexpected argument {other}: see `cargo xtask ci --help`"
+                    ));
                 }
             }
         }
