@@ -67,7 +67,7 @@ def hidden_in_postgres(it: Case, statement: str) -> Iterator[None]:
 
 @pytest.mark.parametrize("kind", ["incremental", "blocking"])
 def test_hidden_change_that_was_streamed(it: Case, kind: str) -> None:
-    connector = it.connector(SETTINGS).start()
+    connector = it.connector(SETTINGS | {"status.update.interval.ms": "600000"}).start()
     before = waits(connector.worker)
     with hidden_in_postgres(it, UPDATE):
         it.sql(signal("public.t", kind))

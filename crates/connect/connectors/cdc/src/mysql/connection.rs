@@ -11,7 +11,7 @@ use crate::settings as common;
 
 /// How values look and what is understood, whatever the server's settings are.
 const SESSION: [&str; 2] = [
-    "SET NAMES utf8mb4",
+    "SET NAMES utf8mb4, SESSION autocommit = 1",
     "SET SESSION time_zone = '+00:00', sql_mode = '', sql_select_limit = 18446744073709551615",
 ];
 /// Lifts the limits that would end a long snapshot; `database.initial.statements` may set them again.

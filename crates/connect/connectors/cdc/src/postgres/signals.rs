@@ -23,8 +23,11 @@ impl Stream<'_> {
             }
             self.incremental.awaited = hidden.to_vec();
             self.position.incremental = self.incremental.state();
+            if !self.resume.is_waiting() {
+                self.store_position().await;
+            }
         }
-        Ok(!hidden.is_empty())
+        Ok(!self.incremental.awaited.is_empty())
     }
 
     /// Looks whether a new row is a signal.

@@ -229,7 +229,7 @@ impl Stream<'_> {
         }
     }
 
-    async fn store_position(&mut self) {
+    pub(super) async fn store_position(&mut self) {
         self.handed_over += 1;
         self.checkpointed = self.seen;
         // Later offsets resume at the last commit, which is before this position.
