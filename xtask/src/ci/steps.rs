@@ -203,6 +203,7 @@ pub(super) const STEPS: &[Step] = &[
     short("clients", "broker/test_clients.py -k recorded and not group").during(Phase::Timed).takes(2),
     short("client-groups", "broker/test_clients.py -k recorded and group").during(Phase::Timed).takes(2),
     short("share-consumer", "queues/test_share_queues.py -k features").during(Phase::Timed),
+    short("connect-rebalances", "connect/test_rebalances.py").during(Phase::Timed),
     short("slow-disk", "broker/test_slow_disk.py").during(Phase::Timed),
     xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax sql-binder amqp-codec iceberg fuzz/"),
     xtask(Tier::Full, "sim", "sim").takes(20).tests("sim"),

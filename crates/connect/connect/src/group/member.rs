@@ -92,7 +92,22 @@ async fn follow_assignments(
     membership: &mut Membership,
 ) {
     loop {
-        let assignment = match membership.join(protocol).await {
+        let (member_id, has_units) =
+            (membership.member_id().clone(), !protocol.state().units.is_empty());
+        let config = &protocol.settings.config;
+        // A join sends no heartbeats and retries without end, so the group may go on unnoticed.
+        let joined = tokio::select! {
+            biased;
+            joined = membership.join(protocol) => Some(joined),
+            () = env.sleep(config.rebalance_timeout + config.session_timeout), if has_units => None,
+        };
+        let Some(joined) = joined.filter(|_| !has_units || *membership.member_id() == member_id)
+        else {
+            tracing::warn!("lost group {} during a rebalance; stopping all tasks", config.group_id);
+            protocol.give_up(group).await;
+            continue;
+        };
+        let assignment = match joined {
             Ok(assignment) => assignment,
             Err(error) => {
                 tracing::warn!("cannot join group {}: {error}", membership.group_id());
@@ -112,7 +127,12 @@ async fn follow_assignments(
         };
         let is_eager = &*assignment.protocol == "default";
         let delay = match protocol.apply(group, membership, decoded, is_eager).await {
-            After::JoinAgain => continue,
+            After::JoinAgain => {
+                if may_be_replaced(membership.state()) {
+                    protocol.give_up(group).await;
+                }
+                continue;
+            }
             After::Stay(delay) => delay,
         };
         let scheduled = async {
@@ -127,11 +147,15 @@ async fn follow_assignments(
             () = group.rejoin.notified() => GroupChange::Rejoin,
             () = scheduled => GroupChange::Rejoin,
         };
-        // What others may have been given by now must not run here, too.
-        if is_eager || matches!(change, GroupChange::Lost | GroupChange::Unconfirmed) {
+        if is_eager || may_be_replaced(change) {
             protocol.give_up(group).await;
         }
     }
+}
+
+/// Returns whether other workers may have been given this worker's tasks.
+fn may_be_replaced(change: GroupChange) -> bool {
+    matches!(change, GroupChange::Lost | GroupChange::Unconfirmed)
 }
 
 enum After {

@@ -102,6 +102,9 @@ impl StatusStore {
     }
 
     pub(crate) async fn put_task(&self, id: &TaskId, status: &Status) -> Result<(), ApiError> {
+        if self.table.lock().is_outdated(id, status) {
+            return Ok(());
+        }
         self.put(task_key(id), Some(json(status))).await
     }
 
@@ -163,6 +166,13 @@ impl StatusStore {
 }
 
 impl Table {
+    /// Returns whether a worker reports the end of a task that another one has taken over since.
+    fn is_outdated(&self, id: &TaskId, status: &Status) -> bool {
+        let is_later =
+            |it: &Status| it.worker_id != status.worker_id && it.generation > status.generation;
+        status.state == State::Unassigned && self.tasks.get(id).is_some_and(is_later)
+    }
+
     /// Takes a record; one that nobody understands is left out, as Kafka Connect does.
     fn apply(&mut self, entry: &Entry) {
         let Ok(key) = std::str::from_utf8(&entry.key) else { return };
@@ -170,7 +180,10 @@ impl Table {
         if let Some(name) = key.strip_prefix("status-connector-") {
             set(&mut self.connectors, name.to_owned(), status());
         } else if let Some(id) = key.strip_prefix("status-task-").and_then(task_of) {
-            set(&mut self.tasks, id, status());
+            match status() {
+                Some(status) if self.is_outdated(&id, &status) => {}
+                status => set(&mut self.tasks, id, status),
+            }
         } else if let Some((topic, connector)) =
             key.strip_prefix("status-topic-").and_then(|rest| rest.rsplit_once(":connector-"))
         {
