@@ -128,7 +128,7 @@ public class Scenario {
     static void produceAndConsume(Admin admin) throws Exception {
         for (String codec : List.of("none", "gzip", "snappy", "lz4", "zstd")) {
             String topic = "j-codec-" + codec;
-            create(admin, topic, 1);
+            admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1).configs(Map.of("retention.ms", "-1")))).all().get();
             int sum = 0;
             try (KafkaProducer<byte[], byte[]> producer = producer("compression.type", codec, "linger.ms", 20)) {
                 for (int i = 0; i < 1000; i++) {

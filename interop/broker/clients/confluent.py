@@ -244,7 +244,7 @@ def share_out(strategy, static):
 
 
 def offsets_by_time():
-    create("c-time", 1)
+    create("c-time", 1, {"retention.ms": "-1"})
     wait_for("c-time", 1)
     producer = Producer({"bootstrap.servers": bootstrap})
     base = 1_700_000_000_000
