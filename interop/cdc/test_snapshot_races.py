@@ -3,8 +3,10 @@
 A synchronous replica that does not exist keeps a transaction in the log, but hidden from queries.
 """
 
+import itertools
 import json
 import subprocess
+import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
@@ -22,6 +24,7 @@ pytestmark = pytest.mark.requires("PostgreSQL", "kcat")
 
 SIGNALS = "CREATE TABLE s (id varchar(42) PRIMARY KEY, type text, data text);"
 SETTINGS = {"snapshot.mode": "no_data", "signal.data.collection": "public.s"}
+SERIAL = itertools.count()
 FLUSH = {"offset.flush.interval.ms": 300}
 UPDATE = "UPDATE t SET a = 'new' WHERE id = 1;"
 
@@ -90,6 +93,23 @@ def test_hidden_change_that_is_streamed_after_the_read(it: Case) -> None:
         connector.resume().has("d1 r2")
 
 
+def test_connector_as_the_synchronous_standby(it: Case) -> None:
+    def standby(names):
+        it.sql(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+        it.sql("SELECT pg_reload_conf()")
+
+    connector = it.connector(SETTINGS | {"lsn.flush.delay.ms": "0", "status.update.interval.ms": "100"}).start()
+    connector.stop()
+    it.sql(f"ALTER DATABASE {it.name} SET synchronous_commit = on")
+    standby("*")
+    try:
+        connector.resume().wait_streaming()
+        it.sql(signal("public.t"))
+        connector.has("r1 r2")
+    finally:
+        standby("absent")
+
+
 def test_truncation_after_the_read(it: Case) -> None:
     it.sql("""CREATE FUNCTION replace_rows() RETURNS trigger LANGUAGE plpgsql
                   AS 'BEGIN TRUNCATE t; INSERT INTO t VALUES (3); RETURN NEW; END';
@@ -118,11 +138,10 @@ def rig(request: pytest.FixtureRequest) -> Iterator[tuple[Rig, tuple[str, ...]]]
 
 @pytest.fixture
 def run(rig, request: pytest.FixtureRequest) -> Iterator[Run]:
-    run = Run(rig[0], request.node.originalname.removeprefix("test_"), rig[1])
+    run = Run(rig[0], f"race{next(SERIAL)}", rig[1])
     run.sql(f"{SIGNALS} CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (1, 'old')")
     yield run
     run.delete()
-    assert "it lacks any commit" not in run.rig.worker.log.read_text()
 
 
 @contextmanager
@@ -138,6 +157,10 @@ def hidden_in_binlog(run: Run, statements: str) -> Iterator[None]:
             run.sql(f"SET GLOBAL {prefix}_enabled = OFF")
 
 
+def first_value(run: Run) -> str:
+    return until("the snapshot", lambda: run.events("t"))[0]["after"]["a"]
+
+
 def test_initial_snapshot_without_a_lock(run: Run) -> None:
     before = waits(run.rig.worker)
     with hidden_in_binlog(run, UPDATE):
@@ -146,6 +169,66 @@ def test_initial_snapshot_without_a_lock(run: Run) -> None:
         assert not run.events("t")
     run.sync()
     assert run.events("t")[-1]["after"] == {"id": 1, "a": "new"}
+
+
+@pytest.mark.parametrize("rig", [("mariadb", ("--max-binlog-size=16384",))], ids=["mariadb"], indirect=True)
+@pytest.mark.requires(*REQUIREMENTS["mariadb"])
+@pytest.mark.parametrize("event", ["rotation", "checkpoint"])
+def test_event_after_a_hidden_commit(run: Run, event: str) -> None:
+    """MariaDB's position of the last commit first jumps ahead, and after a checkpoint it stays behind."""
+    large, before = "INSERT INTO t VALUES (2, REPEAT('a', 20000));", waits(run.rig.worker)
+    if event == "checkpoint":
+        # The checkpoint of a rotation waits for the next flush of the redo log.
+        run.sql(f"SET GLOBAL innodb_flush_log_at_trx_commit = 0, GLOBAL innodb_flush_log_at_timeout = 3; {large}")
+    with hidden_in_binlog(run, UPDATE if event == "checkpoint" else large + UPDATE):
+        if event == "checkpoint":
+            file = run.sql("SHOW MASTER STATUS").split()[0]
+            until("the checkpoint", lambda: f"\t{file}\n" in run.sql(f"SHOW BINLOG EVENTS IN '{file}'"))
+        run.put({"snapshot.locking.mode": "none"})
+        until("the snapshot", lambda: waits(run.rig.worker) > before or run.events("t"))
+    assert first_value(run) == "new"
+
+
+def test_commit_that_stays_hidden_for_long(run: Run) -> None:
+    with hidden_in_binlog(run, UPDATE):
+        run.put({"snapshot.locking.mode": "none"})
+        until("the snapshot", lambda: "taken over 16 s" in run.rig.worker.log.read_text() or run.events("t"))
+    assert first_value(run) == "new"
+
+
+@pytest.mark.parametrize("statement", ["FLUSH BINARY LOGS", "FLUSH PRIVILEGES", "ANALYZE TABLE t",
+                                       "CREATE TABLE m (id int) ENGINE=MyISAM; INSERT INTO m VALUES (1)"])
+def test_idle(run: Run, statement: str) -> None:
+    """The wait also ends if the binlog's last event is not a commit."""
+    run.sql(statement)
+    run.put({"snapshot.locking.mode": "none"})
+    assert first_value(run) == "old"
+
+
+@pytest.mark.parametrize("rig", [("mysql", ("--binlog-order-commits=OFF",))], ids=["mysql"], indirect=True)
+@pytest.mark.requires(*REQUIREMENTS["mysql"])
+def test_commits_out_of_order(run: Run) -> None:
+    """A transaction that owns its GTID looks like one that the window's first row has overtaken."""
+    run.start({"signal.data.collection": f"{run.name}.s"})
+    with subprocess.Popen([*run.server.client(), run.name], stdin=subprocess.PIPE, bufsize=0) as session:
+        session.stdin.write(f"SET gtid_next = '{uuid.UUID(int=1)}:1'; BEGIN; {UPDATE}\n".encode())
+        until("the GTID", lambda: "#" in run.sql("SELECT @@GLOBAL.gtid_owned"))
+        run.sql(signal(f"{run.name}.t"))
+        until("the chunk", lambda: waits(run.rig.worker) or len(run.events("t")) > 1)
+        session.stdin.write(b"COMMIT;\n")
+    until("the window closes", lambda: run.sql("SELECT id FROM s WHERE type = 'snapshot-window-close'"))
+    run.has("t", "r id=1 a=old", "u id=1 a=new")
+
+
+def test_server_without_autocommit(run: Run) -> None:
+    run.sql("SET GLOBAL autocommit = 0")
+    try:
+        run.put({"signal.data.collection": f"{run.name}.s", "snapshot.locking.mode": "none"})
+        until("the snapshot", lambda: run.events("t"))
+        run.sql(signal(f"{run.name}.t") + "COMMIT")
+        until("the chunk", lambda: len(run.events("t")) == 2)
+    finally:
+        run.sql("SET GLOBAL autocommit = 1")
 
 
 def test_blocking_snapshot(run: Run) -> None:

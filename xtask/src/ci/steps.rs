@@ -181,7 +181,7 @@ pub(super) const STEPS: &[Step] = &[
     // Each product meets a real peer.
     short("operator", "kubernetes/test_topics.py::test_topics").takes(2),
     short("cdc-round-trip", "cdc/test_round_trip.py"),
-    short("cdc-races", "cdc/test_snapshot_races.py -k not mysql"),
+    short("cdc-races", "cdc/test_snapshot_races.py -k not mysql and not for_long"),
     short("generated", "cdc/differential -k short"),
     short("s3", "connect/test_s3.py"),
     short("connect-errors", "connect/test_errors.py"),
@@ -270,7 +270,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("cdc-postgres", "cdc/test_postgres.py", "connector-cdc connect").takes(12),
     suite("cdc-postgres-18", "cdc/test_postgres.py --postgres-version=18 -k published_columns", "connector-cdc"),
     suite("binlog", "cdc/test_binlog.py", "connector-cdc connect").takes(11),
-    suite("cdc-races-mysql", "cdc/test_snapshot_races.py -k mysql", "connector-cdc").takes(2),
+    suite("cdc-races-mysql", "cdc/test_snapshot_races.py -k mysql or for_long", "connector-cdc").takes(3),
     suite("differential", "cdc/differential -k not short", "connector-cdc connector-jdbc connect").takes(30),
     suite("differential-sinks", "cdc/differential --oracles=mongodb,clickhouse,chdb --seeds=0..25 -k seeds and postgres", "connector-mongodb connector-clickhouse").takes(4),
     suite("rust-client", "client/test_apache_kafka.py", "client").takes(6),

@@ -9,6 +9,7 @@ use super::connection::{MySqlError, expect_one_statement, name, text};
 use super::definition::{Column, Definition};
 use super::mapped::Mapped;
 use super::types::Type;
+use super::visibility::wait_for_earlier_commits;
 use crate::incremental::{COLUMNS, Incremental, NO_KEY, Outcome, PendingTable, Window};
 
 /// Reads the next chunk, between two rows in the signal table.
@@ -40,7 +41,7 @@ pub(crate) async fn read(
                 return Ok(None);
             }
         }
-        fill(window, (config, signals), connection, (job, &key)).await.map(Some)
+        fill(window, (env, config, signals), connection, (job, &key)).await.map(Some)
     };
     match filled.await {
         Ok(Some(window)) => incremental.expect(window),
@@ -56,11 +57,12 @@ pub(crate) async fn read(
 
 async fn fill(
     mut window: Window<Mapped>,
-    (config, signals): (&Config, &str),
+    (env, config, signals): (&Env, &Config, &str),
     connection: &mut Conn,
     (job, key): (&PendingTable, &[&Column]),
 ) -> Result<Window<Mapped>, MySqlError> {
     mark(connection, signals, window.opening()).await?;
+    wait_for_earlier_commits(env, connection).await?;
     let chunk = config.options.chunk;
     let query = format!("{} LIMIT {chunk}", select(job, window.mapped(), key));
     let rows = match rows(connection, &query, job).await {

@@ -31,8 +31,12 @@ const FORMATS: &[(&str, &str)] = &[
     ("bytea_output", "hex"),
     ("xmlbinary", "base64"),
 ];
-const SESSION: &[(&str, &str)] =
-    &[("client_min_messages", "warning"), ("application_name", "Ottla CDC")];
+const SESSION: &[(&str, &str)] = &[
+    ("client_min_messages", "warning"),
+    ("application_name", "Ottla CDC"),
+    // The connector may be the synchronous standby, so its own writes must not wait for one.
+    ("synchronous_commit", "local"),
+];
 
 /// One connection.
 #[derive(Debug)]

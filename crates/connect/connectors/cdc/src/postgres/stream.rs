@@ -117,7 +117,7 @@ impl Stream<'_> {
                 if must_wait {
                     self.out.flush().await;
                     self.status(false).await?;
-                    self.env.sleep_until(self.env.now() + VISIBILITY_INTERVAL).await;
+                    self.env.sleep(VISIBILITY_INTERVAL).await;
                     continue;
                 }
                 if self.incremental.is_blocked() {
