@@ -136,7 +136,7 @@ fn serve(
                 "task \"{task}\" panicked; this is a bug in Ottla"
             ))),
         };
-        herder.shut_down().await;
+        herder.leave().await;
         result
     })
 }

@@ -102,9 +102,7 @@ async fn serve(env: &Env, workers: Vec<DedicatedWorker>) -> Result<(), StartErro
             }
         }
     };
-    for herder in herders {
-        herder.shut_down().await;
-    }
+    futures_util::future::join_all(herders.iter().map(|herder| herder.leave())).await;
     result
 }
 

@@ -25,18 +25,35 @@ impl Membership {
     /// # Errors
     /// Only permanent ones: the group refuses the member.
     pub async fn join(&mut self, protocol: &impl GroupProtocol) -> Result<Assignment, Error> {
-        if self.state() == GroupChange::Lost {
-            self.member_id = Str::new();
+        loop {
+            if let Some(assignment) = self.join_unless_lost(protocol).await? {
+                return Ok(assignment);
+            }
         }
+    }
+
+    /// Like [`join`](Self::join), but returns `None` if the coordinator has removed this member.
+    /// The caller gives up its assignment, and the next call joins as a new member.
+    ///
+    /// # Errors
+    /// Only permanent ones: the group refuses the member.
+    pub async fn join_unless_lost(
+        &mut self,
+        protocol: &impl GroupProtocol,
+    ) -> Result<Option<Assignment>, Error> {
         // The coordinator knows that a member lives while it waits for an answer.
-        self.heartbeats = None;
+        if self.heartbeats.take().is_some_and(|it| it.state() == GroupChange::Lost) {
+            self.member_id = Str::new();
+            return Ok(None);
+        }
         let mut log = RetryLog::default();
         loop {
             match Box::pin(self.attempt(protocol)).await {
                 Ok(Some(assignment)) => {
                     self.heartbeats = Some(Heartbeats::start(self));
-                    return Ok(assignment);
+                    return Ok(Some(assignment));
                 }
+                Ok(None) if self.member_id.is_empty() => return Ok(None),
                 Ok(None) => {}
                 Err(error) if error.may_pass() => {
                     let (now, group) = (self.cluster.env().now(), &self.config.group_id);

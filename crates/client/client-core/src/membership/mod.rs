@@ -161,7 +161,10 @@ impl Membership {
     /// The coordinator cannot be reached, or has removed the member before.
     pub fn leave<'a>(&'a mut self, reason: &'a str) -> CallFuture<'a, ()> {
         Box::pin(async move {
-            self.heartbeats = None;
+            if self.heartbeats.take().is_none() {
+                // The coordinator may hold a JoinGroup request on the member's connection.
+                self.cluster = self.cluster.separate();
+            }
             let member_id = std::mem::take(&mut self.member_id);
             if member_id.is_empty() {
                 return Ok(());
@@ -174,10 +177,6 @@ impl Membership {
     pub(crate) async fn close(mut self, reason: &str) -> Result<(), Error> {
         if self.instance_id().is_some() {
             return Ok(());
-        }
-        if self.heartbeats.is_none() {
-            // The coordinator may hold a JoinGroup request on the member's connection.
-            self.cluster = self.cluster.separate();
         }
         self.leave(reason).await
     }

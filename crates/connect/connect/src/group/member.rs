@@ -92,18 +92,19 @@ async fn follow_assignments(
     membership: &mut Membership,
 ) {
     loop {
-        let (member_id, has_units) =
-            (membership.member_id().clone(), !protocol.state().units.is_empty());
+        let has_units = !protocol.state().units.is_empty();
         let config = &protocol.settings.config;
         // A join sends no heartbeats and retries without end, so the group may go on unnoticed.
         let joined = tokio::select! {
             biased;
-            joined = membership.join(protocol) => Some(joined),
+            joined = membership.join_unless_lost(protocol) => joined.transpose(),
             () = env.sleep(config.rebalance_timeout + config.session_timeout), if has_units => None,
         };
-        let Some(joined) = joined.filter(|_| !has_units || *membership.member_id() == member_id)
-        else {
-            tracing::warn!("lost group {} during a rebalance; stopping all tasks", config.group_id);
+        let Some(joined) = joined else {
+            if has_units {
+                let id = &config.group_id;
+                tracing::warn!("lost group {id} during a rebalance; stopping all tasks");
+            }
             protocol.give_up(group).await;
             continue;
         };
@@ -186,7 +187,14 @@ impl Protocol {
         assignment: Assignment,
         is_eager: bool,
     ) -> After {
-        if let Err(error) = self.herder.worker().configs().catch_up().await {
+        // Meanwhile the worker does not notice that it has lost the group.
+        let limit = self.settings.config.session_timeout;
+        let Ok(read) = tokio::time::timeout(limit, self.herder.worker().configs().catch_up()).await
+        else {
+            tracing::warn!("cannot read connector configs within session.timeout.ms");
+            return After::JoinAgain;
+        };
+        if let Err(error) = read {
             tracing::warn!("cannot read connector configs: {error}");
             tokio::time::sleep(PAUSE).await;
             return After::JoinAgain;

@@ -303,9 +303,8 @@ impl Herder {
         failures.collect()
     }
 
-    /// Stops everything that runs here and takes no more part in the group, while the process goes on.
+    /// Stops everything that runs here and takes no more part in the group.
     pub async fn leave(&self) {
-        self.0.group.iter().for_each(Group::resign);
         self.shut_down().await;
         if let Some(group) = &self.0.group {
             group.leave().await;
@@ -313,8 +312,10 @@ impl Herder {
         self.0.member_tasks.get().into_iter().flatten().for_each(Task::abort);
     }
 
-    /// Stops everything that runs here, when the process ends.
+    /// Stops everything that runs here, but stays in the group. That suits a worker inside a node,
+    /// which the coordinator removes when the node stops.
     pub async fn shut_down(&self) {
+        self.0.group.iter().for_each(Group::resign);
         let mut running = self.0.running.lock().await;
         let tasks = std::mem::take(&mut running.tasks);
         self.stop_tasks(tasks).await;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 
 use super::{Apply, Entry, Log, TaskId};
 use crate::error::ApiError;
@@ -36,6 +37,13 @@ pub(crate) struct Status {
     pub(crate) version: Option<String>,
 }
 
+impl Status {
+    /// Returns whether this comes from a worker that has taken over from the other status's worker.
+    pub(crate) fn succeeds(&self, other: &Status) -> bool {
+        self.worker_id != other.worker_id && self.generation > other.generation
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct UsedTopic {
     topic: TopicUse,
@@ -56,6 +64,7 @@ struct Table {
     tasks: BTreeMap<TaskId, Status>,
     /// Topics by connector.
     topics: BTreeMap<String, BTreeSet<String>>,
+    overwrites: watch::Sender<()>,
 }
 
 /// The states that all workers tell each other.
@@ -83,6 +92,11 @@ impl StatusStore {
 
     pub(crate) fn task(&self, id: &TaskId) -> Option<Status> {
         self.table.lock().tasks.get(id).cloned()
+    }
+
+    /// Changes when the status of a task is overwritten by a worker that ran it earlier.
+    pub(crate) fn overwrites(&self) -> watch::Receiver<()> {
+        self.table.lock().overwrites.subscribe()
     }
 
     /// The states of a connector's tasks, in order.
@@ -168,9 +182,11 @@ impl StatusStore {
 impl Table {
     /// Returns whether a worker reports the end of a task that another one has taken over since.
     fn is_outdated(&self, id: &TaskId, status: &Status) -> bool {
-        let is_later =
-            |it: &Status| it.worker_id != status.worker_id && it.generation > status.generation;
-        status.state == State::Unassigned && self.tasks.get(id).is_some_and(is_later)
+        status.state == State::Unassigned && self.has_successor(id, status)
+    }
+
+    fn has_successor(&self, id: &TaskId, status: &Status) -> bool {
+        self.tasks.get(id).is_some_and(|it| it.succeeds(status))
     }
 
     /// Takes a record; one that nobody understands is left out, as Kafka Connect does.
@@ -182,6 +198,10 @@ impl Table {
         } else if let Some(id) = key.strip_prefix("status-task-").and_then(task_of) {
             match status() {
                 Some(status) if self.is_outdated(&id, &status) => {}
+                Some(status) if self.has_successor(&id, &status) => {
+                    self.tasks.insert(id, status);
+                    self.overwrites.send_replace(());
+                }
                 status => set(&mut self.tasks, id, status),
             }
         } else if let Some((topic, connector)) =

@@ -10,6 +10,7 @@ mod schema_ids;
 mod sent;
 mod sink;
 mod source;
+mod status;
 mod topics;
 mod transaction;
 
@@ -39,7 +40,7 @@ use crate::herder::Ownership;
 use crate::owner::check_owner;
 use crate::review::review;
 use crate::settings::Mode;
-use crate::store::{State, Status, TaskId};
+use crate::store::{State, TaskId};
 use crate::worker::Worker;
 use commands::Commands;
 use errors::ErrorPolicy;
@@ -47,6 +48,7 @@ use handover::Handover;
 use sent::Sent;
 use sink::SinkRun;
 use source::SourceRun;
+use status::TaskStatus;
 use topics::KnownTopics;
 
 /// The pause before the other side is tried again after it was away.
@@ -71,7 +73,7 @@ struct Context {
     env: Env,
     worker: Worker,
     id: TaskId,
-    generation: i32,
+    status: Arc<TaskStatus>,
     counts: Arc<Counts>,
     /// Whether its status says why it waits.
     is_retrying: AtomicBool,
@@ -83,6 +85,8 @@ pub(crate) struct RunningTask {
     pub(crate) counts: Arc<Counts>,
     command: watch::Sender<Command>,
     done: Task<()>,
+    /// Also maintains the status of a task that has failed.
+    _status: AbortOnDrop<()>,
 }
 
 impl RunningTask {
@@ -92,11 +96,12 @@ impl RunningTask {
         let env = worker.env().separate_equal(&format!("connect {id}"))?;
         let counts = Arc::new(Counts::default());
         let (sender, commands) = Commands::new(command);
+        let status = Arc::new(TaskStatus::new(worker.clone(), id.clone(), generation));
         let context = Context {
             env: env.clone(),
             worker: worker.clone(),
             id: id.clone(),
-            generation,
+            status: Arc::clone(&status),
             counts: Arc::clone(&counts),
             is_retrying: AtomicBool::new(false),
         };
@@ -109,10 +114,10 @@ impl RunningTask {
             }
         };
         let mut running = AbortOnDrop(env.spawn("connector task", running));
-        let worker = worker.clone();
+        let maintained = worker.env().spawn("connector status", Arc::clone(&status).maintain());
         // It watches from outside, so that a task that panics is told of, too. It also holds the
         // task's thread.
-        let done = worker.env().clone().spawn("connector", async move {
+        let done = worker.env().spawn("connector", async move {
             let (state, trace) = match (&mut running.0).await {
                 Ok(Ok(())) => (State::Unassigned, None),
                 Ok(Err(error)) => (State::Failed, Some(error.to_string())),
@@ -125,10 +130,16 @@ impl RunningTask {
             if let Some(trace) = &trace {
                 tracing::error!("task {id} failed: {trace}");
             }
-            tell(&worker, &id, generation, (state, trace)).await;
+            status.publish(state, trace).await;
             drop(env);
         });
-        Ok(RunningTask { settings, counts, command: sender, done })
+        Ok(RunningTask {
+            settings,
+            counts,
+            command: sender,
+            done,
+            _status: AbortOnDrop(maintained),
+        })
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -160,24 +171,6 @@ impl<T> Drop for AbortOnDrop<T> {
     }
 }
 
-async fn tell(
-    worker: &Worker,
-    id: &TaskId,
-    generation: i32,
-    (state, trace): (State, Option<String>),
-) {
-    let status = Status {
-        state,
-        trace,
-        worker_id: worker.id().to_owned(),
-        generation,
-        version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-    };
-    if let Err(error) = worker.statuses().put_task(id, &status).await {
-        tracing::warn!("cannot store the status of task {id}: {error}");
-    }
-}
-
 impl Context {
     /// Returns when the task has an owner that no longer exists.
     async fn owner_lost(&self, given: &Properties) -> SettingError {
@@ -190,10 +183,6 @@ impl Context {
             }
             self.env.sleep(OWNER_CHECK_INTERVAL).await;
         }
-    }
-
-    async fn tell(&self, state: State, trace: Option<String>) {
-        tell(&self.worker, &self.id, self.generation, (state, trace)).await;
     }
 
     /// Notes that the task reads a topic.
@@ -211,7 +200,7 @@ impl Context {
     /// Tells that the task works.
     async fn works(&self) {
         self.is_retrying.store(false, Ordering::Relaxed);
-        self.tell(State::Running, None).await;
+        self.status.publish(State::Running, None).await;
     }
 
     /// Tells that the task works again, if it was said that it waits.
@@ -227,7 +216,9 @@ impl Context {
         let delay = backoff.next(self.env.random());
         tracing::warn!("task {}: {reason}; retrying in {:.1} s", self.id, delay.as_secs_f32());
         if !self.is_retrying.swap(true, Ordering::Relaxed) {
-            let told = self.tell(State::Running, Some(format!("{reason}. The task is retrying")));
+            let told = self
+                .status
+                .publish(State::Running, Some(format!("{reason}. The task is retrying")));
             // The cluster that keeps the status may be what is away.
             let _ = tokio::time::timeout(STATUS_WRITE_TIMEOUT, told).await;
         }

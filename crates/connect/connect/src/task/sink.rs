@@ -164,7 +164,7 @@ impl<'a> SinkRun<'a> {
 
     /// Stays in the group without reading, until there is another command.
     async fn rest(&mut self, task: &mut dyn SinkTask) -> Result<(), Error> {
-        self.context.tell(State::Paused, None).await;
+        self.context.status.publish(State::Paused, None).await;
         self.consumer.set_paused(true);
         while self.commands.next() == Command::Pause {
             self.poll(task).await?;

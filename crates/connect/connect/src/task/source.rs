@@ -150,7 +150,7 @@ impl SourceRun<'_> {
                 Command::Stop => return Ok(()),
                 Command::Pause => {
                     self.settle(task).await?;
-                    self.context.tell(State::Paused, None).await;
+                    self.context.status.publish(State::Paused, None).await;
                     if self.commands.changed().await == Command::Run {
                         self.context.works().await;
                     }

@@ -1,0 +1,57 @@
+//! Publishes the status of a task.
+
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
+
+use crate::store::{State, Status, TaskId};
+use crate::worker::Worker;
+
+pub(super) struct TaskStatus {
+    worker: Worker,
+    id: TaskId,
+    /// The generation of the group that assigned the task.
+    generation: i32,
+    /// Locked during a write, so that a repeated status cannot overtake a newer one.
+    last: Mutex<Option<Status>>,
+}
+
+impl TaskStatus {
+    pub(super) fn new(worker: Worker, id: TaskId, generation: i32) -> Self {
+        Self { worker, id, generation, last: Mutex::new(None) }
+    }
+
+    pub(super) async fn publish(&self, state: State, trace: Option<String>) {
+        let status = Status {
+            state,
+            trace,
+            worker_id: self.worker.id().to_owned(),
+            generation: self.generation,
+            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+        };
+        let mut last = self.last.lock().await;
+        self.write(last.insert(status)).await;
+    }
+
+    /// Publishes the status again whenever a worker that ran the task earlier overwrites it. Readers
+    /// cannot just ignore such a status, because the generations restart with a new group.
+    pub(super) async fn maintain(self: Arc<Self>) {
+        let statuses = self.worker.statuses();
+        let mut overwrites = statuses.overwrites();
+        overwrites.mark_changed();
+        while overwrites.changed().await.is_ok() {
+            let last = self.last.lock().await;
+            if let (Some(own), Some(shown)) = (&*last, statuses.task(&self.id))
+                && own.succeeds(&shown)
+            {
+                self.write(own).await;
+            }
+        }
+    }
+
+    async fn write(&self, status: &Status) {
+        if let Err(error) = self.worker.statuses().put_task(&self.id, status).await {
+            tracing::warn!("cannot store the status of task {}: {error}", self.id);
+        }
+    }
+}
