@@ -10,7 +10,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness.waiting import expect, until
+from harness.waiting import TIMEOUT_SECONDS, expect, until
 
 PATIENCE_SECONDS = 90
 READY = "Kafka Server started"
@@ -85,7 +85,7 @@ class Host:
         return done
 
     def shell(self, script: str) -> str:
-        done = self.attempt(script)
+        done = self.attempt(script, TIMEOUT_SECONDS)
         expect(done.returncode == 0, f"on {self.name}, exit {done.returncode}: {script}\n{done.stdout}{done.stderr}")
         return done.stdout
 
