@@ -137,7 +137,7 @@ def rig(request: pytest.FixtureRequest) -> Iterator[tuple[Rig, tuple[str, ...]]]
 
 
 @pytest.fixture
-def run(rig, request: pytest.FixtureRequest) -> Iterator[Run]:
+def run(rig) -> Iterator[Run]:
     run = Run(rig[0], f"race{next(SERIAL)}", rig[1])
     run.sql(f"{SIGNALS} CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (1, 'old')")
     yield run
@@ -179,7 +179,7 @@ def test_event_after_a_hidden_commit(run: Run, event: str) -> None:
     large, before = "INSERT INTO t VALUES (2, REPEAT('a', 20000));", waits(run.rig.worker)
     if event == "checkpoint":
         # The checkpoint of a rotation waits for the next flush of the redo log.
-        run.sql(f"SET GLOBAL innodb_flush_log_at_trx_commit = 0, GLOBAL innodb_flush_log_at_timeout = 3; {large}")
+        run.sql(f"SET GLOBAL innodb_flush_log_at_timeout = 3; {large}")
     with hidden_in_binlog(run, UPDATE if event == "checkpoint" else large + UPDATE):
         if event == "checkpoint":
             file = run.sql("SHOW MASTER STATUS").split()[0]

@@ -187,11 +187,12 @@ impl Protocol {
         assignment: Assignment,
         is_eager: bool,
     ) -> After {
-        // Meanwhile the worker does not notice that it has lost the group.
-        let limit = self.settings.config.session_timeout;
+        // After this time, the heartbeats tell whether the worker has lost its group.
+        let config = &self.settings.config;
+        let limit = config.session_timeout + 2 * config.heartbeat_interval;
         let Ok(read) = tokio::time::timeout(limit, self.herder.worker().configs().catch_up()).await
         else {
-            tracing::warn!("cannot read connector configs within session.timeout.ms");
+            tracing::warn!("cannot read connector configs within {limit:?}");
             return After::JoinAgain;
         };
         if let Err(error) = read {
