@@ -28,6 +28,6 @@ def test_transcript(path: Path, broker: type[nodes.Node], directory: Path, pytes
         for (head, command, _, mark), printed in zip(steps, expected, strict=True):
             lines += [*head, f"{mark} {command}", *(printed if mark == "$" else [])]
         path.write_text("".join(f"{line}\n" for line in lines + tail))
-    found = tools.play(steps, tools.Ours(), broker, directory / "rust")
+    found = tools.play(steps, tools.Ours(), broker, directory / "rust", expected)
     differing = tools.compare(steps, expected, found, path.stem)
     assert differing == 0, "the captured output has the differences"

@@ -11,11 +11,13 @@ import shlex
 import shutil
 import struct
 import subprocess
+import time
 
 from harness import nodes
 from harness.nodes import HERE, ROOT
 from harness.waiting import until
 
+LAG_SECONDS = 10
 SETTINGS = "setting: "
 TRANSCRIPTS = ROOT / "crates" / "ottla" / "tests" / "tools"
 TOOLS = "org.apache.kafka.tools"
@@ -221,8 +223,8 @@ def read(path):
     return steps, head
 
 
-def play(steps, tools, node_class, folder):
-    """What each step prints."""
+def play(steps, tools, node_class, folder, expected=None):
+    """What each step prints. Apache Kafka applies a change after it has answered, so a read may take time to be as expected."""
     given = [line[len(SETTINGS):].split("=", 1) for line in steps[0][0] if line.startswith(SETTINGS)]
     node = node_class(folder / "node", dict(given) | {
         "group.initial.rebalance.delay.ms": 0, "share.coordinator.state.topic.replication.factor": 1,
@@ -249,10 +251,16 @@ def play(steps, tools, node_class, folder):
             words = shlex.split(fill(command, node, folder))
             while node_class is nodes.Apache and words[0] == "kafka-log-dirs" and created:
                 wait_for_logs(node, created.pop())
-            code, out, err = tools.run(words, stdin)
+            may_lag = expected and node_class is nodes.Apache and {"--describe", "--list"} & set(words)
+            deadline = time.monotonic() + LAG_SECONDS
+            while True:
+                code, out, err = tools.run(words, stdin)
+                lines = [f"> {line}".rstrip() for line in mask(out, places)] + [f"! {line}".rstrip() for line in mask(err, places)]
+                lines.append(f"= {code}")
+                if not may_lag or lines == expected[len(printed)] or time.monotonic() > deadline:
+                    break
             created += re.findall(r"^Created topic (.+)\.$", out, re.M)
-            lines = [f"> {line}".rstrip() for line in mask(out, places)] + [f"! {line}".rstrip() for line in mask(err, places)]
-            printed.append(lines + [f"= {code}"])
+            printed.append(lines)
     finally:
         node.stop()
     return printed
