@@ -29,7 +29,8 @@ const STUCK_AFTER: Duration = Duration::from_millis(200);
 const COMPACTION_MS: i32 = 120_000;
 const RENEW_AFTER: Duration = Duration::from_secs(20);
 
-/// Keeps compaction from beginning, so that no record above a cut replaces one below it.
+/// Keeps compaction from beginning, so that no record above a cut replaces one below it. Queues and
+/// repartition topics keep their processed records meanwhile.
 pub(crate) struct Hold {
     cluster: Cluster,
     id: Uuid,
@@ -90,7 +91,7 @@ impl Hold {
         match sources.iter().find(|id| !self.brokers.contains(id)) {
             None => Ok(()),
             Some(id) => Err(Error::Interrupted(format!(
-                "broker {id} has restarted or joined while compacted topics were read"
+                "broker {id} has restarted or joined while its topics were read"
             ))),
         }
     }

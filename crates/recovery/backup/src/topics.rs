@@ -1,9 +1,13 @@
 //! Applies the services' declarations to the topics of one cluster.
 
-use client_core::{Admin, Cluster};
-use system_topics::{Backup, Names};
-use wire::extension::report;
+use std::collections::BTreeSet;
 
+use client_core::{Admin, Cluster};
+use system_topics::{Backup, Names, jobs};
+use wire::extension::report;
+use wire::queue;
+
+use crate::manifest::Contents;
 use crate::{Error, brokers};
 
 /// Reads the names that the brokers have configured for system topics.
@@ -33,4 +37,13 @@ pub(crate) fn is_appendable(name: &str) -> bool {
 
 pub(crate) fn allocates_ids(name: &str) -> bool {
     rule(name) == Backup::AppendIds
+}
+
+/// Returns the topics whose records are deleted as soon as they are processed.
+pub(crate) fn trimmed(contents: &Contents) -> BTreeSet<&str> {
+    let is_on = |text: &String| text.trim().eq_ignore_ascii_case("true");
+    let queues = contents.configs.iter().filter(|it| it.values.get(queue::TRIM).is_some_and(is_on));
+    let queued = queues.filter_map(|it| it.values.get(queue::TOPICS)).flat_map(|it| it.split(','));
+    let repartitions = contents.topics.iter().filter(|it| jobs::is_repartition(&it.name));
+    queued.map(str::trim).chain(repartitions.map(|it| &*it.name)).collect()
 }

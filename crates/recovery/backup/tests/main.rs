@@ -12,3 +12,4 @@ mod schedules;
 mod support;
 mod times;
 mod transfers;
+mod trimmed;

@@ -1,4 +1,5 @@
-//! Holds: commit decisions and compaction wait while a backup takes its cut of the cluster.
+//! Holds: commit decisions and compaction wait while a backup takes its cut of the cluster. The
+//! deletion of processed records from queues and repartition topics waits as long as compaction.
 //!
 //! A hold expires, so a crashed client delays commits by seconds at most. The cut does not rely on
 //! the hold: it is valid if no broker has begun to write commit markers meanwhile, and the hold

@@ -89,5 +89,9 @@ fn find(request: &Request, topic: &Str, index: i32) -> Result<Arc<Partition>, Er
     if !settings.deletable || describes_tier || !settings.mirror_link.is_empty() {
         return Err(ErrorCode::PolicyViolation);
     }
+    // A backup needs the records that were unprocessed at its cut. Clients retry this error.
+    if system_topics::jobs::is_repartition(topic) && request.broker.replicas.is_compaction_held() {
+        return Err(ErrorCode::RequestTimedOut);
+    }
     Ok(replica)
 }

@@ -17,7 +17,7 @@ use wire::Str;
 
 use self::base::Base;
 use self::describe::Described;
-use self::upload::Uploader;
+use self::upload::{Phase, Uploader};
 use crate::brokers::retrying;
 use crate::cut::Cut;
 use crate::fetch::Cursor;
@@ -25,7 +25,7 @@ use crate::history::Witnesses;
 use crate::lock::{Lock, Purpose};
 use crate::manifest::{Contents, FailedTopic, Manifest, Summary};
 use crate::secrets::Passphrase;
-use crate::{Error, Progress, Selection, topic_keys};
+use crate::{Error, Progress, Selection, topic_keys, topics};
 
 /// Each attempt takes a new cut, and keeps what the one before has uploaded.
 const ATTEMPTS: usize = 4;
@@ -126,13 +126,15 @@ async fn attempt(
     for nth in 0..uploader.manifest.contents.topics.len() {
         Box::pin(continue_topic(uploader, nth, &mut base, &described, options)).await?;
     }
-    let [compacted, others] = cursors(uploader, &described.cut);
-    let offsets = compacted.values().chain(others.values()).map(|it| (it.end - it.offset) as u64);
-    progress.begin(offsets.sum());
-    // Compaction waits only for these.
-    uploader.copy(compacted, true).await?;
-    uploader.hold.release().await;
-    uploader.copy(others, false).await?;
+    let mut cursors = cursors(uploader, &described.cut);
+    let all = cursors.values().flat_map(BTreeMap::values);
+    progress.begin(all.map(|it| (it.end - it.offset) as u64).sum());
+    for phase in [Phase::Compacted, Phase::Trimmed, Phase::Unheld] {
+        if phase == Phase::Unheld {
+            uploader.hold.release().await;
+        }
+        uploader.copy(cursors.remove(&phase).unwrap_or_default(), phase).await?;
+    }
     complete(uploader, &base, &mut described)?;
     uploader.commit(&base.unfinished).await?;
     let Manifest { summary, contents } = std::mem::take(&mut uploader.manifest);
@@ -178,12 +180,18 @@ async fn continue_topic(
     Ok(())
 }
 
-/// Returns what is left to read: of the compacted topics, and of the others.
-fn cursors(uploader: &Uploader<'_>, cut: &Cut) -> [BTreeMap<Place, Cursor>; 2] {
-    let mut cursors = [BTreeMap::new(), BTreeMap::new()];
+/// Returns what is left to read in each phase.
+fn cursors(uploader: &Uploader<'_>, cut: &Cut) -> BTreeMap<Phase, BTreeMap<Place, Cursor>> {
+    let mut cursors = BTreeMap::<_, BTreeMap<_, _>>::new();
+    let trimmed = topics::trimmed(&uploader.manifest.contents);
     let topics = uploader.manifest.contents.topics.iter().enumerate();
     for (nth, topic) in topics.filter(|(_, it)| !uploader.failures.contains_key(&*it.name)) {
         let name = Str::copy_from(&topic.name);
+        let phase = match topic.is_compacted {
+            true => Phase::Compacted,
+            false if trimmed.contains(&*name) => Phase::Trimmed,
+            false => Phase::Unheld,
+        };
         for (index, partition) in topic.partitions.iter().enumerate() {
             let cursor = Cursor {
                 topic: name.clone(),
@@ -194,7 +202,7 @@ fn cursors(uploader: &Uploader<'_>, cut: &Cut) -> [BTreeMap<Place, Cursor>; 2] {
                 last_epoch: partition.last_epoch,
             };
             if cursor.offset < cursor.end || cursor.last_epoch.is_some() {
-                cursors[usize::from(!topic.is_compacted)].insert((nth, index), cursor);
+                cursors.entry(phase).or_default().insert((nth, index), cursor);
             }
         }
     }

@@ -22,6 +22,16 @@ use crate::{Error, Progress};
 /// Progress is saved this often, or less if that would take more than a tenth of the time.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 
+/// When a topic is read. The hold lasts until the last phase.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Compacted,
+    /// Records are deleted once they are processed. If that is after the cut, their results are not
+    /// in the backup.
+    Trimmed,
+    Unheld,
+}
+
 pub(super) struct Uploader<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) store: &'a Store,
@@ -67,8 +77,9 @@ impl<'a> Uploader<'a> {
     pub(super) async fn copy(
         &mut self,
         cursors: BTreeMap<Place, Cursor>,
-        is_compacted: bool,
+        phase: Phase,
     ) -> Result<(), Error> {
+        let is_compacted = phase == Phase::Compacted;
         let ends: BTreeMap<Place, i64> =
             cursors.iter().map(|(place, it)| (*place, it.end)).collect();
         let mut aside: BTreeMap<Place, Partition> = BTreeMap::new();
@@ -81,6 +92,11 @@ impl<'a> Uploader<'a> {
             let events = events?;
             if events.is_empty() {
                 break;
+            }
+            // Under an unbroken hold, only a purge or retention deletes records.
+            let has_lost_records = events.iter().any(|(_, it)| matches!(it, Event::StartsAt(_)));
+            if phase == Phase::Trimmed && has_lost_records {
+                self.hold.confirm(&reader.sources).await?;
             }
             for (place, event) in events {
                 let mut partition = match aside.remove(&place) {
@@ -96,11 +112,11 @@ impl<'a> Uploader<'a> {
                     *self.partition(place) = partition
                 }
             }
-            self.lock.keep().await?;
             let is_due = self.cluster.env().now() >= self.next_save;
             if is_compacted && (is_due || self.hold.is_due()) {
                 self.hold.confirm(&reader.sources).await?;
             }
+            self.renew().await?;
             if is_due {
                 self.save().await?;
             }

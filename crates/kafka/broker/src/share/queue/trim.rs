@@ -48,7 +48,8 @@ impl Trimmer {
                 finished.extend(deletable(broker, &trimmed.key));
             }
         }
-        if !finished.is_empty() {
+        // A backup needs the records that were unfinished at its cut.
+        if !finished.is_empty() && !broker.replicas.is_compaction_held() {
             replication::delete_records(&broker.env, finished).await;
         }
         if !emptied.is_empty() {
