@@ -47,6 +47,8 @@ pub(crate) struct Services {
     pub(crate) pushed: BTreeSet<String>,
     /// The topics whose queues delete finished records.
     pub(crate) trimmed: BTreeSet<String>,
+    /// The group of each of those queues that is copied, by its topic.
+    pub(crate) trimming_groups: BTreeMap<String, String>,
     /// Tells the source from a cluster that was rebuilt with its ID. Empty if unknown.
     pub(crate) history: String,
 }
@@ -77,6 +79,12 @@ impl Services {
         self.trimmed.contains(topic) || jobs::is_repartition(topic)
     }
 
+    /// Whether the topic's records are deleted once this group has processed them.
+    pub(crate) fn trims(&self, group: &str, topic: &str) -> bool {
+        owns_repartition(group, topic)
+            || self.trimming_groups.get(topic).is_some_and(|it| it == group)
+    }
+
     /// Topics open in this order, because a service or a subscription may write to any other.
     pub(crate) fn start_rank(&self, topic: &str) -> (bool, bool) {
         (self.has(topic, Role::Definitions), self.pushed.contains(topic))
@@ -85,6 +93,11 @@ impl Services {
     pub(crate) fn has(&self, topic: &str, role: Role) -> bool {
         self.topics.get(topic) == Some(&role)
     }
+}
+
+/// Whether this is a repartition topic of the stream application with this group.
+pub(crate) fn owns_repartition(group: &str, topic: &str) -> bool {
+    jobs::is_repartition(topic) && topic.starts_with(group)
 }
 
 /// The entries of all brokers' reports about their services. Apache Kafka has none.

@@ -6,5 +6,6 @@ mod faults;
 mod seeds;
 mod standby;
 mod support;
+mod trimmed;
 mod truncation;
 mod verbs;

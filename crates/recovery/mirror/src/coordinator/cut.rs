@@ -3,11 +3,19 @@
 //! An application commits a position after its output. So once the mirror has reached those ends, it has
 //! the output for every position, in whichever topic.
 
+use std::collections::BTreeMap;
+
+use wire::Str;
+
 use super::Ends;
 use super::groups::Readings;
+use crate::services::owns_repartition;
+use crate::state::Finding;
 
 /// The commit markers of a transaction are taken to be written within this time.
 const MARKERS_MS: i64 = 5_000;
+/// For the time that it takes to read the positions, and for the brokers' clocks.
+const READING_MS: i64 = 2_000;
 
 pub(super) struct Cut {
     pub(super) groups: Readings,
@@ -34,6 +42,15 @@ impl Cut {
         let later = self.later_ends.as_ref().and_then(|later| later.get(topic));
         self.ends.get(topic).is_none_or(|it| reaches(stable, it))
             || later.is_some_and(|it| reaches(ends, it))
+    }
+
+    /// Removes and returns the stream applications whose repartition topics got a gap after the cut.
+    /// Its records may have been unprocessed then, and only earlier input offsets produce them again.
+    pub(super) fn remove_incomplete(&mut self, findings: &BTreeMap<String, Finding>) -> Vec<Str> {
+        let gaps = findings.iter().filter(|(_, it)| it.time_ms + READING_MS >= self.time_ms);
+        let topics = Vec::from_iter(gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0)));
+        let has_gap = |id: &Str| topics.iter().any(|topic| owns_repartition(id, topic));
+        self.groups.extract_if(.., |id, _| has_gap(id)).map(|(id, _)| id).collect()
     }
 }
 

@@ -77,17 +77,25 @@ impl Coordinator {
         Ok(cut.ends.keys().find(|topic| !is_reached(topic)).cloned())
     }
 
-    async fn commit_cut(&mut self, cut: Cut) -> Result<Notes, Error> {
+    async fn commit_cut(&mut self, mut cut: Cut) -> Result<Notes, Error> {
         let (context, followed) = (&*Arc::clone(&self.context), self.followed_ends());
         let Context { name, store, .. } = context;
         self.status.offsets_ms = Some(cut.time_ms);
+        let withheld = store.with(name, |state| cut.remove_incomplete(&state.findings));
         let stored = store.with(name, |state| state.cut.clone());
         let mut positions = stored.clone();
         positions.extend(cut.positions.into_iter().map(|(name, ends)| (name.to_string(), ends)));
         if positions != stored {
             store.write(vec![Key::Cut.put(name, &positions)]).await?;
         }
-        self.groups.commit(context, &cut.groups, &followed).await
+        let mut notes = self.groups.commit(context, &cut.groups, &followed).await?;
+        notes.not_copied.extend(withheld.iter().map(|id| {
+            format!(
+                "the latest offsets of group {id}: the source deleted records of its repartition \
+                 topics before they were copied"
+            )
+        }));
+        Ok(notes)
     }
 
     /// The mirror's ends of the topics in which an offset of the source means the same record.

@@ -43,6 +43,7 @@ pub(super) async fn survey(
         history,
         pushed: known.pushed.clone(),
         trimmed: known.trimmed.clone(),
+        trimming_groups: known.trimming_groups.clone(),
         skipped: in_use.iter().cloned().collect(),
         ..Services::default()
     };

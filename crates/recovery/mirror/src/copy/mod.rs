@@ -56,12 +56,13 @@ impl Assigned {
         if self.has_own_retention {
             return 0;
         }
-        if !system_topics::jobs::is_repartition(&self.topic) {
-            return i64::MAX;
-        }
-        // A stream processor deletes these records when it commits, and its offsets arrive here later.
+        // The source deletes processed records at once, and their group's offsets arrive here later.
         context.store.with(&context.name, |state| {
-            let groups = state.groups.iter().filter(|(id, _)| self.topic.starts_with(id.as_str()));
+            if !state.services.is_trimmed(&self.topic) {
+                return i64::MAX;
+            }
+            let groups =
+                state.groups.iter().filter(|(id, _)| state.services.trims(id, &self.topic));
             let offsets =
                 groups.filter_map(|(_, it)| it.offsets.get(self.topic.as_str())?.get(&self.index));
             offsets.min().copied().unwrap_or(i64::MAX)

@@ -1,0 +1,96 @@
+//! Queues and repartition topics, whose records are deleted as soon as they are processed.
+
+use client_core::ConfigChange;
+use mirror::{Command, LinkOptions};
+use wire::Str;
+
+use crate::support::*;
+
+const GROUP_RESOURCE: i8 = 32;
+const JOBS: Str = Str::from_static("jobs");
+const WORKERS: Str = Str::from_static("workers");
+
+async fn start_offset(site: &Site) -> Option<i64> {
+    let offsets = site.admin().share_group_offsets(&WORKERS).await.ok()?;
+    Some(offsets.into_values().next()??.start_offset)
+}
+
+/// The queue has two unfinished jobs.
+async fn linked_queue(world: &World) -> (Site, Site, Link) {
+    let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+    a.create(&JOBS, 1, &[]).await;
+    a.write(&JOBS, &["a", "b"]).await;
+    a.admin().alter_share_group_offsets(&WORKERS, &[((JOBS, 0), 0)].into()).await.expect("a start");
+    let settings = [("queue.topics", JOBS), ("queue.trim.enable", "true".into())];
+    let changes = settings.map(|(name, value)| (name.into(), ConfigChange::Set(value)));
+    a.admin().alter_configs(GROUP_RESOURCE, &WORKERS, changes.into()).await.expect("a queue");
+    let link = b.mirror(&a).await;
+    world.env.sleep(SECOND * 30).await;
+    assert_eq!(start_offset(&b).await, Some(0));
+    (a, b, link)
+}
+
+#[test]
+fn a_mirror_keeps_finished_jobs_until_it_has_their_acknowledgements() {
+    run(1, async |world| {
+        let (a, b, _link) = linked_queue(world).await;
+        // The link cannot get past this output, so it copies no later offsets for some seconds.
+        a.create("results", 1, &[]).await;
+        let worker = a.producer(Some("worker"));
+        worker.init_transactions().await.unwrap();
+        worker.begin_transaction().unwrap();
+        write(&worker, ("results", 0), "a", Some("done")).await.unwrap();
+        world.env.sleep(SECOND * 4).await;
+        a.admin().alter_share_group_offsets(&WORKERS, &[((JOBS, 0), 2)].into()).await.unwrap();
+        a.admin().delete_records([((JOBS, 0), 2)].into()).await.unwrap();
+        a.write(&JOBS, &["c"]).await;
+        until(&world.env, "the job is copied", async || b.offset((&JOBS, 0), -1).await == 3).await;
+        assert_eq!(b.values(&JOBS).await, ["a", "b", "c"]);
+
+        until(&world.env, "the offset follows", async || start_offset(&b).await == Some(2)).await;
+        world.env.sleep(SECOND).await;
+        a.write(&JOBS, &["d"]).await;
+        until(&world.env, "the start follows", async || b.offset((&JOBS, 0), -2).await == 2).await;
+    });
+}
+
+#[test]
+fn purged_jobs_stay_finished_after_a_promotion() {
+    run(2, async |world| {
+        let (a, b, link) = linked_queue(world).await;
+        a.admin().delete_records([((JOBS, 0), 2)].into()).await.unwrap();
+        link.command(Command::Promote).await;
+        assert_eq!(start_offset(&b).await.max(Some(b.offset((&JOBS, 0), -2).await)), Some(2));
+    });
+}
+
+#[test]
+fn an_application_does_not_pass_repartition_records_that_were_never_copied() {
+    run(3, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        let repartition = "app-counts-repartition";
+        for topic in ["in", repartition, "out"] {
+            a.create(topic, 1, &[]).await;
+            a.write(topic, &["a", "b"]).await;
+        }
+        a.commit("app", "in", 1).await;
+        let options = LinkOptions { throttle: Some(20_000), ..LinkOptions::default() };
+        let link = b.mirror_with(&a, options).await;
+        until(&world.env, "the first offset", async || b.committed("app").await == Some(1)).await;
+
+        let large = "x".repeat(5_000);
+        a.write(repartition, &[large.as_str(); 100]).await;
+        a.commit("app", "in", 2).await;
+        a.commit("other", "in", 2).await;
+        world.env.sleep(SECOND * 10).await;
+        a.write("out", &[large.as_str(); 100]).await;
+        a.admin().delete_records([((repartition.into(), 0), 102)].into()).await.unwrap();
+        until(&world.env, "the cut is passed", async || b.committed("other").await.is_some()).await;
+        assert!(b.offset(("out", 0), -1).await < 102);
+        assert_eq!(b.committed("app").await, Some(1));
+        link.until(|it| it.not_copied.iter().any(|it| it.contains("offsets of group app"))).await;
+
+        until(&world.env, "the next cut", async || b.committed("app").await == Some(2)).await;
+        assert_eq!(b.offset(("out", 0), -1).await, 102);
+    });
+}
