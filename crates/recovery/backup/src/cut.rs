@@ -69,29 +69,37 @@ impl Hold {
     }
 
     async fn send(&mut self, commits_ms: i32, compaction_ms: i32) -> Result<Responses, Error> {
+        let responses = self.send_to_each(commits_ms, compaction_ms).await;
+        self.brokers.iter().zip(responses).map(|(id, response)| Ok((*id, response?))).collect()
+    }
+
+    async fn send_to_each(
+        &mut self,
+        commits_ms: i32,
+        compaction_ms: i32,
+    ) -> Vec<Result<HoldResponse, Error>> {
         self.renewed = self.cluster.env().now();
         let request =
             HoldRequest { hold_id: self.id, commits_ms, compaction_ms, ..HoldRequest::default() };
         let calls: Vec<_> =
             self.brokers.iter().map(|id| brokers::call(&self.cluster, *id, &request)).collect();
-        let mut responses = Responses::new();
-        for (response, broker) in join_all(calls).await.into_iter().zip(&self.brokers) {
+        let checked = |response: Result<HoldResponse, Error>| {
             let response = response?;
             check(response.error_code, response.error_message.as_deref())?;
-            responses.insert(*broker, response);
-        }
-        Ok(responses)
+            Ok(response)
+        };
+        join_all(calls).await.into_iter().map(checked).collect()
     }
 
     /// Renews the hold, and checks that it has been in force at each of `sources` since the cut.
     pub(crate) async fn confirm(&mut self, sources: &BTreeSet<i32>) -> Result<(), Error> {
-        let responses = self.send(0, COMPACTION_MS).await?;
+        let mut responses = self.send_to_each(0, COMPACTION_MS).await.into_iter();
         // Where it had lapsed, this request has begun another hold.
-        self.brokers.retain(|id| responses[id].was_held);
+        self.brokers.retain(|_| matches!(responses.next(), Some(Ok(it)) if it.was_held));
         match sources.iter().find(|id| !self.brokers.contains(id)) {
             None => Ok(()),
             Some(id) => Err(Error::Interrupted(format!(
-                "broker {id} has restarted or joined while its topics were read"
+                "broker {id} has failed, restarted or joined while its topics were read"
             ))),
         }
     }

@@ -7,7 +7,7 @@ use system_topics::{Backup, Names, jobs};
 use wire::extension::report;
 use wire::queue;
 
-use crate::manifest::Contents;
+use crate::manifest::{Contents, Topic};
 use crate::{Error, brokers};
 
 /// Reads the names that the brokers have configured for system topics.
@@ -39,11 +39,23 @@ pub(crate) fn allocates_ids(name: &str) -> bool {
     rule(name) == Backup::AppendIds
 }
 
+/// Whether a redrive may move the topic's records to another one.
+pub(crate) fn has_dead_letters(topic: &Topic) -> bool {
+    topic.configs.get(queue::DEAD_LETTER_ENABLE).is_some_and(|text| is_on(text))
+}
+
+fn is_on(text: &str) -> bool {
+    text.trim().eq_ignore_ascii_case("true")
+}
+
 /// Returns the topics whose records are deleted as soon as they are processed.
 pub(crate) fn trimmed(contents: &Contents) -> BTreeSet<&str> {
-    let is_on = |text: &String| text.trim().eq_ignore_ascii_case("true");
-    let queues = contents.configs.iter().filter(|it| it.values.get(queue::TRIM).is_some_and(is_on));
+    let queues = contents
+        .configs
+        .iter()
+        .filter(|it| it.values.get(queue::TRIM).is_some_and(|text| is_on(text)));
     let queued = queues.filter_map(|it| it.values.get(queue::TOPICS)).flat_map(|it| it.split(','));
-    let repartitions = contents.topics.iter().filter(|it| jobs::is_repartition(&it.name));
-    queued.map(str::trim).chain(repartitions.map(|it| &*it.name)).collect()
+    let others =
+        contents.topics.iter().filter(|it| jobs::is_repartition(&it.name) || has_dead_letters(it));
+    queued.map(str::trim).chain(others.map(|it| &*it.name)).collect()
 }

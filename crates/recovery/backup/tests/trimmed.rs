@@ -3,7 +3,7 @@
 use backup::{CreateOptions, Progress, RestoreOptions};
 use client_core::{ConfigChange, GroupOffset};
 use object_storage::{Fault, Operation};
-use wire::{ErrorCode, Str};
+use wire::Str;
 
 use crate::support::*;
 
@@ -37,44 +37,47 @@ async fn process(site: &Site, end: i64) {
     admin.alter_share_group_offsets(&JOBS, &[((JOBS, 0), end)].into()).await.expect("a start");
 }
 
-async fn purge(site: &Site) -> Result<i64, client_core::Error> {
-    let mut results = site.admin().delete_records([((REPARTITION, 0), 3)].into()).await?;
-    results.pop_first().expect("a partition").1
+async fn delete(site: &Site, topic: Str, end: i64) {
+    let results =
+        site.admin().delete_records([((topic, 0), end)].into()).await.expect("a response");
+    assert!(results.into_values().map(|start| start.expect("a deletion")).eq([end]));
 }
 
-/// Processes and purges all records during a slow backup, and checks that a restore has them.
-async fn restore_after_purge(world: &World, old: &Site) -> Result<i64, client_core::Error> {
+/// Does the work after the cut of a slow backup, and returns a cluster that is restored from it.
+async fn restore_backup_during(world: &World, old: &Site, work: impl Future<Output = ()>) -> Site {
     let (options, progress) = (CreateOptions::default(), Progress::default());
-    world.bucket.inject(Operation::Write, Fault::Slow(SECOND * 20), 100);
-    let applications = async {
+    world.bucket.inject(Operation::Write, Fault::Slow(SECOND * 5), 100);
+    let meanwhile = async {
         world.until("the cut is taken", async || progress.bytes() > 0).await;
-        process(old, 3).await;
-        purge(old).await
+        work.await;
     };
     let create = backup::create(&old.cluster, &world.store, &options, &progress);
-    let (created, purged) = tokio::join!(create, applications);
-    created.expect("a backup");
+    tokio::join!(create, meanwhile).0.expect("a backup");
     world.bucket.heal();
-
     let new = world.site("new", 1, &[]).await;
     world.restore(&new, &RestoreOptions::default()).await.expect("a restore");
+    new
+}
+
+async fn restore_after_purge(world: &World, old: &Site) {
+    let applications = async {
+        process(old, 3).await;
+        delete(old, REPARTITION, 3).await;
+    };
+    let new = restore_backup_during(world, old, applications).await;
     let mut restored = Vec::new();
     for topic in [JOBS, REPARTITION] {
         let offsets = new.read(&topic, 0).await.into_iter().map(|row| row.0);
         restored.push(Vec::from_iter(offsets.filter(|offset| *offset > 0)));
     }
     assert_eq!(restored, [[1, 2], [1, 2]]);
-    purged
 }
 
 #[test]
 fn processed_records_are_kept_while_a_backup_reads_compacted_topics() {
     run(1, async |world| {
         let old = with_records_in_flight(world, "compact").await;
-        let purged = restore_after_purge(world, &old).await;
-        let Err(client_core::Error::Refused { code, .. }) = purged else { panic!("{purged:?}") };
-        assert_eq!(code, ErrorCode::RequestTimedOut);
-        assert_eq!(purge(&old).await.expect("a purge"), 3);
+        restore_after_purge(world, &old).await;
         world.until("the queue is trimmed", async || old.offset(&JOBS, 0, -2).await == 3).await;
     });
 }
@@ -83,6 +86,22 @@ fn processed_records_are_kept_while_a_backup_reads_compacted_topics() {
 fn queues_and_repartition_topics_are_read_before_other_topics() {
     run(2, async |world| {
         let old = with_records_in_flight(world, "delete").await;
-        assert_eq!(restore_after_purge(world, &old).await.expect("a purge"), 3);
+        restore_after_purge(world, &old).await;
+    });
+}
+
+#[test]
+fn a_redrive_makes_a_backup_take_a_new_cut() {
+    run(3, async |world| {
+        let old = with_records_in_flight(world, "compact").await;
+        let (producer, letters) = (old.producer(None), Str::from("dlq.jobs"));
+        old.create(&letters, 1, &[("errors.deadletterqueue.group.enable", "true")]).await;
+        write(&producer, &letters, 0, "letter", Some("failed")).await;
+        let redrive = async {
+            write(&producer, &JOBS, 0, "letter", Some("failed")).await;
+            delete(&old, letters.clone(), 1).await;
+        };
+        let new = restore_backup_during(world, &old, redrive).await;
+        assert!(new.read(&JOBS, 0).await.iter().any(|row| row.1 == "letter"));
     });
 }

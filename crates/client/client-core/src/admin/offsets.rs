@@ -23,6 +23,9 @@ pub struct OffsetResult {
     pub leader_epoch: i32,
 }
 
+/// Between attempts to delete records that a backup holds.
+const HELD_BACKOFF: std::time::Duration = std::time::Duration::from_secs(1);
+
 impl Admin {
     /// Returns the leader of each partition, or the reason why it has none.
     pub(super) async fn leaders<T>(
@@ -176,19 +179,35 @@ impl Admin {
         before: Partitions<i64>,
     ) -> CallFuture<'_, Partitions<Result<i64, Error>>> {
         Box::pin(async move {
-            let (led, without) = self.leaders(before).await?;
-            let mut results: Partitions<Result<i64, Error>> =
-                without.into_iter().map(|(key, error)| (key, Err(error))).collect();
-            for (leader, asked) in led {
-                let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
-                match self.delete_records_at(leader, asked).await {
-                    Ok(found) => results.extend(found),
-                    Err(error) => {
-                        results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
+            let env = self.cluster.env();
+            let deadline = env.now() + self.cluster.config().api_timeout;
+            let (mut results, mut wanted) = (Partitions::new(), before);
+            loop {
+                let (led, without) = self.leaders(wanted.clone()).await?;
+                results.extend(without.into_iter().map(|(key, error)| (key, Err(error))));
+                for (leader, asked) in led {
+                    let keys: Vec<(Str, i32)> = asked.keys().cloned().collect();
+                    match self.delete_records_at(leader, asked).await {
+                        Ok(found) => results.extend(found),
+                        Err(error) => {
+                            results.extend(keys.into_iter().map(|key| (key, Err(error.clone()))))
+                        }
                     }
                 }
+                // A backup delays the deletion. Repeating the end of the log would delete newer records.
+                wanted.retain(|key, offset| {
+                    let error = results.get(key).and_then(|it| it.as_ref().err());
+                    *offset >= 0
+                        && matches!(
+                            error,
+                            Some(Error::Refused { code: ErrorCode::RequestTimedOut, .. })
+                        )
+                });
+                if wanted.is_empty() || env.now() >= deadline {
+                    return Ok(results);
+                }
+                env.sleep(HELD_BACKOFF).await;
             }
-            Ok(results)
         })
     }
 

@@ -17,7 +17,7 @@ use crate::manifest::{Chunk, MANIFEST_BYTES_MAX, Manifest, Partition};
 use crate::repository::{BACKUPS, PACK_BYTES, PROGRESS, pack_key, try_all};
 use crate::secrets::Key;
 use crate::topic_keys::TopicKeys;
-use crate::{Error, Progress};
+use crate::{Error, Progress, topics};
 
 /// Progress is saved this often, or less if that would take more than a tenth of the time.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -188,7 +188,15 @@ impl<'a> Uploader<'a> {
         end: i64,
     ) -> Result<(), Error> {
         let time_ms = self.manifest.summary.time_ms;
+        let topic = &self.manifest.contents.topics[place.0];
         match event {
+            // The hold does not stop a redrive, which writes its copies after the cut.
+            Event::StartsAt(start) if start > partition.end && topics::has_dead_letters(topic) => {
+                return Err(Error::Interrupted(format!(
+                    "a redrive or a purge has deleted dead letters in {} while they were read",
+                    topic.name
+                )));
+            }
             Event::StartsAt(start) => *partition = Partition::empty(start, time_ms),
             Event::Batches(run) => {
                 self.progress.add((run.end - partition.end) as u64, run.bytes.len() as u64);
