@@ -79,10 +79,9 @@ impl Services {
         self.trimmed.contains(topic) || jobs::is_repartition(topic)
     }
 
-    /// Whether the topic's records are deleted once this group has processed them.
-    pub(crate) fn trims(&self, group: &str, topic: &str) -> bool {
-        owns_repartition(group, topic)
-            || self.trimming_groups.get(topic).is_some_and(|it| it == group)
+    /// Returns the IDs that the group may have whose progress deletes the topic's records.
+    pub(crate) fn trimmers<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+        self.trimming_groups.get(topic).map(String::as_str).into_iter().chain(applications(topic))
     }
 
     /// Topics open in this order, because a service or a subscription may write to any other.
@@ -95,9 +94,10 @@ impl Services {
     }
 }
 
-/// Whether this is a repartition topic of the stream application with this group.
-pub(crate) fn owns_repartition(group: &str, topic: &str) -> bool {
-    jobs::is_repartition(topic) && topic.starts_with(group)
+/// Returns the IDs that the application of a repartition topic may have, the longest first.
+pub(crate) fn applications(topic: &str) -> impl Iterator<Item = &str> {
+    let topic = if jobs::is_repartition(topic) { topic } else { "" };
+    topic.rmatch_indices('-').map(|(at, _)| &topic[..at])
 }
 
 /// The entries of all brokers' reports about their services. Apache Kafka has none.

@@ -47,10 +47,8 @@ fn a_mirror_keeps_finished_jobs_until_it_has_their_acknowledgements() {
         until(&world.env, "the job is copied", async || b.offset((&JOBS, 0), -1).await == 3).await;
         assert_eq!(b.values(&JOBS).await, ["a", "b", "c"]);
 
-        until(&world.env, "the offset follows", async || start_offset(&b).await == Some(2)).await;
-        world.env.sleep(SECOND).await;
-        a.write(&JOBS, &["d"]).await;
         until(&world.env, "the start follows", async || b.offset((&JOBS, 0), -2).await == 2).await;
+        assert_eq!(start_offset(&b).await, Some(2));
     });
 }
 
@@ -64,33 +62,43 @@ fn purged_jobs_stay_finished_after_a_promotion() {
     });
 }
 
+/// The repartition topic has `copied` records before the link falls behind.
+async fn purge_before_the_copy(world: &World, copied: usize) {
+    let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+    let repartition = "my-app-counts-repartition";
+    for topic in ["in", repartition, "out"] {
+        a.create(topic, 1, &[]).await;
+    }
+    a.write("in", &["a", "b"]).await;
+    a.write(repartition, &vec!["a"; copied]).await;
+    a.commit("my-app", "in", 1).await;
+    let options = LinkOptions { throttle: Some(20_000), ..LinkOptions::default() };
+    let link = b.mirror_with(&a, options).await;
+    until(&world.env, "the first offset", async || b.committed("my-app").await == Some(1)).await;
+
+    // The link waits 20 s before it appends the second record, and fetches nothing meanwhile.
+    for value in ["x".repeat(200_000).as_str(), "c"] {
+        a.write("in", &[value]).await;
+        world.env.sleep(SECOND / 10).await;
+    }
+    a.write(repartition, &["b"]).await;
+    a.commit("my-app", "in", 2).await;
+    a.commit("my", "in", 2).await;
+    world.env.sleep(SECOND * 10).await;
+    a.write("out", &["x".repeat(5_000).as_str(); 100]).await;
+    a.admin().delete_records([((repartition.into(), 0), -1)].into()).await.expect("a purge");
+    until(&world.env, "the cut is passed", async || b.committed("my").await.is_some()).await;
+    assert!(b.offset(("out", 0), -1).await < 100);
+    assert_eq!(b.committed("my-app").await, Some(1));
+    link.until(|it| it.not_copied.iter().any(|it| it.contains("offsets of group my-app"))).await;
+
+    until(&world.env, "the next cut", async || b.committed("my-app").await == Some(2)).await;
+    assert_eq!(b.offset(("out", 0), -1).await, 100);
+}
+
 #[test]
 fn an_application_does_not_pass_repartition_records_that_were_never_copied() {
-    run(3, async |world| {
-        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
-        let repartition = "app-counts-repartition";
-        for topic in ["in", repartition, "out"] {
-            a.create(topic, 1, &[]).await;
-            a.write(topic, &["a", "b"]).await;
-        }
-        a.commit("app", "in", 1).await;
-        let options = LinkOptions { throttle: Some(20_000), ..LinkOptions::default() };
-        let link = b.mirror_with(&a, options).await;
-        until(&world.env, "the first offset", async || b.committed("app").await == Some(1)).await;
-
-        let large = "x".repeat(5_000);
-        a.write(repartition, &[large.as_str(); 100]).await;
-        a.commit("app", "in", 2).await;
-        a.commit("other", "in", 2).await;
-        world.env.sleep(SECOND * 10).await;
-        a.write("out", &[large.as_str(); 100]).await;
-        a.admin().delete_records([((repartition.into(), 0), 102)].into()).await.unwrap();
-        until(&world.env, "the cut is passed", async || b.committed("other").await.is_some()).await;
-        assert!(b.offset(("out", 0), -1).await < 102);
-        assert_eq!(b.committed("app").await, Some(1));
-        link.until(|it| it.not_copied.iter().any(|it| it.contains("offsets of group app"))).await;
-
-        until(&world.env, "the next cut", async || b.committed("app").await == Some(2)).await;
-        assert_eq!(b.offset(("out", 0), -1).await, 102);
-    });
+    for copied in [0, 2] {
+        run(3, async |world| purge_before_the_copy(world, copied).await);
+    }
 }

@@ -3,13 +3,13 @@
 //! An application commits a position after its output. So once the mirror has reached those ends, it has
 //! the output for every position, in whichever topic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wire::Str;
 
 use super::Ends;
 use super::groups::Readings;
-use crate::services::owns_repartition;
+use crate::services::applications;
 use crate::state::Finding;
 
 /// The commit markers of a transaction are taken to be written within this time.
@@ -48,9 +48,10 @@ impl Cut {
     /// Its records may have been unprocessed then, and only earlier input offsets produce them again.
     pub(super) fn remove_incomplete(&mut self, findings: &BTreeMap<String, Finding>) -> Vec<Str> {
         let gaps = findings.iter().filter(|(_, it)| it.time_ms + READING_MS >= self.time_ms);
-        let topics = Vec::from_iter(gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0)));
-        let has_gap = |id: &Str| topics.iter().any(|topic| owns_repartition(id, topic));
-        self.groups.extract_if(.., |id, _| has_gap(id)).map(|(id, _)| id).collect()
+        let topics = gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0));
+        let owner = |topic| applications(topic).find(|id| self.groups.contains_key(*id));
+        let owners = BTreeSet::from_iter(topics.filter_map(owner));
+        owners.into_iter().filter_map(|id| Some(self.groups.remove_entry(id)?.0)).collect()
     }
 }
 

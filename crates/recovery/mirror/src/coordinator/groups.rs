@@ -249,7 +249,8 @@ async fn read(
             drained_at.extend(end_of(source.earlier_ends, key).map(|end| (key.clone(), end)));
         }
         if let Some(&offset) = starts.get(key).filter(|start| **start > position.offset) {
-            *position = Position { offset, ..Position::default() };
+            position.offset = offset;
+            position.deliveries.advance(offset);
         }
     }
     Ok(Reading { listed: listed.clone(), positions, drained_at })
@@ -266,7 +267,7 @@ async fn trimmed_starts(
     let unfinished = context.store.with(&context.name, |state| {
         let is_unfinished = |(key, position): &(&(Str, i32), &Position)| {
             offsets::is_share_group(listed)
-                && state.services.trims(&listed.group_id, &key.0)
+                && state.services.trimmers(&key.0).any(|id| *id == *listed.group_id)
                 && end_of(source.earlier_ends, key) > Some(position.offset)
         };
         positions.iter().filter(is_unfinished).map(|(key, _)| key.clone()).collect()

@@ -58,13 +58,9 @@ impl Assigned {
         }
         // The source deletes processed records at once, and their group's offsets arrive here later.
         context.store.with(&context.name, |state| {
-            if !state.services.is_trimmed(&self.topic) {
-                return i64::MAX;
-            }
-            let groups =
-                state.groups.iter().filter(|(id, _)| state.services.trims(id, &self.topic));
+            let groups = state.services.trimmers(&self.topic).filter_map(|id| state.groups.get(id));
             let offsets =
-                groups.filter_map(|(_, it)| it.offsets.get(self.topic.as_str())?.get(&self.index));
+                groups.filter_map(|it| it.offsets.get(self.topic.as_str())?.get(&self.index));
             offsets.min().copied().unwrap_or(i64::MAX)
         })
     }
