@@ -168,3 +168,28 @@ fn a_failback_continues_after_records_that_were_processed_and_deleted() {
         assert_eq!(a.values(topic).await, ["c"]);
     });
 }
+
+#[test]
+fn a_reversal_waits_for_the_session_of_a_dead_consumer_but_rejects_a_live_one() {
+    run(6, async |world| {
+        let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["a"]).await;
+        let link = b.mirror(&a).await;
+        link.in_sync().await;
+        link.command(Command::Failover).await;
+        a.write("t", &["lost"]).await;
+        a.commit("readers", "t", 2).await;
+        let member = a.join("readers", "t").await;
+        let rejection = link.reverse(&a, &b).await.unwrap_err().to_string();
+        assert!(rejection.contains("group readers of the old source"), "{rejection}");
+
+        a.hosts[0].kill();
+        member.abort();
+        world.env.sleep(SECOND * 120).await;
+        a.start(0);
+        a.wait_for_brokers().await;
+        link.reverse(&a, &b).await.unwrap();
+        assert_eq!(a.committed("readers").await, Some(1));
+    });
+}

@@ -21,6 +21,8 @@ use crate::{Error, Links, gate, layout};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
+/// After a crash, groups keep their former members for a session timeout, by default 45 s.
+pub(super) const MEMBERS_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Save<'a> = &'a mut (dyn FnMut(Option<&SavedRecord>) -> std::io::Result<()> + Send);
 
@@ -207,6 +209,27 @@ impl Reversal {
     /// Moves the groups out of the surplus. Returns records by which the new link takes any
     /// lower offset of the new source for a reset, unless the group has stayed here.
     async fn rewind_groups(&self, ends: &BTreeMap<Str, Vec<i64>>) -> Result<Vec<Change>, Error> {
+        let env = self.old.cluster.env();
+        let deadline = env.now() + MEMBERS_TIMEOUT;
+        loop {
+            match self.try_to_rewind_groups(ends).await? {
+                Ok(records) => return Ok(records),
+                Err(_) if env.now() < deadline => env.sleep(POLL_INTERVAL * 10).await,
+                Err(id) => {
+                    return Err(Error::Unavailable(format!(
+                        "group {id} of the old source has read records that are to be truncated, and would skip those that \
+                         replace them; stop its consumers, and run this again"
+                    )));
+                }
+            }
+        }
+    }
+
+    /// `Err` inside names a group that cannot be moved, because it has members.
+    async fn try_to_rewind_groups(
+        &self,
+        ends: &BTreeMap<Str, Vec<i64>>,
+    ) -> Result<Result<Vec<Change>, Str>, Error> {
         let (old, mut records) = (&self.old.cluster, Vec::new());
         for group in offsets::groups(old).await.during("list the old source's groups")? {
             let (id, mut known, mut due) = (&group.group_id, Group::default(), Partitions::new());
@@ -227,12 +250,7 @@ impl Reversal {
                 }
             }
             match offsets::write(old, &group, &due).await {
-                Err(error) if offsets::has_members(&error) => {
-                    return Err(Error::Unavailable(format!(
-                        "group {id} of the old source has read records that are to be truncated, and would skip those that \
-                         replace them; stop its consumers, and run this again"
-                    )));
-                }
+                Err(error) if offsets::has_members(&error) => return Ok(Err(id.clone())),
                 result => result.during(&step)?,
             }
             let has_moved = matches!(group.group_state.as_str(), "" | "Empty" | "Dead")
@@ -242,6 +260,6 @@ impl Reversal {
                     .then(|| Key::Group(id).put(&self.name, &known)),
             );
         }
-        Ok(records)
+        Ok(Ok(records))
     }
 }

@@ -193,6 +193,12 @@ impl Reversal {
             format!("Save and delete schema {id} of subject {subject}, which this cluster lacks.")
         }));
         steps.extend(self.access.changes.iter().cloned());
+        if !self.surplus.is_empty() {
+            let seconds = execute::MEMBERS_TIMEOUT.as_secs();
+            steps.push(format!(
+                "Wait up to {seconds} s for the consumers of truncated records to leave."
+            ));
+        }
         steps.push("Give the groups this cluster's offsets.".to_owned());
         steps
     }
