@@ -188,7 +188,15 @@ impl TopicPlan {
                 created.during(&step)?;
             }
         } else if !cuts.is_empty() {
-            truncate::run(old, name, &stopping, &cuts).await?;
+            match truncate::run(old, name, &stopping, &cuts).await {
+                // Tiering and compaction continue in a read-only topic.
+                Err(Error::Rejected(reason)) => {
+                    return Err(Error::Unavailable(format!(
+                        "{reason}; the topic has changed since the plan, so run this again"
+                    )));
+                }
+                result => result?,
+            }
         }
         if self.has_own_retention {
             let set = |key| {
