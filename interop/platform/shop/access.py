@@ -58,6 +58,9 @@ class Tenant(Product):
         with self.site.ledger.writing("acme", PARTITIONS) as values:
             self.site.kafka(TENANT).write(CLICKS, values)
 
+    def surviving(self) -> dict[str, list[str]]:
+        return {"acme": self.site.kafka(TENANT).values(CLICKS)}
+
     def check(self) -> None:
         self.site.ledger.check("acme", [json.loads(it)["ID"] for it in self.site.kafka(TENANT).values("visits")])
         self.site.ledger.check("acme", dict(self.arrivals.times))

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from harness.load import Loop
-from harness.waiting import expect, until
+from harness.waiting import expect, succeed, until
 from shop.access import Access, Tenant, TenantRegistry
 from shop.clicks import Copier, RestProxy, S3Sink, SqlStream, Streams
 from shop.ledger import WrongOutput
@@ -33,6 +33,9 @@ RECOVERY_SECONDS = int(os.environ.get("SHOP_RECOVERY_SECONDS", "150"))
 #: How long a product that has already failed is given once the others have recovered.
 FAULTY_SECONDS = 20
 FEED_PAUSE_SECONDS = 2
+RUSH_PAUSE_SECONDS = 0.1
+#: Long enough for delayed messages to become due, and for a mirror link to copy offsets several times.
+RUSH_SECONDS = 12
 
 
 class Shop:
@@ -58,10 +61,10 @@ class Shop:
         return next(product for product in self.products if type(product) is kind and isinstance(product, kind))
 
     @contextlib.contextmanager
-    def busy(self) -> Iterator[None]:
+    def busy(self, pause: float = FEED_PAUSE_SECONDS) -> Iterator[None]:
         """Feeds all products meanwhile. Writes may fail."""
         stop = threading.Event()
-        loops = [Loop(product.feed, FEED_PAUSE_SECONDS, stop) for product in self.products]
+        loops = [Loop(product.feed, pause, stop) for product in self.products]
         try:
             until("every product was fed", lambda: all(loop.attempts for loop in loops))
             yield
@@ -69,6 +72,21 @@ class Shop:
             stop.set()
             for loop in loops:
                 loop.thread.join()
+
+    @contextlib.contextmanager
+    def destroyed_under_load(self) -> Iterator[None]:
+        """Runs the block while every product has records in flight. Then all nodes are killed."""
+        with self.busy(RUSH_PAUSE_SECONDS):
+            time.sleep(RUSH_SECONDS)
+            yield
+            for host in self.site.cluster.hosts:
+                host.kill()
+
+    def resolve(self, doubtful: set[str]) -> None:
+        """Finds out which of these values a restored or promoted cluster has."""
+        for product in self.products:
+            for name, values in succeed(product.surviving).items():
+                self.site.ledger.resolve(name, doubtful, values)
 
     def take_over(self, *, has_lost_records: bool = False) -> None:
         for product in self.products:

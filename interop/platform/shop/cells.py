@@ -13,7 +13,8 @@ from shop.site import Site
 
 EVENTS: list[Event] = [
     *(events.kill, events.hang, events.network_partition, events.lost_disk, events.backlog, events.growth),
-    *(restores.restore, restores.restore_to_time, standby.failback, standby.failover),
+    *(restores.restore, restores.restore_under_load, restores.restore_to_time),
+    *(standby.failback, standby.failover, standby.failover_under_load),
     *(events.topic_recreated, events.user_recreated, events.user_recreated_in_console, events.tenant_recreated),
     *(events.key_rotated, events.registry_away, events.store_away),
 ]

@@ -37,6 +37,9 @@ class RestProxy(Product):
             response = self.site.http(REST, "POST", f"/topics/{CLICKS}", body, media_type=media_type)
             expect(not any(offset["error"] for offset in response["offsets"]), str(response))
 
+    def surviving(self) -> dict[str, list[str]]:
+        return {CLICKS: clicks(self.site)}
+
     def check(self) -> None:
         self.site.ledger.check(CLICKS, clicks(self.site), once=True)
 
@@ -64,9 +67,14 @@ class Application(Product):
         self.stop_application()
         self.process = self.site.cluster.spawn(self.topic, shlex.join(map(str, self.command())))
 
-    def check_that_it_runs(self) -> None:
+    def outputs(self) -> list[str]:
+        """Returns each click as often as it was processed."""
+        raise NotImplementedError
+
+    def check(self) -> None:
         log = (self.site.cluster.client.home / f"{self.topic}.log").read_text()
         expect(self.process and self.process.poll() is None, f"the application has exited: {log[-400:]}")
+        self.site.ledger.check(CLICKS, self.site.ledger.without_repeats(self.outputs()), once=True)
 
 
 class Streams(Application):
@@ -82,10 +90,9 @@ class Streams(Application):
         settings.append(f'sasl.jaas.config={module} required username="{login.user}" password="{login.password}";')
         return [prepare.word_count(), site.active.bootstrap, CLICKS, self.topic, site.root / "state", *settings]
 
-    def check(self) -> None:
-        self.check_that_it_runs()
+    def outputs(self) -> list[str]:
         counts = dict(self.site.kafka().read(self.topic))
-        self.site.ledger.check(CLICKS, [key.decode() for key in counts for _ in range(int(counts[key]))], once=True)
+        return [key.decode() for key in counts for _ in range(int(counts[key]))]
 
 
 class Copier(Application):
@@ -95,9 +102,8 @@ class Copier(Application):
         settings = self.site.kafka().settings | {"bootstrap.servers": self.site.active.bootstrap}
         return [sys.executable, "-P", Path(__file__).with_name("copier.py"), json.dumps(settings), CLICKS, self.topic]
 
-    def check(self) -> None:
-        self.check_that_it_runs()
-        self.site.ledger.check(CLICKS, clicks(self.site, self.topic), once=True)
+    def outputs(self) -> list[str]:
+        return clicks(self.site, self.topic)
 
 
 class SqlStream(Product):

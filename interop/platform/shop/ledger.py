@@ -21,6 +21,8 @@ class Ledger:
         #: When each value was sent, by input.
         self.sent: dict[str, dict[str, float]] = collections.defaultdict(dict)
         self.acknowledged: dict[str, set[str]] = collections.defaultdict(set)
+        #: The values that a failover may have had processed twice.
+        self.repeatable: set[str] = set()
 
     @contextlib.contextmanager
     def writing(self, name: str, count: int) -> Iterator[list[str]]:
@@ -33,6 +35,23 @@ class Ledger:
     def give_up(self, name: str, values: Iterable[str]) -> None:
         """Records that an operator has deleted these values, or restored a backup from before them."""
         self.acknowledged[name].difference_update(list(values))
+
+    def values(self) -> set[str]:
+        """Returns the values of all inputs that were sent so far."""
+        return set[str]().union(*list(self.sent.values()))
+
+    def acknowledged_values(self) -> set[str]:
+        return set[str]().union(*list(self.acknowledged.values()))
+
+    def resolve(self, name: str, doubtful: set[str], surviving: Iterable[str]) -> None:
+        """Records which of the values that a disaster may have lost are still in an input. Outputs need those."""
+        self.acknowledged[name] -= doubtful
+        self.acknowledged[name] |= doubtful.intersection(surviving)
+
+    def without_repeats(self, found: Iterable[str]) -> list[str]:
+        """Leaves out the repeats that a failover allows."""
+        counts = collections.Counter(found)
+        return [it for it, count in counts.items() for _ in range(1 if it in self.repeatable else count)]
 
     def forget(self, name: str) -> None:
         """Records that an input has begun a second life, in which none of its former values may appear."""

@@ -13,7 +13,7 @@ from shop.kafka import REQUEST_SECONDS
 from shop.ledger import WrongOutput
 from shop.product import Product
 from shop.relay import Relay
-from shop.site import AMQP, PARTITIONS, Site
+from shop.site import AMQP, PARTITIONS, VALUE, Site
 
 DELAY_SECONDS = 3
 
@@ -33,6 +33,8 @@ class Queue(Product):
     """Delivery is at least once, but what was acknowledged before the first event must not return."""
 
     queue: str
+    #: The first topic that stores a message.
+    topic: str
     #: Whether a message may be put into the queue again, after its first copy was acknowledged.
     is_routed_again = False
 
@@ -41,6 +43,9 @@ class Queue(Product):
         self.arrivals = Arrivals()
         #: How often each value had arrived when the queue was first empty.
         self.settled: dict[str, int] = {}
+
+    def surviving(self) -> dict[str, list[str]]:
+        return {self.queue: VALUE.findall(str(self.site.kafka().read(self.topic)))}
 
     def check_depth(self, queue: str, expected: int) -> None:
         listed = json.loads(self.site.ottla("queue --format json"))
@@ -59,7 +64,7 @@ class Queue(Product):
 class PushQueue(Queue):
     """The jobs of a second queue are due in a day, so they wait through every event."""
 
-    name, queue = "Delayed queue with push", "reminders"
+    name, queue, topic = "Delayed queue with push", "reminders", "reminders"
 
     def __init__(self, site: Site) -> None:
         super().__init__(site)
@@ -91,7 +96,7 @@ class Amqp(Queue):
     """Messages wait in their queue through an event: only the check consumes them."""
 
     name = "AMQP"
-    exchange, queue = "shipping", "parcels"
+    exchange, queue, topic = "shipping", "parcels", "amqp.parcels"
     properties: Any = None
 
     def __init__(self, site: Site) -> None:
@@ -125,7 +130,7 @@ class AmqpThroughTopic(Amqp):
 
     name = "AMQP with delays and a topic"
     is_in_previous_release, is_routed_again = False, True
-    exchange, queue = "later", "pickups"
+    exchange, queue, topic = "later", "pickups", "_ottla_amqp_delayed"
     properties = pika.BasicProperties(headers={"x-delay": DELAY_SECONDS * 1000})
 
     def declare_route(self, channel: Any) -> None:

@@ -25,6 +25,10 @@ class Product:
         """Compares the product's outputs with the ledger. It is repeated while values are missing."""
         raise NotImplementedError
 
+    def surviving(self) -> dict[str, list[str]]:
+        """Returns the values that the cluster has of the product's input, unless that is stored outside."""
+        return {}
+
     def take_over(self, *, has_lost_records: bool) -> None:
         """Does what the guide asks for once the shop runs on a restored or promoted cluster."""
 

@@ -72,6 +72,18 @@ def restore(shop: Shop, _dice: random.Random) -> None:
     succeed(lambda: shop[Cdc].configure({"snapshot.mode": "when_needed"}))
 
 
+def restore_under_load(shop: Shop, _dice: random.Random) -> None:
+    """The backup is taken while all products work. Exactly-once outputs still have each restored input once."""
+    ledger, location = shop.site.ledger, new_location(shop.site)
+    with shop.destroyed_under_load():
+        certain = ledger.acknowledged_values()
+        shop.site.ottla(f"backup create {location}")
+    rebuild(shop, location)
+    shop.resolve(ledger.values() - certain)
+    # The slot may have advanced since the backup.
+    succeed(lambda: shop[Cdc].configure({"snapshot.mode": "when_needed"}))
+
+
 def restore_to_time(shop: Shop, _dice: random.Random) -> None:
     """Between two backups, a script deletes one topic, empties another, and writes bad records to a third.
 

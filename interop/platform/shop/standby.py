@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from harness import formation
 from harness.cluster import Node
-from harness.waiting import expect, succeed
+from harness.waiting import Failure, expect, succeed
 from shop.access import Access
 from shop.business import Shop
 from shop.clicks import CLICKS
@@ -18,6 +18,9 @@ from shop.messages import Amqp, AmqpThroughTopic, PushQueue
 from shop.orders import Cdc
 from shop.site import Side
 from shop.stored import Encrypted
+
+#: How often a link copies the offsets of groups.
+OFFSET_SYNC_SECONDS = 3
 
 
 def failback(shop: Shop, _dice: random.Random) -> None:
@@ -53,6 +56,27 @@ def failover(shop: Shop, _dice: random.Random) -> None:
         wait_until_whole(shop)
 
 
+def failover_under_load(shop: Shop, dice: random.Random) -> None:
+    """The first cluster fails while all products work. Those values may be lost or repeated, but none is skipped."""
+    site = shop.site
+    with linked_standby(shop) as (standby, link):
+        shop[Cdc].advance_slot()
+        succeed(lambda: check_offsets(site.primary, standby))
+        wait_until_copied(standby, link)
+        certain = site.ledger.values()
+        with shop.destroyed_under_load():
+            time.sleep(dice.uniform(0, OFFSET_SYNC_SECONDS))
+        doubtful = site.ledger.values() - certain
+        site.ledger.repeatable |= doubtful
+        standby.ottla(f"mirror failover {link} --fence --execute")
+        site.active = standby
+        shop.resolve(doubtful)
+        expect(doubtful & site.ledger.acknowledged[CLICKS], "the link has copied no click under load")
+        serve(shop, standby, "on the standby", has_lost_records=True)
+        formation.start(*site.cluster.hosts)
+        wait_until_whole(shop)
+
+
 @contextlib.contextmanager
 def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
     """Yields a standby and its link. After the block has moved the shop, a role is revoked, and the shop returns."""
@@ -67,7 +91,7 @@ def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
         yield standby, link
         standby.ottla(f"role revoke DeveloperRead --from User:intern --topic {CLICKS}")
         shop[Access].readers.remove("intern")
-        standby.ottla(f"mirror reverse {link} --to-config {primary.properties} {standby.as_source} --execute")
+        reverse(standby, primary, link)
         shop.check("with the link reversed")
         wait_until_copied(primary, link)
         shop.stop_applications()
@@ -75,6 +99,17 @@ def linked_standby(shop: Shop) -> Iterator[tuple[Side, str]]:
         serve(shop, primary, "after the return")
     primary.ottla(f"mirror delete {link}")
     site.wipe(site.cluster.spare)
+
+
+def reverse(standby: Side, primary: Side, link: str) -> None:
+    """The tiered topic may upload its diverged records after the plan was made. The next plan copies it anew."""
+    command = f"mirror reverse {link} --to-config {primary.properties} {standby.as_source} --execute"
+    try:
+        standby.ottla(command)
+    except Failure as error:
+        if "has changed since the plan" not in str(error):
+            raise
+        standby.ottla(command)
 
 
 def start_standby(shop: Shop) -> Side:
@@ -89,9 +124,9 @@ def start_standby(shop: Shop) -> Side:
     return standby
 
 
-def serve(shop: Shop, side: Side, stage: str) -> None:
+def serve(shop: Shop, side: Side, stage: str, *, has_lost_records: bool = False) -> None:
     shop.site.active = side
-    shop.take_over()
+    shop.take_over(has_lost_records=has_lost_records)
     shop.start_applications()
     shop.check(stage)
 
@@ -125,7 +160,7 @@ def one_sender_for_each_value(shop: Shop) -> Iterator[None]:
         sent = relay.take()
         from_standby = sent.pop(shop.site.cluster.spare.address, set())
         from_primary = set[str]().union(*sent.values(), *earlier[kind].values())
-        if both := sorted(from_standby & from_primary):
+        if both := sorted((from_standby & from_primary) - shop.site.ledger.repeatable):
             shop.errors.setdefault(kind, f"{len(both)} values came from both clusters, such as {both[:3]}")
         elif not from_standby:
             shop.errors.setdefault(kind, "nothing came from the standby")

@@ -24,6 +24,9 @@ class Topic(Product):
         with self.site.ledger.writing(self.topic, 2 * PARTITIONS) as values:
             self.site.kafka().write(self.topic, values)
 
+    def surviving(self) -> dict[str, list[str]]:
+        return {self.topic: self.site.kafka().values(self.topic)}
+
     def check(self) -> None:
         self.site.ledger.check(self.topic, self.site.kafka().values(self.topic), once=True)
 
@@ -113,10 +116,14 @@ class Registry(Product):
             response = self.site.http(REGISTRY, "POST", f"/subjects/{name}/versions", schema(name), self.user)
             self.ids[name] = response["id"]
 
+    def surviving(self) -> dict[str, list[str]]:
+        return {self.input: self.site.http(REGISTRY, "GET", "/subjects?subjectPrefix=value_", user=self.user)}
+
     def check(self) -> None:
+        acknowledged = {(it, self.ids[it]) for it in self.site.ledger.acknowledged[self.input] if it in self.ids}
         for node in self.site.nodes():
             listed = node.http(REGISTRY, "GET", "/schemas?subjectPrefix=value_", login=str(self.site.logins[self.user]))
             self.site.ledger.check(self.input, [row["subject"] for row in listed], once=True)
             ids = {json.loads(row["schema"])["name"]: row["id"] for row in listed}
-            expect(self.ids.items() <= ids.items(), f"{node.name} has other IDs than were acknowledged")
+            expect(acknowledged <= ids.items(), f"{node.name} has other IDs than were acknowledged")
             expect(len(set(ids.values())) == len(ids), f"{node.name} has two schemas with one ID")
