@@ -41,11 +41,10 @@ pub(super) async fn survey(
     notes.not_copied.extend(own.map(|it| format!("topic {it}: this cluster has its own")));
     let mut found = Services {
         history,
-        pushed: known.pushed.clone(),
-        trimmed: known.trimmed.clone(),
-        trimming_groups: known.trimming_groups.clone(),
+        topics: BTreeMap::new(),
+        instances: Vec::new(),
         skipped: in_use.iter().cloned().collect(),
-        ..Services::default()
+        ..known.clone()
     };
     // A mirror stays if the source deletes its topic.
     context.store.with(&context.name, |state| {
