@@ -13,7 +13,7 @@ use env::Instant;
 use futures_util::future::join_all;
 use system_topics::{CONSUMER_OFFSETS, CutOrder, Names, TRANSACTION_STATE};
 use wire::extensions::{HoldRequest, HoldResponse};
-use wire::offset_spec::LATEST;
+use wire::offset_spec::{EARLIEST, LATEST};
 use wire::{Str, Uuid};
 
 use crate::brokers;
@@ -41,6 +41,8 @@ pub(crate) struct Hold {
 pub(crate) struct Cut {
     pub(crate) time_ms: i64,
     pub(crate) layout: ClusterSnapshot,
+    /// Read before the ends, so the backup notices each deletion whose result is above those.
+    pub(crate) starts: Partitions<i64>,
     pub(crate) ends: Partitions<i64>,
     pub(crate) groups: Vec<Group>,
 }
@@ -184,6 +186,8 @@ impl Hold {
             Vec::new()
         };
         let layout = scope.layout(&cluster).await?;
+        let starts =
+            brokers::offsets(&cluster, layout.partitions(scope.has_topic), EARLIEST).await?;
         let mut ends = Partitions::new();
         for order in [CutOrder::BeforeRecords, CutOrder::WithRecords, CutOrder::AfterRecords] {
             let partitions = layout.partitions(&|name| {
@@ -191,7 +195,7 @@ impl Hold {
             });
             ends.append(&mut brokers::offsets(&cluster, partitions, LATEST).await?);
         }
-        Ok((before, Cut { time_ms, layout, ends, groups }))
+        Ok((before, Cut { time_ms, layout, starts, ends, groups }))
     }
 }
 

@@ -6,13 +6,12 @@ use client_core::{ClusterSnapshot, Partitions, TopicSnapshot};
 use system_topics::settings::MIRROR_LINK;
 use system_topics::{CONSUMER_OFFSETS, Names};
 use wire::Str;
-use wire::offset_spec::EARLIEST;
 
 use super::probe::{is_wanted, probe};
 use super::upload::Uploader;
 use super::{CreateOptions, share_groups};
 use crate::arrivals::{self, Span};
-use crate::brokers::{self, RETRY_FOR, Retry};
+use crate::brokers::{RETRY_FOR, Retry};
 use crate::cut::{Cut, Scope};
 use crate::manifest::{Contents, Manifest, Partition, Summary, Topic, format_time};
 use crate::metadata::{self, TopicSettings};
@@ -21,8 +20,6 @@ use crate::{Error, gate, topics};
 
 pub(super) struct Described {
     pub(super) cut: Cut,
-    /// The log start offsets.
-    pub(super) starts: Partitions<i64>,
     pub(super) arrivals: Partitions<Vec<Span>>,
     pub(super) warnings: Vec<String>,
 }
@@ -66,7 +63,6 @@ async fn try_describe(
     contents.groups.retain(|group| !group.offsets.is_empty());
     contents.groups.sort_by(|a, b| a.id.cmp(&b.id));
     let lacks_secrets = metadata::read(cluster, uploader.key.as_ref(), &mut contents).await?;
-    let starts = brokers::offsets(cluster, cut.ends.keys().cloned().collect(), EARLIEST).await?;
     let summary = Summary {
         id: format_time(cut.time_ms).replace(['-', ':'], ""),
         cluster_id: cut.layout.cluster_id.clone(),
@@ -82,7 +78,7 @@ async fn try_describe(
     uploader.manifest = Manifest { summary, contents };
     add_topics(uploader, options, &cut.layout, &names).await?;
     let arrivals = arrivals::read(cluster, &cut.layout).await;
-    Ok(Described { cut, starts, arrivals, warnings })
+    Ok(Described { cut, arrivals, warnings })
 }
 
 /// Returns a warning for each pattern that matches no topic, or an error if nothing is selected.

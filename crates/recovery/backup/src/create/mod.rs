@@ -124,7 +124,7 @@ async fn attempt(
         matches!(uploader.lock.purpose, Purpose::Scheduled { .. });
     uploader.manifest.contents.witnesses = witnesses.into_stored();
     for nth in 0..uploader.manifest.contents.topics.len() {
-        Box::pin(continue_topic(uploader, nth, &mut base, &described, options)).await?;
+        Box::pin(continue_topic(uploader, nth, &mut base, &described.cut, options)).await?;
     }
     let mut cursors = cursors(uploader, &described.cut);
     let all = cursors.values().flat_map(BTreeMap::values);
@@ -147,7 +147,7 @@ async fn continue_topic(
     uploader: &mut Uploader<'_>,
     nth: usize,
     base: &mut Base,
-    Described { cut, starts, .. }: &Described,
+    cut: &Cut,
     options: &CreateOptions,
 ) -> Result<(), Error> {
     uploader.renew().await?;
@@ -167,7 +167,7 @@ async fn continue_topic(
     let mut copies = std::mem::take(&mut before.partitions).into_iter();
     for index in 0..topic.partitions.len() {
         let (key, earlier) = ((name.clone(), index as i32), copies.next());
-        let range = starts[&key].min(cut.ends[&key])..cut.ends[&key];
+        let range = cut.starts[&key].min(cut.ends[&key])..cut.ends[&key];
         if earlier.as_ref().is_some_and(|it| reuse::straddles(it, range.start)) {
             straddling.push(index);
         }

@@ -191,7 +191,9 @@ impl<'a> Uploader<'a> {
         let topic = &self.manifest.contents.topics[place.0];
         match event {
             // The hold does not stop a redrive, which writes its copies after the cut.
-            Event::StartsAt(start) if start > partition.end && topics::has_dead_letters(topic) => {
+            Event::StartsAt(start)
+                if start > partition.start && topics::has_dead_letters(topic) =>
+            {
                 return Err(Error::Interrupted(format!(
                     "a redrive or a purge has deleted dead letters in {} while they were read",
                     topic.name
