@@ -94,10 +94,10 @@ impl Services {
     }
 }
 
-/// Returns the IDs that the application of a repartition topic may have, the longest first.
+/// Returns the IDs that the application of a repartition topic may have.
 pub(crate) fn applications(topic: &str) -> impl Iterator<Item = &str> {
     let topic = if jobs::is_repartition(topic) { topic } else { "" };
-    topic.rmatch_indices('-').map(|(at, _)| &topic[..at])
+    topic.match_indices('-').map(|(at, _)| &topic[..at])
 }
 
 /// The entries of all brokers' reports about their services. Apache Kafka has none.

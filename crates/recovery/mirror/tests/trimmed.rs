@@ -83,11 +83,13 @@ async fn purge_before_the_copy(world: &World, copied: usize) {
     }
     a.write(repartition, &["b"]).await;
     a.commit("my-app", "in", 2).await;
-    a.commit("my", "in", 2).await;
+    a.commit("my-app", repartition, 0).await;
+    a.commit("my-app-counts", "in", 2).await;
     world.env.sleep(SECOND * 10).await;
     a.write("out", &["x".repeat(5_000).as_str(); 100]).await;
     a.admin().delete_records([((repartition.into(), 0), -1)].into()).await.expect("a purge");
-    until(&world.env, "the cut is passed", async || b.committed("my").await.is_some()).await;
+    let is_passed = async || b.committed("my-app-counts").await.is_some();
+    until(&world.env, "the other group has passed the cut", is_passed).await;
     assert!(b.offset(("out", 0), -1).await < 100);
     assert_eq!(b.committed("my-app").await, Some(1));
     link.until(|it| it.not_copied.iter().any(|it| it.contains("offsets of group my-app"))).await;

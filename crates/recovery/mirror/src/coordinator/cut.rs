@@ -49,9 +49,17 @@ impl Cut {
     pub(super) fn remove_incomplete(&mut self, findings: &BTreeMap<String, Finding>) -> Vec<Str> {
         let gaps = findings.iter().filter(|(_, it)| it.time_ms + READING_MS >= self.time_ms);
         let topics = gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0));
-        let owner = |topic| applications(topic).find(|id| self.groups.contains_key(*id));
-        let owners = BTreeSet::from_iter(topics.filter_map(owner));
+        let owners = BTreeSet::from_iter(topics.flat_map(|topic| self.owners(topic)));
         owners.into_iter().filter_map(|id| Some(self.groups.remove_entry(id)?.0)).collect()
+    }
+
+    /// Returns the groups that a repartition topic may belong to. One ID can be a prefix of another.
+    fn owners<'a>(&self, topic: &'a str) -> Vec<&'a str> {
+        let reads = |id: &&str| {
+            self.groups.get(*id).is_some_and(|it| it.positions.keys().any(|key| *key.0 == *topic))
+        };
+        let (readers, others): (Vec<_>, _) = applications(topic).partition(reads);
+        if readers.is_empty() { others } else { readers }
     }
 }
 

@@ -103,6 +103,10 @@ impl Cursor {
         if self.unchecked.is_some() { self.end - 1 } else { self.next }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.end == 0
+    }
+
     pub(super) fn truncated(&self) -> Stop {
         Stop::Truncated(self.end)
     }

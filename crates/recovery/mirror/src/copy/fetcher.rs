@@ -324,8 +324,7 @@ impl Fetcher {
                 continue;
             };
             // A first copy misses nothing, unless the last cut needs these records.
-            let is_needed =
-                cursor.fetch_offset() == 0 && is_repartition(&self.assigned[slot].topic);
+            let is_needed = cursor.is_empty() && is_repartition(&self.assigned[slot].topic);
             match cursor.out_of_range(start.offset) {
                 Ok(None) if is_needed => self.skip(slot, (0, start.offset - 1)).await,
                 Ok(None) => self.place(slot, cursor),
