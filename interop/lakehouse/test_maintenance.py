@@ -17,6 +17,8 @@ SCHEMA = {"type": "record", "name": "Sale", "fields": [
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 SPECS = ["region, day(sold)", "bucket(4, id), truncate(2, region), month(sold)", "price, hour(sold)",
          "bucket(3, region), bucket(5, price), year(sold), truncate(10, id)", "none"]
+#: The records are from 1970, so the first retention check would delete them.
+EVENTS = {"iceberg.value.format": "json", "iceberg.snapshot.retention.ms": 1000, "retention.ms": -1}
 FILTERS = {
     "true": lambda row: True,
     "id = 17": lambda row: row["id"] == 17,
@@ -77,7 +79,7 @@ def named_files(table):
 
 
 def test_files_are_compacted_and_only_unused_ones_deleted(lake, directory):
-    lake.create("events", {"iceberg.value.format": "json", "iceberg.snapshot.retention.ms": 1000})
+    lake.create("events", EVENTS)
     append(lake, [0])
     [first] = directory.rglob("ottla-*.parquet")
     first.with_name(f"ottla-{first.name.split('-')[1]}-1000-0.parquet").write_text("an old orphan")
@@ -106,7 +108,7 @@ def test_spark_filters_every_partition_spec_of_a_foreign_catalog(stack, director
 def test_files_and_manifests_of_spark_are_compacted_in_a_foreign_catalog(stack, directory, foreign, spark):
     lake = Lake(stack, directory, foreign=foreign)
     engine = spark(lake.endpoint)
-    lake.create("events", {"iceberg.value.format": "json", "iceberg.snapshot.retention.ms": 1000})
+    lake.create("events", EVENTS)
     append(lake, range(3))
     engine.sql("ALTER TABLE kafka.events CREATE TAG audit")
     engine.sql("ALTER TABLE kafka.events SET TBLPROPERTIES ('write.delete.mode' = 'merge-on-read')")
