@@ -188,6 +188,27 @@ fn finished_records_are_deleted_unless_another_queue_has_the_topic() {
 }
 
 #[test]
+fn finished_records_stay_for_ten_seconds_while_the_metadata_changes() {
+    with_queue(1, &[("queue.topics", "t"), ("queue.trim.enable", "true")], async |world| {
+        let mut worker = world.worker(1);
+        let mut finished = Vec::new();
+        for nth in 0..30 {
+            let text = (nth + 1).to_string();
+            world.send_values(&[&text]).await;
+            let held = worker.take().await;
+            worker.answer(&held, Accept).await;
+            finished.push(world.env.now());
+            world.alter(GROUP_RESOURCE, "other", &[("queue.ttl.ms", &text)]).await.expect("valid");
+            world.env.sleep(seconds(1)).await;
+            let (began, kept) = (world.env.now(), world.read(&TOPIC).await.len());
+            let within = |now, age| finished.iter().filter(|at| **at + seconds(age) > now).count();
+            let expected = within(world.env.now(), 10)..=within(began, 21);
+            assert!(expected.contains(&kept), "{kept} records are kept, not {expected:?}");
+        }
+    });
+}
+
+#[test]
 fn a_priority_overtakes_a_window_that_takes_several_scans() {
     with_queue(1, &[("queue.priority", "header")], async |world| {
         let large = "0".repeat(100_000);

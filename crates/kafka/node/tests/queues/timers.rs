@@ -93,7 +93,7 @@ fn an_empty_queue_frees_its_active_segment() {
         };
         assert!(exists());
         assert_eq!(accept_all(&mut world.worker(10)).await, [0, 1]);
-        world.env.sleep(seconds(5)).await;
+        world.env.sleep(seconds(15)).await;
         assert!(!exists());
     });
 }

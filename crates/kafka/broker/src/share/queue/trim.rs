@@ -21,20 +21,28 @@ struct Trimmed {
     reclaimed_offset: i64,
 }
 
-/// The partitions to trim; `None` after a change of the metadata.
 #[derive(Default)]
-pub(super) struct Trimmer(Option<Vec<Trimmed>>);
+pub(super) struct Trimmer {
+    /// `None` after a change of the metadata.
+    partitions: Option<Vec<Trimmed>>,
+    /// The stored start offsets at the previous call.
+    start_offsets: BTreeMap<ShareKey, i64>,
+}
 
 impl Trimmer {
     pub(super) fn invalidate(&mut self) {
-        self.0 = None;
+        self.partitions = None;
     }
 
-    /// Leaders delete the records below the stored start offsets. All replicas remove the segments
-    /// that an earlier call has emptied. The next call retries failed deletions.
+    /// Leaders delete the records that were already finished at the previous call. Without that delay,
+    /// fast consumers would keep a distant mirror from ever seeing the last records.
+    ///
+    /// All replicas remove the segments that an earlier call has emptied. The next call retries failed
+    /// deletions.
     pub(super) async fn trim(&mut self, broker: &Broker, all: &[Kept]) {
+        let earlier = std::mem::take(&mut self.start_offsets);
         let (mut finished, mut emptied) = (Vec::new(), Vec::new());
-        for trimmed in self.0.get_or_insert_with(|| partitions(all)) {
+        for trimmed in self.partitions.get_or_insert_with(|| partitions(all)) {
             let Ok(replica) = broker.replicas.get(&trimmed.topic, trimmed.key.partition) else {
                 continue;
             };
@@ -44,8 +52,11 @@ impl Trimmer {
             {
                 emptied.push(Arc::clone(&replica));
             }
-            if start_offset < replica.high_watermark() {
-                finished.extend(deletable(broker, &trimmed.key));
+            if start_offset < replica.high_watermark()
+                && let Some((replica, offset)) = deletable(broker, &trimmed.key)
+            {
+                self.start_offsets.insert(trimmed.key.clone(), offset);
+                finished.extend(earlier.get(&trimmed.key).map(|it| (replica, offset.min(*it))));
             }
         }
         // A backup needs the records that were unfinished at its cut.
