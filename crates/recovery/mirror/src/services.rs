@@ -45,10 +45,8 @@ pub(crate) struct Services {
     pub(crate) skipped: BTreeSet<String>,
     /// The topics whose push subscriptions are copied.
     pub(crate) pushed: BTreeSet<String>,
-    /// The topics whose queues delete finished records.
+    /// The topics whose queues delete finished records, and the dead letter topics.
     pub(crate) trimmed: BTreeSet<String>,
-    /// The group of each of those queues that is copied, by its topic.
-    pub(crate) trimming_groups: BTreeMap<String, String>,
     /// Tells the source from a cluster that was rebuilt with its ID. Empty if unknown.
     pub(crate) history: String,
 }
@@ -77,11 +75,6 @@ impl Services {
     /// Whether records are deleted as soon as they are processed, so that a mirror need not see them.
     pub(crate) fn is_trimmed(&self, topic: &str) -> bool {
         self.trimmed.contains(topic) || jobs::is_repartition(topic)
-    }
-
-    /// Returns the IDs that the group may have whose progress deletes the topic's records.
-    pub(crate) fn trimmers<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
-        self.trimming_groups.get(topic).map(String::as_str).into_iter().chain(applications(topic))
     }
 
     /// Topics open in this order, because a service or a subscription may write to any other.

@@ -8,6 +8,7 @@ use crate::support::*;
 
 const GROUP_RESOURCE: i8 = 32;
 const JOBS: Str = Str::from_static("jobs");
+const LETTERS: Str = Str::from_static("dlq.jobs");
 const WORKERS: Str = Str::from_static("workers");
 
 async fn start_offset(site: &Site) -> Option<i64> {
@@ -15,16 +16,24 @@ async fn start_offset(site: &Site) -> Option<i64> {
     Some(offsets.into_values().next()??.start_offset)
 }
 
-/// The queue has two unfinished jobs.
-async fn linked_queue(world: &World) -> (Site, Site, Link) {
+/// The queue has two unfinished jobs and these dead letters. The link copies 20 kB per second.
+async fn linked_queue(world: &World, letters: &[&str]) -> (Site, Site, Link) {
     let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
     a.create(&JOBS, 1, &[]).await;
     a.write(&JOBS, &["a", "b"]).await;
+    a.create(&LETTERS, 1, &[("errors.deadletterqueue.group.enable", "true")]).await;
+    a.write(&LETTERS, letters).await;
+    a.create("bulk", 1, &[]).await;
     a.admin().alter_share_group_offsets(&WORKERS, &[((JOBS, 0), 0)].into()).await.expect("a start");
-    let settings = [("queue.topics", JOBS), ("queue.trim.enable", "true".into())];
+    let settings = [
+        ("queue.topics", JOBS),
+        ("queue.trim.enable", "true".into()),
+        ("errors.deadletterqueue.topic.name", LETTERS),
+    ];
     let changes = settings.map(|(name, value)| (name.into(), ConfigChange::Set(value)));
     a.admin().alter_configs(GROUP_RESOURCE, &WORKERS, changes.into()).await.expect("a queue");
-    let link = b.mirror(&a).await;
+    let options = LinkOptions { throttle: Some(20_000), ..LinkOptions::default() };
+    let link = b.mirror_with(&a, options).await;
     world.env.sleep(SECOND * 30).await;
     assert_eq!(start_offset(&b).await, Some(0));
     (a, b, link)
@@ -33,7 +42,7 @@ async fn linked_queue(world: &World) -> (Site, Site, Link) {
 #[test]
 fn a_mirror_keeps_finished_jobs_until_it_has_their_acknowledgements() {
     run(1, async |world| {
-        let (a, b, _link) = linked_queue(world).await;
+        let (a, b, _link) = linked_queue(world, &[]).await;
         // The link cannot get past this output, so it copies no later offsets for some seconds.
         a.create("results", 1, &[]).await;
         let worker = a.producer(Some("worker"));
@@ -55,10 +64,71 @@ fn a_mirror_keeps_finished_jobs_until_it_has_their_acknowledgements() {
 #[test]
 fn purged_jobs_stay_finished_after_a_promotion() {
     run(2, async |world| {
-        let (a, b, link) = linked_queue(world).await;
+        let (a, b, link) = linked_queue(world, &[]).await;
         a.admin().delete_records([((JOBS, 0), 2)].into()).await.unwrap();
         link.command(Command::Promote).await;
         assert_eq!(start_offset(&b).await.max(Some(b.offset((&JOBS, 0), -2).await)), Some(2));
+    });
+}
+
+/// Moves the only dead letter behind a backlog that takes the link 25 s.
+async fn redrive_behind_a_backlog(site: &Site) {
+    site.write(&JOBS, &["x".repeat(5_000).as_str(); 100]).await;
+    site.write(&JOBS, &["letter"]).await;
+    site.admin().delete_records([((LETTERS, 0), 1)].into()).await.expect("a deletion");
+}
+
+#[test]
+fn a_failover_during_a_redrive_keeps_the_dead_letter() {
+    run(4, async |world| {
+        let (a, b, link) = linked_queue(world, &["letter"]).await;
+        redrive_behind_a_backlog(&a).await;
+        world.env.sleep(SECOND * 10).await;
+        link.command(Command::Failover).await;
+        assert!(!b.values(&JOBS).await.contains(&"letter".to_owned()));
+        assert_eq!(b.values(&LETTERS).await, ["letter"]);
+    });
+}
+
+#[test]
+fn a_promotion_after_a_redrive_has_the_letter_once() {
+    run(5, async |world| {
+        let (a, b, link) = linked_queue(world, &["letter"]).await;
+        redrive_behind_a_backlog(&a).await;
+        link.command(Command::Promote).await;
+        assert_eq!(b.values(&JOBS).await.last().unwrap(), "letter");
+        assert_eq!(b.offset((&LETTERS, 0), -2).await, 1);
+    });
+}
+
+/// The link waits 20 s before it appends the second record, and fetches nothing meanwhile.
+async fn stall(site: &Site, topic: &str) {
+    for value in ["x".repeat(200_000).as_str(), "c"] {
+        site.write(topic, &[value]).await;
+        site.cluster.env().sleep(SECOND / 10).await;
+    }
+}
+
+#[test]
+fn a_job_stays_unfinished_if_its_dead_letter_was_never_copied() {
+    run(6, async |world| {
+        let (a, b, link) = linked_queue(world, &[]).await;
+        stall(&a, "bulk").await;
+        a.write(&LETTERS, &["letter"]).await;
+        a.admin().alter_share_group_offsets(&WORKERS, &[((JOBS, 0), 1)].into()).await.unwrap();
+        a.admin().delete_records([((JOBS, 0), 1)].into()).await.unwrap();
+        a.commit("other", "bulk", 1).await;
+        world.env.sleep(SECOND * 5).await;
+        redrive_behind_a_backlog(&a).await;
+        until(&world.env, "the cut is reached", async || b.committed("other").await.is_some())
+            .await;
+        world.env.sleep(SECOND).await;
+        assert!(b.offset((&JOBS, 0), -1).await < 100);
+        assert_eq!((start_offset(&b).await, b.offset((&JOBS, 0), -2).await), (Some(0), 0));
+        link.until(|it| it.not_copied.iter().any(|it| it.contains("topic dlq.jobs"))).await;
+
+        until(&world.env, "the next cut", async || start_offset(&b).await == Some(1)).await;
+        assert_eq!(b.values(&JOBS).await.last().unwrap(), "letter");
     });
 }
 
@@ -76,11 +146,7 @@ async fn purge_before_the_copy(world: &World, copied: usize) {
     let link = b.mirror_with(&a, options).await;
     until(&world.env, "the first offset", async || b.committed("my-app").await == Some(1)).await;
 
-    // The link waits 20 s before it appends the second record, and fetches nothing meanwhile.
-    for value in ["x".repeat(200_000).as_str(), "c"] {
-        a.write("in", &[value]).await;
-        world.env.sleep(SECOND / 10).await;
-    }
+    stall(&a, "in").await;
     a.write(repartition, &["b"]).await;
     a.commit("my-app", "in", 2).await;
     a.commit("my-app", repartition, 0).await;

@@ -51,15 +51,6 @@ impl Deliveries {
         }
     }
 
-    /// Keeps what holds after the records below `start` are deleted.
-    pub fn advance(&mut self, start: i64) {
-        self.ranges.retain_mut(|(first, last, ..)| {
-            *first = (*first).max(start);
-            first <= last
-        });
-        self.progress = self.progress.filter(|it| *it > start + self.finished_from(start));
-    }
-
     /// The number of finished offsets in the ranges, from `offset` on.
     fn finished_from(&self, offset: i64) -> i64 {
         let finished = self.ranges.iter().filter(|it| FINISHED.contains(&it.2));

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use wire::extensions::export_credentials_response::ExportedCredential;
+use wire::queue;
 
 // The numbers of Kafka's protocol.
 pub(super) const TOPIC: i8 = 2;
@@ -63,16 +64,16 @@ pub(crate) type Items = BTreeMap<Item, Value>;
 impl Value {
     /// The topics that a group's settings name as its input.
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        let queued = self.settings.get("queue.topics").into_iter().flat_map(|it| it.split(','));
+        let queued = self.settings.get(queue::TOPICS).into_iter().flat_map(|it| it.split(','));
         queued.map(str::trim).filter(|it| !it.is_empty()).chain(self.pushed_topic())
     }
 
+    /// The topics that a queue trims, and its dead letter topic, which a redrive trims.
     pub(crate) fn trimmed_topics(&self) -> impl Iterator<Item = &str> {
-        let trims = self
-            .settings
-            .get("queue.trim.enable")
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
-        self.topics().filter(move |_| trims)
+        let setting = |name| self.settings.get(name).map(|it| it.trim());
+        let trims = setting(queue::TRIM).is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        let dead_letters = setting(queue::DEAD_LETTER_TOPIC).filter(|it| !it.is_empty());
+        self.topics().filter(move |_| trims).chain(dead_letters)
     }
 
     pub(crate) fn pushed_topic(&self) -> Option<&str> {

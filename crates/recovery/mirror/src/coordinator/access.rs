@@ -115,12 +115,7 @@ impl Round<'_> {
             self.wanted.values().filter_map(|it| Some(it.pushed_topic()?.to_owned())).collect();
         let trimmed =
             self.source.values().flat_map(|it| it.trimmed_topics()).map(str::to_owned).collect();
-        let mut trimming_groups = BTreeMap::new();
-        for (item, value) in &self.wanted {
-            let Item::Group(id) = item else { continue };
-            trimming_groups.extend(value.trimmed_topics().map(|it| (it.to_owned(), id.clone())));
-        }
-        let services = Services { pushed, trimmed, trimming_groups, ..state.services.clone() };
+        let services = Services { pushed, trimmed, ..state.services.clone() };
         if kinds.contains(&Kind::Group) && services != state.services {
             changes.push(Key::Services.put(name, &services));
         }

@@ -5,12 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use system_topics::jobs::is_repartition;
 use wire::Str;
 
 use super::Ends;
 use super::groups::Readings;
+use super::log_starts::LogStarts;
+use crate::offsets::is_share_group;
 use crate::services::applications;
-use crate::state::Finding;
+use crate::state::LinkState;
 
 /// The commit markers of a transaction are taken to be written within this time.
 const MARKERS_MS: i64 = 5_000;
@@ -21,6 +24,7 @@ pub(super) struct Cut {
     pub(super) groups: Readings,
     /// The ends of the topics with the positions of source connectors.
     pub(super) positions: Ends,
+    pub(super) log_starts: LogStarts,
     pub(super) time_ms: i64,
     pub(super) ends: Ends,
     /// The ends at least [`MARKERS_MS`] later.
@@ -44,13 +48,37 @@ impl Cut {
             || later.is_some_and(|it| reaches(ends, it))
     }
 
-    /// Removes and returns the stream applications whose repartition topics got a gap after the cut.
-    /// Its records may have been unprocessed then, and only earlier input offsets produce them again.
-    pub(super) fn remove_incomplete(&mut self, findings: &BTreeMap<String, Finding>) -> Vec<Str> {
-        let gaps = findings.iter().filter(|(_, it)| it.time_ms + READING_MS >= self.time_ms);
-        let topics = gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0));
-        let owners = BTreeSet::from_iter(topics.flat_map(|topic| self.owners(topic)));
-        owners.into_iter().filter_map(|id| Some(self.groups.remove_entry(id)?.0)).collect()
+    pub(super) fn is_empty(&self) -> bool {
+        self.groups.is_empty() && self.positions.is_empty() && self.log_starts.is_empty()
+    }
+
+    /// Removes the positions that a gap after the cut has made unsafe, and returns notes for the status.
+    ///
+    /// A gap's records may have been unprocessed at the cut, so their results can be above its ends. Only
+    /// earlier positions produce those records again.
+    pub(super) fn remove_incomplete(&mut self, state: &LinkState) -> Vec<String> {
+        let gaps = state.findings.iter().filter(|(_, it)| it.time_ms + READING_MS >= self.time_ms);
+        let topics = BTreeSet::from_iter(gaps.filter_map(|(key, _)| Some(key.rsplit_once('/')?.0)));
+        let mut notes = Vec::new();
+        for id in BTreeSet::from_iter(topics.iter().flat_map(|topic| self.owners(topic))) {
+            if self.groups.remove(id).is_some() {
+                self.log_starts.retain(|topic, _| applications(topic).all(|owner| owner != id));
+                notes.push(format!(
+                    "the latest offsets of group {id}: the source deleted records of its \
+                     repartition topics before they were copied"
+                ));
+            }
+        }
+        // Exchanges, dead letter topics and redrives can move a record from any queue to any other.
+        if let Some(topic) = topics.iter().find(|it| state.services.trimmed.contains(**it)) {
+            self.groups.retain(|_, it| !is_share_group(&it.listed));
+            self.log_starts.retain(|topic, _| is_repartition(topic));
+            notes.push(format!(
+                "the latest acknowledgements of share groups: the source deleted records of topic \
+                 {topic} before they were copied"
+            ));
+        }
+        notes
     }
 
     /// Returns the groups that a repartition topic may belong to. One ID can be a prefix of another.
@@ -77,6 +105,7 @@ mod tests {
         let mut cut = Cut {
             groups: Readings::new(),
             positions: Ends::new(),
+            log_starts: LogStarts::new(),
             time_ms: 0,
             ends: at(5),
             later_ends: None,

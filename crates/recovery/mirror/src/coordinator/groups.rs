@@ -8,7 +8,6 @@ use client_core::{Admin, Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
 use system_topics::SQL_PREFIX;
 use wire::messages::list_groups_response::ListedGroup;
-use wire::offset_spec::EARLIEST;
 use wire::{ErrorCode, Str};
 
 use super::{Ends, Notes};
@@ -236,7 +235,6 @@ async fn read(
     context.store.with(&context.name, |state| {
         positions.retain(|(topic, _), _| state.topics.contains_key(topic.as_str()))
     });
-    let starts = trimmed_starts(context, source, listed, &positions).await?;
     for (key, position) in &mut positions {
         if source.reveals_share_state
             && offsets::is_share_group(listed)
@@ -248,32 +246,8 @@ async fn read(
         } else if position.is_drained {
             drained_at.extend(end_of(source.earlier_ends, key).map(|end| (key.clone(), end)));
         }
-        if let Some(&offset) = starts.get(key).filter(|start| **start > position.offset) {
-            position.offset = offset;
-            position.deliveries.advance(offset);
-        }
     }
     Ok(Reading { listed: listed.clone(), positions, drained_at })
-}
-
-/// Returns the log start offsets of a queue's partitions with unfinished records. A purge moves only
-/// those, and the mirror's follow no further than the group.
-async fn trimmed_starts(
-    context: &Context,
-    source: &Source<'_>,
-    listed: &ListedGroup,
-    positions: &Partitions<Position>,
-) -> Result<Partitions<i64>, client_core::Error> {
-    let unfinished = context.store.with(&context.name, |state| {
-        let is_unfinished = |(key, position): &(&(Str, i32), &Position)| {
-            offsets::is_share_group(listed)
-                && state.services.trimmers(&key.0).any(|id| *id == *listed.group_id)
-                && end_of(source.earlier_ends, key) > Some(position.offset)
-        };
-        positions.iter().filter(is_unfinished).map(|(key, _)| key.clone()).collect()
-    });
-    let starts = Admin::new(source.cluster).offsets(unfinished, EARLIEST, false).await?;
-    starts.into_iter().map(|(key, start)| Ok((key, start?))).collect()
 }
 
 /// Returns whether the group is further here.

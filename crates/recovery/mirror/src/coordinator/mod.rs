@@ -5,6 +5,7 @@ mod cut;
 mod fence;
 mod groups;
 mod lag;
+mod log_starts;
 mod promotion;
 mod sampling;
 pub(crate) mod schemas;
@@ -23,6 +24,7 @@ use wire::{Str, Uuid};
 use self::cut::Cut;
 use self::groups::Groups;
 use self::lag::Lags;
+use self::log_starts::LogStarts;
 pub(crate) use self::switch::{abort_transactions, frozen_ends};
 use crate::Error;
 use crate::layout;
@@ -69,6 +71,7 @@ enum Step {
     Offsets,
     Unmirrored,
     Schemas,
+    LogStarts,
     Groups,
     Cut,
     Commits,
@@ -84,6 +87,8 @@ struct Coordinator {
     notes: BTreeMap<Step, Notes>,
     lags: Lags,
     groups: Groups,
+    /// Read before the groups, so that no group is behind them because of the order.
+    log_starts: LogStarts,
     source_ends: Ends,
     local_ends: Ends,
     /// The oldest reading of the groups that is not committed yet.
@@ -111,6 +116,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         notes: BTreeMap::new(),
         lags: Lags::default(),
         groups: Groups::default(),
+        log_starts: LogStarts::new(),
         source_ends: Ends::new(),
         local_ends: Ends::new(),
         cut: None,
@@ -219,6 +225,9 @@ impl Coordinator {
         }
         let earlier_ends = self.source_ends.clone();
         if are_groups_due {
+            let read = log_starts::read(context, source, remote).await;
+            let read = read.map(|starts| self.log_starts = starts);
+            self.note(Step::LogStarts, read);
             let source = groups::Source {
                 cluster: source,
                 layout: remote,

@@ -6,7 +6,7 @@ use client_core::Cluster;
 use wire::Str;
 use wire::offset_spec::LATEST;
 
-use super::{Coordinator, Ends, Step, fence};
+use super::{Coordinator, Ends, Step, fence, log_starts};
 use crate::link::Part;
 use crate::report::LinkReport;
 use crate::services::{self, Role};
@@ -79,7 +79,12 @@ impl Coordinator {
         if let Some(name) = open {
             return Ok(Some(format!("an open transaction in topic {name} to end")));
         }
-        self.uncopied_group(&ends, part).await
+        let behind = self.uncopied_group(&ends, part).await?;
+        if behind.is_none() {
+            // Otherwise, purged and redriven records would be delivered again.
+            log_starts::apply(&context, &self.log_starts, &ends).await?;
+        }
+        Ok(behind)
     }
 
     /// The problems of other teams' topics do not hold up a part.
@@ -87,7 +92,14 @@ impl Coordinator {
         if part.is_none() {
             return report.problems.first().cloned();
         }
-        let steps = [Step::Source, Step::Schemas, Step::Services, Step::Access, Step::Groups];
+        let steps = [
+            Step::Source,
+            Step::Schemas,
+            Step::Services,
+            Step::Access,
+            Step::LogStarts,
+            Step::Groups,
+        ];
         let general = steps.iter().find_map(|step| self.notes.get(step)?.problems.first().cloned());
         let broken =
             report.topics.iter().find(|it| it.is_recreated || !it.stopped_partitions.is_empty());

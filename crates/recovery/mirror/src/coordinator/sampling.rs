@@ -7,7 +7,7 @@ use wire::Str;
 use wire::offset_spec::LATEST;
 
 use super::cut::Cut;
-use super::{Coordinator, Ends, Notes, Step, TEXTS_MAX};
+use super::{Coordinator, Ends, Notes, Step, TEXTS_MAX, log_starts};
 use crate::services::Role;
 use crate::state::{Key, Lag, id_text};
 use crate::supervisor::Context;
@@ -28,6 +28,7 @@ impl Coordinator {
             self.cut = Some(Cut {
                 groups,
                 positions,
+                log_starts: self.log_starts.clone(),
                 time_ms: self.context.now_ms(),
                 ends,
                 later_ends: None,
@@ -54,7 +55,7 @@ impl Coordinator {
     async fn short_of_cut(&mut self) -> Result<Option<Str>, Error> {
         let Context { name, store, local, .. } = &*self.context;
         let Some(cut) = &mut self.cut else { return Ok(self.unsampled.clone()) };
-        if cut.groups.is_empty() && cut.positions.is_empty() {
+        if cut.is_empty() {
             return Ok(None);
         }
         if self.unsampled.is_none() {
@@ -81,7 +82,7 @@ impl Coordinator {
         let (context, followed) = (&*Arc::clone(&self.context), self.followed_ends());
         let Context { name, store, .. } = context;
         self.status.offsets_ms = Some(cut.time_ms);
-        let withheld = store.with(name, |state| cut.remove_incomplete(&state.findings));
+        let withheld = store.with(name, |state| cut.remove_incomplete(state));
         let stored = store.with(name, |state| state.cut.clone());
         let mut positions = stored.clone();
         positions.extend(cut.positions.into_iter().map(|(name, ends)| (name.to_string(), ends)));
@@ -89,12 +90,9 @@ impl Coordinator {
             store.write(vec![Key::Cut.put(name, &positions)]).await?;
         }
         let mut notes = self.groups.commit(context, &cut.groups, &followed).await?;
-        notes.not_copied.extend(withheld.iter().map(|id| {
-            format!(
-                "the latest offsets of group {id}: the source deleted records of its repartition \
-                 topics before they were copied"
-            )
-        }));
+        notes.not_copied.extend(withheld);
+        let trimmed = log_starts::apply(context, &cut.log_starts, &followed).await;
+        notes.problems.extend(trimmed.err().map(|error| error.to_string()));
         Ok(notes)
     }
 

@@ -156,18 +156,13 @@ impl Cursor {
                 (records, self.end) = (records::empty_batch(self.next - 1), self.next);
             }
         }
-        let moves_start = self.follow_start(fetched.log_start_offset).is_some();
+        let log_start_offset = fetched.log_start_offset.min(self.end);
+        let moves_start = self.unchecked.is_none() && log_start_offset > self.log_start;
+        if moves_start {
+            self.log_start = log_start_offset;
+        }
         let append = Append { expected_end, records, log_start_offset: self.log_start };
         Ok((moves_start || !append.records.is_empty()).then_some(append))
-    }
-
-    /// Returns an append without records, if the log start moves.
-    pub(super) fn follow_start(&mut self, start: i64) -> Option<Append> {
-        let log_start_offset = start.min(self.end);
-        (self.unchecked.is_none() && log_start_offset > self.log_start).then(|| {
-            self.log_start = log_start_offset;
-            Append { expected_end: self.end, records: Bytes::new(), log_start_offset }
-        })
     }
 }
 

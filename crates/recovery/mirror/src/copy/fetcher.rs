@@ -10,7 +10,6 @@ use std::time::Duration;
 use client_core::{Admin, Cluster, Connection, check};
 use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
-use system_topics::jobs::is_repartition;
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchResponse, MetadataRequest};
 use wire::offset_spec::EARLIEST;
@@ -51,9 +50,6 @@ pub(super) struct Fetcher {
     open_at: Instant,
     backoff: Backoff,
     session: Session,
-    /// The source's log start offsets that the mirror has not followed yet.
-    delayed_starts: BTreeMap<usize, i64>,
-    follow_at: Instant,
 }
 
 impl Fetcher {
@@ -80,8 +76,6 @@ impl Fetcher {
             open_at: context.env().now(),
             backoff: BACKOFF,
             session: Session::default(),
-            delayed_starts: BTreeMap::new(),
-            follow_at: context.env().now(),
             assigned,
             shared: Arc::clone(shared),
         }
@@ -200,7 +194,6 @@ impl Fetcher {
     fn place(&mut self, slot: usize, cursor: Cursor) {
         self.session.set(slot, Some((cursor.fetch_offset(), cursor.epoch)));
         self.session.restart();
-        self.delayed_starts.remove(&slot);
         self.closed.remove(&slot);
         self.cursors.insert(slot, cursor);
     }
@@ -266,27 +259,7 @@ impl Fetcher {
         if !out_of_range.is_empty() {
             self.follow_starts(out_of_range).await;
         }
-        self.follow_delayed_starts(&mut appends);
         appends
-    }
-
-    /// An idle partition is in no response, so its log start has to follow from time to time.
-    fn follow_delayed_starts(&mut self, appends: &mut Vec<(usize, Append)>) {
-        let context = &self.shared.context;
-        if context.env().now() < self.follow_at {
-            return;
-        }
-        self.follow_at = context.env().now() + WAIT;
-        let busy = BTreeSet::from_iter(appends.iter().map(|(slot, _)| *slot));
-        self.delayed_starts.retain(|slot, start| {
-            let Some(cursor) = self.cursors.get_mut(slot) else { return false };
-            if busy.contains(slot) {
-                return true;
-            }
-            let allowed = self.assigned[*slot].log_start_max(context).min(*start);
-            appends.extend(cursor.follow_start(allowed).map(|append| (*slot, append)));
-            allowed < *start
-        });
     }
 
     fn advance(&mut self, slot: usize, data: PartitionData) -> Result<Option<Append>, Stop> {
@@ -303,8 +276,7 @@ impl Fetcher {
         let records =
             data.records.as_ref().and_then(|it| it.as_bytes()).cloned().unwrap_or_default();
         let PartitionData { high_watermark, log_start_offset: start, .. } = data;
-        let log_start_offset = start.min(at.log_start_max(context));
-        self.delayed_starts.extend((log_start_offset < start).then_some((slot, start)));
+        let log_start_offset = if at.follows_log_start(context) { start } else { 0 };
         let append = cursor
             .accept(&Fetched { records, high_watermark, log_start_offset }, gaps_are_unsafe)?;
         self.session.set(slot, Some((cursor.fetch_offset(), cursor.epoch)));
@@ -324,7 +296,8 @@ impl Fetcher {
                 continue;
             };
             // A first copy misses nothing, unless the last cut needs these records.
-            let is_needed = cursor.is_empty() && is_repartition(&self.assigned[slot].topic);
+            let is_needed =
+                cursor.is_empty() && self.assigned[slot].needs_first_records(&self.shared.context);
             match cursor.out_of_range(start.offset) {
                 Ok(None) if is_needed => self.skip(slot, (0, start.offset - 1)).await,
                 Ok(None) => self.place(slot, cursor),

@@ -13,6 +13,7 @@ use std::time::Duration;
 use client_core::{Cluster, ClusterSnapshot};
 use env::Instant;
 use parking_lot::Mutex;
+use system_topics::jobs::is_repartition;
 use tokio::sync::Notify;
 use wire::{Str, Uuid};
 
@@ -51,17 +52,17 @@ struct Assigned {
 }
 
 impl Assigned {
-    /// How far the log start offset may follow the source's.
-    fn log_start_max(&self, context: &Context) -> i64 {
-        if self.has_own_retention {
-            return 0;
-        }
-        // The source deletes processed records at once, and their group's offsets arrive here later.
+    /// Whether the fetcher moves the log start offset. The coordinator moves those of trimmed topics.
+    fn follows_log_start(&self, context: &Context) -> bool {
+        !self.has_own_retention
+            && !context.store.with(&context.name, |state| state.services.is_trimmed(&self.topic))
+    }
+
+    /// Whether a cut may need the records that the source deletes before the first one is copied.
+    fn needs_first_records(&self, context: &Context) -> bool {
         context.store.with(&context.name, |state| {
-            let groups = state.services.trimmers(&self.topic).filter_map(|id| state.groups.get(id));
-            let offsets =
-                groups.filter_map(|it| it.offsets.get(self.topic.as_str())?.get(&self.index));
-            offsets.min().copied().unwrap_or(i64::MAX)
+            let has_cut = state.status.as_ref().is_some_and(|it| it.offsets_ms.is_some());
+            is_repartition(&self.topic) || (has_cut && state.services.is_trimmed(&self.topic))
         })
     }
 }
