@@ -3,6 +3,7 @@
 mod brokers;
 mod failbacks;
 mod faults;
+mod schemas;
 mod seeds;
 mod standby;
 mod support;

@@ -25,12 +25,13 @@ use self::cut::Cut;
 use self::groups::Groups;
 use self::lag::Lags;
 use self::log_starts::LogStarts;
+use self::schemas::SchemaCopier;
 pub(crate) use self::switch::{abort_transactions, frozen_ends};
 use crate::Error;
 use crate::layout;
 use crate::link::Goal;
 use crate::state::{Key, Status};
-use crate::supervisor::Context;
+use crate::supervisor::{Context, Running};
 
 /// Between two rounds; longer with many partitions, so that an idle link costs next to nothing.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -85,6 +86,7 @@ struct Coordinator {
     context: Arc<Context>,
     source: Option<Cluster>,
     notes: BTreeMap<Step, Notes>,
+    schemas: SchemaCopier,
     lags: Lags,
     groups: Groups,
     /// Read before the groups, so that no group is behind them because of the order.
@@ -111,9 +113,17 @@ struct Coordinator {
 pub(crate) async fn run(context: Arc<Context>) {
     let status =
         context.store.with(&context.name, |state| state.status.clone()).unwrap_or_default();
+    let schemas = SchemaCopier::default();
+    // Any other goal restarts this task, so no schema is copied once the registry is released.
+    let is_mirroring = context.link.goal == Goal::Mirror
+        && context.store.with(&context.name, |state| state.switch.is_none());
+    let _follower = (is_mirroring && context.link.options.schemas).then(|| {
+        Running(context.env().spawn("mirror schemas", schemas.clone().follow(Arc::clone(&context))))
+    });
     let mut coordinator = Coordinator {
         source: None,
         notes: BTreeMap::new(),
+        schemas,
         lags: Lags::default(),
         groups: Groups::default(),
         log_starts: LogStarts::new(),
@@ -252,7 +262,8 @@ impl Coordinator {
 
     async fn copy_metadata(&mut self, source: &Cluster, remote: &ClusterSnapshot, is_due: bool) {
         let context = &*Arc::clone(&self.context);
-        self.notes.insert(Step::Schemas, Notes::of(schemas::copy(context, source, remote).await));
+        let copied = self.schemas.copy(context, source, remote).await;
+        self.notes.insert(Step::Schemas, Notes::of(copied));
         let seen = Some(remote.topics.iter().map(|(name, it)| (name.clone(), it.id)).collect());
         let has_failed = self.notes.get(&Step::Services).is_some_and(|it| !it.problems.is_empty());
         let mut export = None;

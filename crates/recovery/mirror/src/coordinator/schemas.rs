@@ -5,10 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use client_core::{
-    Cluster, ClusterSnapshot, Isolation, Producer, ProducerConfig, ProducerRecord, StateTopic,
+    Cluster, ClusterSnapshot, Consumer, ConsumerConfig, Isolation, OffsetReset, Producer,
+    ProducerConfig, ProducerRecord, StateTopic,
 };
 use serde_json::Value;
 use system_topics::SCHEMAS;
@@ -25,10 +27,63 @@ use crate::supervisor::Context;
 
 const MODE_KEY: &str = r#"{"keytype":"MODE","magic":0}"#;
 const RECORD_BYTES_MAX: usize = 16 << 20;
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 type Records = Vec<(Bytes, Option<Bytes>)>;
 
-pub(super) async fn copy(
+/// The lock keeps a round of the coordinator and [`SchemaCopier::follow`] from copying the same records.
+#[derive(Clone, Default)]
+pub(super) struct SchemaCopier(Arc<tokio::sync::Mutex<()>>);
+
+impl SchemaCopier {
+    pub(super) async fn copy(
+        &self,
+        context: &Context,
+        source: &Cluster,
+        remote: &ClusterSnapshot,
+    ) -> Result<Notes, Error> {
+        let _guard = self.0.lock().await;
+        copy(context, source, remote).await
+    }
+
+    /// Copies new schemas at once, because records wait for them. It runs until it is dropped. The rounds
+    /// make the first copy, and report errors.
+    pub(super) async fn follow(self, context: Arc<Context>) {
+        loop {
+            let copied = context.store.with(&context.name, |state| state.schemas.clone());
+            if let Some(Schemas { next_offset, .. }) = copied
+                && let Err(error) = self.follow_from(&context, next_offset).await
+            {
+                tracing::debug!("mirror link {}: {error}", context.name);
+            }
+            context.env().sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn follow_from(&self, context: &Context, offset: i64) -> Result<(), Error> {
+        let (source, at) = (context.source()?, (Str::from_static(SCHEMAS), 0));
+        let config = ConsumerConfig {
+            offset_reset: OffsetReset::None,
+            may_create_topics: false,
+            fetch_wait_max: POLL_TIMEOUT,
+            ..ConsumerConfig::default()
+        };
+        let mut consumer = Consumer::new(&source.separate(), config);
+        consumer.assign(std::slice::from_ref(&at));
+        consumer.seek(&at, offset);
+        loop {
+            let polled = consumer.poll_once(POLL_TIMEOUT).await;
+            if !polled.during(format!("read topic {SCHEMAS}"))?.is_empty() {
+                let topics = Some(std::slice::from_ref(&at.0));
+                let remote = layout::source(&source, topics, &context.link.cluster_id).await?;
+                self.copy(context, &source, &remote).await?;
+            }
+        }
+    }
+}
+
+async fn copy(
     context: &Context,
     source: &Cluster,
     remote: &ClusterSnapshot,

@@ -18,7 +18,7 @@ use wire::{ApiKey, ErrorCode, Str, Uuid};
 use super::cursor::{Append, Cursor, Fetched, Stop};
 use super::session::Session;
 use super::target::Target;
-use super::{Assigned, Shared};
+use super::{Assigned, FetcherId, Shared};
 use crate::Error;
 use crate::error::During as _;
 use crate::layout::check_identity;
@@ -39,7 +39,7 @@ const WITH_EPOCHS: i16 = 12;
 pub(super) struct Fetcher {
     shared: Arc<Shared>,
     source: Cluster,
-    broker: i32,
+    id: FetcherId,
     target: Target,
     assigned: Vec<Assigned>,
     /// By topic ID or name, as the responses have them.
@@ -53,7 +53,7 @@ pub(super) struct Fetcher {
 }
 
 impl Fetcher {
-    pub(super) fn new(shared: &Arc<Shared>, broker: i32, assigned: Vec<Assigned>) -> Self {
+    pub(super) fn new(shared: &Arc<Shared>, id: FetcherId, assigned: Vec<Assigned>) -> Self {
         let context = &shared.context;
         let keys = assigned.iter().enumerate().flat_map(|(slot, it)| {
             [
@@ -64,7 +64,7 @@ impl Fetcher {
         let link = Str::copy_from(&context.name);
         Fetcher {
             source: shared.source.separate(),
-            broker,
+            id,
             target: Target {
                 cluster: context.local.separate(),
                 broker: context.host.node_id,
@@ -86,7 +86,7 @@ impl Fetcher {
         loop {
             let began = env.now();
             let Err(error) = self.copy().await;
-            self.shared.report(self.broker, Some(error.to_string()));
+            self.shared.report(Some(self.id), Some(error.to_string()));
             self.shared.refresh.notify_one();
             // The source may have restarted and lost records.
             for slot in std::mem::take(&mut self.cursors).into_keys() {
@@ -102,8 +102,8 @@ impl Fetcher {
 
     /// Connects, and makes sure that the broker is one of the link's source.
     async fn connect(&self) -> Result<(Connection, i16), Error> {
-        let step = format!("reach broker {} of the source", self.broker);
-        let connection = self.source.broker(self.broker).await.during(&step)?;
+        let step = format!("reach broker {} of the source", self.id.broker);
+        let connection = self.source.broker(self.id.broker).await.during(&step)?;
         let nothing = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
         let found = connection.call(&nothing).await.during(&step)?.cluster_id.unwrap_or_default();
         check_identity(&found, &self.shared.context.link.cluster_id)?;
@@ -116,7 +116,7 @@ impl Fetcher {
     /// Runs until the connection fails.
     async fn copy(&mut self) -> Result<std::convert::Infallible, Error> {
         let (env, (connection, version)) = (self.source.env().clone(), self.connect().await?);
-        let step = format!("fetch from broker {} of the source", self.broker);
+        let step = format!("fetch from broker {} of the source", self.id.broker);
         let mut appends = Vec::new();
         loop {
             if self.session.is_empty() {
@@ -143,7 +143,7 @@ impl Fetcher {
             let fetch = connection.call_version(&request, version, timeout);
             let (response, failed) = join(fetch, self.append(std::mem::take(&mut appends))).await;
             for (slot, error) in failed {
-                self.append_failed(slot, &error);
+                self.close(slot, error);
             }
             let response = response.during(&step)?;
             match ErrorCode::from_code(response.error_code) {
@@ -155,14 +155,15 @@ impl Fetcher {
                     let throttled =
                         Duration::from_millis(response.throttle_time_ms.try_into().unwrap_or(0));
                     appends = self.accept(response).await;
-                    let bytes = appends.iter().map(|(_, append)| append.records.len()).sum();
+                    let sizes = appends.iter().map(|(_, append)| append.records.len());
+                    let bytes = if self.id.copies_schemas { 0 } else { sizes.sum() };
                     env.sleep_until(
                         self.shared.throttle.admit(env.now(), bytes).max(env.now() + throttled),
                     )
                     .await;
                 }
             }
-            self.shared.report(self.broker, self.error());
+            self.shared.report(Some(self.id), self.error());
         }
     }
 
@@ -206,28 +207,25 @@ impl Fetcher {
         self.closed.insert(slot, Some(error));
     }
 
-    /// Returns the appends that failed.
-    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, client_core::Error)> {
+    /// Returns the appends that failed, with their errors.
+    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, String)> {
+        let topics = appends.iter().map(|(slot, _)| &self.assigned[*slot].topic);
+        if !self.id.copies_schemas
+            && let Err(topic) = self.shared.registries.wait_for(topics).await
+        {
+            let error = format!("the schemas in topic {topic} are not copied yet");
+            return appends.into_iter().map(|(slot, _)| (slot, error.clone())).collect();
+        }
         let mut failed = Vec::new();
         while !appends.is_empty() {
             let some = appends.split_off(appends.len().saturating_sub(CONCURRENCY));
             let sent = some.into_iter().map(|(slot, append)| async move {
-                self.target.append(&self.assigned[slot], append).await.err().map(|it| (slot, it))
+                let error = self.target.append(&self.assigned[slot], append).await.err()?;
+                Some((slot, explain_append(&error)))
             });
             failed.extend(join_all(sent).await.into_iter().flatten());
         }
         failed
-    }
-
-    fn append_failed(&mut self, slot: usize, error: &client_core::Error) {
-        // Corruption in transit passes; on the source's disk it stays visible as this error.
-        let text = match error {
-            client_core::Error::Refused { code: ErrorCode::InvalidRecord, message } => {
-                format!("the source has sent an invalid batch: {message}")
-            }
-            error => format!("cannot append: {error}"),
-        };
-        self.close(slot, text);
     }
 
     async fn accept(&mut self, response: FetchResponse) -> Vec<(usize, Append)> {
@@ -344,5 +342,15 @@ impl Fetcher {
         };
         let key = format!("{}/{}", at.topic, at.index);
         context.store.write(vec![Key::Finding(&key).put(&context.name, &finding)]).await
+    }
+}
+
+fn explain_append(error: &client_core::Error) -> String {
+    match error {
+        // Corruption in transit passes; on the source's disk it stays visible as this error.
+        client_core::Error::Refused { code: ErrorCode::InvalidRecord, message } => {
+            format!("the source has sent an invalid batch: {message}")
+        }
+        error => format!("cannot append: {error}"),
     }
 }

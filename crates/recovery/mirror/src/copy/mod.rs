@@ -2,6 +2,7 @@
 
 mod cursor;
 mod fetcher;
+mod registries;
 mod session;
 mod target;
 mod throttle;
@@ -18,6 +19,7 @@ use tokio::sync::Notify;
 use wire::{Str, Uuid};
 
 use self::fetcher::Fetcher;
+use self::registries::Registries;
 use self::throttle::Throttle;
 use crate::Error;
 use crate::layout;
@@ -33,8 +35,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const REPORT_AFTER: Duration = Duration::from_secs(3);
 /// Errors are written again this often. A report leaves out those that are older than twice that.
 pub(crate) const REPORT_INTERVAL_MS: i64 = 20_000;
-/// Stands for the link's own error among those of the source's brokers.
-const NO_BROKER: i32 = -1;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FetcherId {
+    /// In the source.
+    broker: i32,
+    /// Tenants' schemas have their own fetcher, without a throttle, because the others wait for them.
+    copies_schemas: bool,
+}
 
 /// A partition to copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,29 +85,32 @@ impl std::fmt::Display for Assigned {
 struct Shared {
     context: Arc<Context>,
     source: Cluster,
+    registries: Registries,
     throttle: Throttle,
     refresh: Notify,
-    /// By source broker, with the time of the first.
-    errors: Mutex<BTreeMap<i32, (Instant, String)>>,
+    /// With the time of the first. The link's own error has no fetcher.
+    errors: Mutex<BTreeMap<Option<FetcherId>, (Instant, String)>>,
 }
 
 impl Shared {
-    fn report(&self, broker: i32, error: Option<String>) {
+    fn report(&self, fetcher: Option<FetcherId>, error: Option<String>) {
         let mut errors = self.errors.lock();
         let since =
-            errors.remove(&broker).map_or_else(|| self.context.env().now(), |(since, _)| since);
-        errors.extend(error.map(|error| (broker, (since, error))));
+            errors.remove(&fetcher).map_or_else(|| self.context.env().now(), |(since, _)| since);
+        errors.extend(error.map(|error| (fetcher, (since, error))));
     }
 
     /// The errors that have lasted, and whether there are any at all.
     fn errors(&self) -> (Vec<String>, bool) {
         let (errors, now) = (self.errors.lock(), self.context.env().now());
         let lasting = errors.values().filter(|(since, _)| now - *since >= REPORT_AFTER);
-        (lasting.map(|(_, text)| text.clone()).collect(), !errors.is_empty())
+        let mut texts = Vec::from_iter(lasting.map(|(_, text)| text.clone()));
+        texts.dedup();
+        (texts, !errors.is_empty())
     }
 }
 
-type Assignment = BTreeMap<i32, Vec<Assigned>>;
+type Assignment = BTreeMap<FetcherId, Vec<Assigned>>;
 
 /// Runs until it is dropped.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -112,29 +123,36 @@ pub(crate) async fn run(context: Arc<Context>) {
         env.sleep(REPORT_AFTER).await;
     };
     let (throttle, refresh, errors) = Default::default();
-    let shared =
-        Arc::new(Shared { context: Arc::clone(&context), source, throttle, refresh, errors });
+    let registries = Registries::new(&context, &source);
+    let shared = Arc::new(Shared {
+        context: Arc::clone(&context),
+        source,
+        registries,
+        throttle,
+        refresh,
+        errors,
+    });
     let (mut metadata, mut state) = (context.host.metadata.clone(), context.store.changes());
-    let mut fetchers: BTreeMap<i32, (Vec<Assigned>, Running)> = BTreeMap::new();
+    let mut fetchers: BTreeMap<FetcherId, (Vec<Assigned>, Running)> = BTreeMap::new();
     loop {
         let began = env.now();
         metadata.mark_unchanged();
         state.mark_unchanged();
         match assign(&shared).await {
             Ok(assignment) => {
-                for (broker, _) in fetchers
-                    .extract_if(.., |broker, (known, _)| assignment.get(broker) != Some(known))
+                for (id, _) in
+                    fetchers.extract_if(.., |id, (known, _)| assignment.get(id) != Some(known))
                 {
-                    shared.report(broker, None);
+                    shared.report(Some(id), None);
                 }
-                for (broker, assigned) in assignment {
-                    fetchers.entry(broker).or_insert_with(|| {
-                        let fetcher = Fetcher::new(&shared, broker, assigned.clone());
+                for (id, assigned) in assignment {
+                    fetchers.entry(id).or_insert_with(|| {
+                        let fetcher = Fetcher::new(&shared, id, assigned.clone());
                         (assigned, Running(env.spawn("mirror fetcher", fetcher.run())))
                     });
                 }
             }
-            Err(error) => shared.report(NO_BROKER, Some(error.to_string())),
+            Err(error) => shared.report(None, Some(error.to_string())),
         }
         let (errors, is_failing) = shared.errors();
         // With many partitions a lookup is expensive, so it takes a tenth of the time at most.
@@ -196,13 +214,19 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
                 led.iter().flat_map(|name| of_topic(context, state, name, (&local, &remote)))
             {
                 match leader {
-                    Some(leader) => assignment.entry(leader).or_default().push(assigned),
+                    Some(broker) => {
+                        let copies_schemas = registries::has_schemas(&assigned.topic);
+                        assignment
+                            .entry(FetcherId { broker, copies_schemas })
+                            .or_default()
+                            .push(assigned);
+                    }
                     None => leaderless = Some(format!("{assigned} has no leader in the source")),
                 }
             }
         });
     }
-    shared.report(NO_BROKER, leaderless);
+    shared.report(None, leaderless);
     Ok(assignment)
 }
 

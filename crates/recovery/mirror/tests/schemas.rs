@@ -1,0 +1,95 @@
+//! A record does not reach the mirror before its schema.
+
+use std::time::Duration;
+
+use mirror::{Command, LinkOptions};
+
+use crate::support::*;
+
+/// The cluster's registry and a tenant's, each with a topic of its users.
+const REGISTRIES: [(&str, &str); 2] =
+    [("_schemas", "orders"), ("_schemas.tenant.Acme", "Acme.orders")];
+
+async fn register(site: &Site, registry: &str, id: usize) {
+    let key = format!(r#"{{"keytype":"SCHEMA","subject":"s","version":{id},"magic":1}}"#);
+    let value = format!(r#"{{"id":{id},"schema":"{}"}}"#, "x".repeat(3_000));
+    write(&site.producer(None), (registry, 0), &key, Some(&value)).await.expect("a schema");
+}
+
+async fn schema_count(site: &Site, registry: &str) -> usize {
+    site.values(registry).await.iter().filter(|it| it.contains("schema")).count()
+}
+
+/// Both clusters have one schema and one record.
+async fn linked(
+    world: &World,
+    (registry, topic): (&str, &str),
+    throttle: Option<u64>,
+) -> (Site, Site, Link) {
+    let (a, b) = (world.site("a", 1, &[]).await, world.site("b", 1, &[]).await);
+    a.create(registry, 1, &[("cleanup.policy", "compact")]).await;
+    a.create(topic, 1, &[]).await;
+    register(&a, registry, 1).await;
+    a.write(topic, &["1"]).await;
+    let link = b.mirror_with(&a, LinkOptions { throttle, ..LinkOptions::default() }).await;
+    link.in_sync().await;
+    (a, b, link)
+}
+
+#[test]
+fn a_failover_has_the_schema_of_every_record() {
+    for (registry, topic) in REGISTRIES {
+        for delay_ms in [5, 20, 50, 1_000] {
+            run(delay_ms, async |world| {
+                let (a, b, link) = linked(world, (registry, topic), Some(10_000)).await;
+                for id in 2..=10 {
+                    register(&a, registry, id).await;
+                }
+                a.write(topic, &["10"]).await;
+                world.env.sleep(Duration::from_millis(delay_ms)).await;
+                a.hosts[0].crash();
+                world.env.sleep(SECOND * 20).await;
+                link.command(Command::Failover).await;
+                let id: usize = b.values(topic).await.last().unwrap().parse().unwrap();
+                assert!(id <= schema_count(&b, registry).await, "{topic} after {delay_ms} ms");
+                assert!(id == 10 || delay_ms < 1_000, "{topic} waits for too long");
+            });
+        }
+    }
+}
+
+#[test]
+fn a_new_schema_does_not_make_records_wait_for_the_coordinator() {
+    run(1, async |world| {
+        let (a, b, _link) = linked(world, REGISTRIES[0], None).await;
+        for id in 2..10 {
+            register(&a, "_schemas", id).await;
+            a.write("orders", &["new"]).await;
+            world.env.sleep(SECOND / 2).await;
+            assert_eq!(b.offset(("orders", 0), -1).await, id as i64);
+        }
+    });
+}
+
+#[test]
+fn records_are_copied_while_the_schemas_cannot_be_and_wait_again_afterwards() {
+    run(2, async |world| {
+        let (a, b, link) = linked(world, REGISTRIES[0], None).await;
+        let end_after = async |seconds| {
+            a.write("orders", &["new"]).await;
+            world.env.sleep(SECOND * seconds).await;
+            b.offset(("orders", 0), -1).await
+        };
+        for (id, end) in [(2, 1), (3, 4)] {
+            b.set("_schemas", "max.message.bytes", "100").await;
+            register(&a, "_schemas", id).await;
+            assert_eq!(end_after(3).await, end);
+            assert_eq!(end_after(5).await, end + 2);
+            assert_eq!(end_after(1).await, end + 3);
+            link.problem("_schemas").await;
+            b.set("_schemas", "max.message.bytes", "100000").await;
+            link.in_sync().await;
+            world.env.sleep(SECOND).await;
+        }
+    });
+}
