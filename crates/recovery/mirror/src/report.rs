@@ -195,7 +195,7 @@ impl LinkReport {
                     self.problems
                         .push(format!("{name}-{index} has stopped: {}{advice}", finding.text));
                 }
-                (_, Some(_)) if !finding.is_stopped && state.services.is_trimmed(name) => {}
+                (_, Some(_)) if !finding.is_stopped && state.services.expects_gaps(name) => {}
                 (_, Some(_)) => {
                     let text = format!("{name}-{index}: {}", finding.text);
                     // Nothing can fix it, so it must not hold up a promotion.

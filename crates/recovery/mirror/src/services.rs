@@ -45,8 +45,10 @@ pub(crate) struct Services {
     pub(crate) skipped: BTreeSet<String>,
     /// The topics whose push subscriptions are copied.
     pub(crate) pushed: BTreeSet<String>,
-    /// The topics whose queues delete finished records, and the dead letter topics.
+    /// The topics whose queues delete finished records.
     pub(crate) trimmed: BTreeSet<String>,
+    /// The dead letter topics, which a redrive trims.
+    pub(crate) dead_letters: BTreeSet<String>,
     /// Tells the source from a cluster that was rebuilt with its ID. Empty if unknown.
     pub(crate) history: String,
 }
@@ -72,8 +74,13 @@ impl Services {
         self.topics.values().any(|role| *role == Role::Positions)
     }
 
-    /// Whether records are deleted as soon as they are processed, so that a mirror need not see them.
+    /// Whether records are deleted once their results or copies are in other topics.
     pub(crate) fn is_trimmed(&self, topic: &str) -> bool {
+        self.expects_gaps(topic) || self.dead_letters.contains(topic)
+    }
+
+    /// Whether records are deleted as soon as they are processed, so that a mirror need not see them.
+    pub(crate) fn expects_gaps(&self, topic: &str) -> bool {
         self.trimmed.contains(topic) || jobs::is_repartition(topic)
     }
 

@@ -47,7 +47,7 @@ fn a_failover_has_the_schema_of_every_record() {
                 }
                 a.write(topic, &["10"]).await;
                 world.env.sleep(Duration::from_millis(delay_ms)).await;
-                a.hosts[0].crash();
+                a.hosts[0].kill();
                 world.env.sleep(SECOND * 20).await;
                 link.command(Command::Failover).await;
                 let id: usize = b.values(topic).await.last().unwrap().parse().unwrap();
@@ -56,6 +56,23 @@ fn a_failover_has_the_schema_of_every_record() {
             });
         }
     }
+}
+
+#[test]
+fn a_response_from_before_the_timeout_is_dropped_with_the_source() {
+    run(3, async |world| {
+        let (a, b, link) = linked(world, REGISTRIES[0], None).await;
+        a.create("refunds", 1, &[]).await;
+        link.in_sync().await;
+        b.set("_schemas", "max.message.bytes", "100").await;
+        register(&a, "_schemas", 2).await;
+        a.write("orders", &["2"]).await;
+        a.write("refunds", &["2"]).await;
+        world.env.sleep(SECOND).await;
+        a.hosts[0].kill();
+        world.env.sleep(SECOND * 20).await;
+        assert_eq!([b.values("orders").await, b.values("refunds").await].concat(), ["1"]);
+    });
 }
 
 #[test]

@@ -79,7 +79,7 @@ async fn redrive_behind_a_backlog(site: &Site) {
 }
 
 #[test]
-fn a_failover_during_a_redrive_keeps_the_dead_letter() {
+fn a_failover_during_a_redrive_and_the_failback_keep_the_dead_letter() {
     run(4, async |world| {
         let (a, b, link) = linked_queue(world, &["letter"]).await;
         redrive_behind_a_backlog(&a).await;
@@ -87,6 +87,11 @@ fn a_failover_during_a_redrive_keeps_the_dead_letter() {
         link.command(Command::Failover).await;
         assert!(!b.values(&JOBS).await.contains(&"letter".to_owned()));
         assert_eq!(b.values(&LETTERS).await, ["letter"]);
+
+        link.reverse(&a, &b).await.expect("a reversal");
+        a.link().await.command(Command::Promote).await;
+        assert_eq!(a.values(&JOBS).await, b.values(&JOBS).await);
+        assert_eq!(a.values(&LETTERS).await, ["letter"]);
     });
 }
 
@@ -126,9 +131,27 @@ fn a_job_stays_unfinished_if_its_dead_letter_was_never_copied() {
         assert!(b.offset((&JOBS, 0), -1).await < 100);
         assert_eq!((start_offset(&b).await, b.offset((&JOBS, 0), -2).await), (Some(0), 0));
         link.until(|it| it.not_copied.iter().any(|it| it.contains("topic dlq.jobs"))).await;
+        link.problem("dlq.jobs-0: the source deleted offsets 0 to 0").await;
 
         until(&world.env, "the next cut", async || start_offset(&b).await == Some(1)).await;
         assert_eq!(b.values(&JOBS).await.last().unwrap(), "letter");
+    });
+}
+
+#[test]
+fn acknowledgements_that_are_withheld_for_minutes_are_a_problem() {
+    run(7, async |world| {
+        let (a, _b, link) = linked_queue(world, &[]).await;
+        let is_reported =
+            || link.report().problems.iter().any(|it| it.contains("acknowledgements"));
+        for second in 0..400 {
+            assert!(second > 290 || !is_reported());
+            a.write(&JOBS, &["x".repeat(30_000).as_str(); 2]).await;
+            a.admin().delete_records([((JOBS, 0), second * 2)].into()).await.expect("a purge");
+            world.env.sleep(SECOND).await;
+        }
+        assert!(is_reported());
+        link.in_sync().await;
     });
 }
 

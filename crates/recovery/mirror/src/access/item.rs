@@ -68,12 +68,14 @@ impl Value {
         queued.map(str::trim).filter(|it| !it.is_empty()).chain(self.pushed_topic())
     }
 
-    /// The topics that a queue trims, and its dead letter topic, which a redrive trims.
     pub(crate) fn trimmed_topics(&self) -> impl Iterator<Item = &str> {
-        let setting = |name| self.settings.get(name).map(|it| it.trim());
-        let trims = setting(queue::TRIM).is_some_and(|it| it.eq_ignore_ascii_case("true"));
-        let dead_letters = setting(queue::DEAD_LETTER_TOPIC).filter(|it| !it.is_empty());
-        self.topics().filter(move |_| trims).chain(dead_letters)
+        let trims =
+            self.settings.get(queue::TRIM).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+        self.topics().filter(move |_| trims)
+    }
+
+    pub(crate) fn dead_letter_topic(&self) -> Option<&str> {
+        self.settings.get(queue::DEAD_LETTER_TOPIC).map(|it| it.trim()).filter(|it| !it.is_empty())
     }
 
     pub(crate) fn pushed_topic(&self) -> Option<&str> {

@@ -2,7 +2,7 @@
 //!
 //! What the link creates is recorded first. It changes and removes only that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use client_core::{Cluster, ClusterSnapshot};
 use wire::ErrorCode;
@@ -115,7 +115,12 @@ impl Round<'_> {
             self.wanted.values().filter_map(|it| Some(it.pushed_topic()?.to_owned())).collect();
         let trimmed =
             self.source.values().flat_map(|it| it.trimmed_topics()).map(str::to_owned).collect();
-        let services = Services { pushed, trimmed, ..state.services.clone() };
+        let dead_letters = self
+            .source
+            .values()
+            .filter_map(|it| Some(it.dead_letter_topic()?.to_owned()))
+            .collect();
+        let services = Services { pushed, trimmed, dead_letters, ..state.services.clone() };
         if kinds.contains(&Kind::Group) && services != state.services {
             changes.push(Key::Services.put(name, &services));
         }

@@ -3,10 +3,9 @@
 //! An application commits a position after its output. So once the mirror has reached those ends, it has
 //! the output for every position, in whichever topic.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use system_topics::jobs::is_repartition;
-use wire::Str;
+use system_topics::jobs::{is_of_amqp, is_repartition};
 
 use super::Ends;
 use super::groups::Readings;
@@ -70,8 +69,10 @@ impl Cut {
             }
         }
         // Exchanges, dead letter topics and redrives can move a record from any queue to any other.
-        if let Some(topic) = topics.iter().find(|it| state.services.trimmed.contains(**it)) {
-            self.groups.retain(|_, it| !is_share_group(&it.listed));
+        if let Some(topic) =
+            topics.iter().find(|it| state.services.is_trimmed(it) && !is_repartition(it))
+        {
+            self.groups.retain(|id, it| !is_share_group(&it.listed) && !is_of_amqp(id));
             self.log_starts.retain(|topic, _| is_repartition(topic));
             notes.push(format!(
                 "the latest acknowledgements of share groups: the source deleted records of topic \

@@ -13,6 +13,7 @@ use wire::offset_spec::EARLIEST;
 
 use super::Ends;
 use crate::error::During as _;
+use crate::services::applications;
 use crate::state::id_text;
 use crate::supervisor::Context;
 use crate::{Error, layout};
@@ -30,12 +31,14 @@ pub(super) struct TopicStarts {
 
 pub(super) type LogStarts = BTreeMap<Str, TopicStarts>;
 
-/// Leaves out the topics from which the source has deleted nothing.
-pub(super) async fn read(
+/// Leaves out the topics from which the source has deleted nothing. An offline topic keeps its earlier
+/// offsets; the sampling of the log ends reports it.
+pub(super) async fn refresh(
+    starts: &mut LogStarts,
     context: &Context,
     source: &Cluster,
     remote: &ClusterSnapshot,
-) -> Result<LogStarts, Error> {
+) -> Result<(), Error> {
     let (counts, local_ids): (Vec<_>, Vec<_>) = context.store.with(&context.name, |state| {
         let followed = state.topics.iter().filter(|(name, topic)| {
             state.services.is_trimmed(name)
@@ -51,15 +54,15 @@ pub(super) async fn read(
             .unzip()
     });
     let found = layout::offsets(source, &counts, (EARLIEST, false)).await?;
-    let mut starts = LogStarts::new();
+    starts.retain(|name, _| found.get(name).is_some_and(Result::is_err));
     for ((name, _), local_id) in counts.into_iter().zip(local_ids) {
-        let step = format_args!("list the log start offsets of {name} in the source");
-        let offsets = found[&name].clone().during(step)?;
-        if offsets.iter().any(|offset| *offset > 0) {
+        if let Ok(offsets) = found[&name].clone()
+            && offsets.iter().any(|offset| *offset > 0)
+        {
             starts.insert(name, TopicStarts { local_id, offsets });
         }
     }
-    Ok(starts)
+    Ok(())
 }
 
 /// Deletes the records below `starts`, in the topics of `ends` and at most up to those.
@@ -102,7 +105,9 @@ async fn due_imports(
         for partition in &topic.partitions {
             let of =
                 |offsets: &[i64]| *offsets.get(partition.partition_index as usize).unwrap_or(&0);
-            let log_start_offset = of(&starts[&name].offsets).min(of(&ends[&name]));
+            let log_start_offset = of(&starts[&name].offsets)
+                .min(of(&ends[&name]))
+                .min(application_offset(context, &name, partition.partition_index));
             if log_start_offset > of(&own) {
                 let request = ImportRequest {
                     topic: name.clone(),
@@ -118,4 +123,12 @@ async fn due_imports(
         }
     }
     Ok(imports)
+}
+
+/// A stream application must find its committed offset in the log, also if a later one could not be copied.
+fn application_offset(context: &Context, topic: &str, partition: i32) -> i64 {
+    context.store.with(&context.name, |state| {
+        let offset = |id| state.groups.get(id)?.offsets.get(topic)?.get(&partition).copied();
+        applications(topic).filter_map(offset).min().unwrap_or(i64::MAX)
+    })
 }

@@ -89,12 +89,14 @@ struct Coordinator {
     schemas: SchemaCopier,
     lags: Lags,
     groups: Groups,
-    /// Read before the groups, so that no group is behind them because of the order.
+    /// Read before the groups, whose offsets are then at or above them.
     log_starts: LogStarts,
     source_ends: Ends,
     local_ends: Ends,
     /// The oldest reading of the groups that is not committed yet.
     cut: Option<Cut>,
+    /// Since when no cut could be committed whole.
+    withheld_since_ms: Option<i64>,
     /// A topic whose ends the source did not return in this round.
     unsampled: Option<Str>,
     /// When each topic last grew in the source.
@@ -130,6 +132,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         source_ends: Ends::new(),
         local_ends: Ends::new(),
         cut: None,
+        withheld_since_ms: None,
         unsampled: None,
         written: BTreeMap::new(),
         watched_since_ms: context.now_ms(),
@@ -235,9 +238,9 @@ impl Coordinator {
         }
         let earlier_ends = self.source_ends.clone();
         if are_groups_due {
-            let read = log_starts::read(context, source, remote).await;
-            let read = read.map(|starts| self.log_starts = starts);
-            self.note(Step::LogStarts, read);
+            let refreshed =
+                log_starts::refresh(&mut self.log_starts, context, source, remote).await;
+            self.note(Step::LogStarts, refreshed);
             let source = groups::Source {
                 cluster: source,
                 layout: remote,

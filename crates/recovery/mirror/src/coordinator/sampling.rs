@@ -15,6 +15,8 @@ use crate::{Error, layout, unmirrored};
 
 /// The status says so if the group offsets are older.
 const OFFSETS_LAG_MS: i64 = 10_000;
+/// After this time, withheld offsets are a problem: a failover would repeat much, and no disk space is freed.
+const WITHHELD_MAX_MS: i64 = 300_000;
 
 impl Coordinator {
     /// Commits the cut if the mirror has reached it. `earlier_ends` are given if the groups were just read.
@@ -90,6 +92,13 @@ impl Coordinator {
             store.write(vec![Key::Cut.put(name, &positions)]).await?;
         }
         let mut notes = self.groups.commit(context, &cut.groups, &followed).await?;
+        self.withheld_since_ms =
+            self.withheld_since_ms.or(Some(cut.time_ms)).filter(|_| !withheld.is_empty());
+        if self.withheld_since_ms.is_some_and(|ms| context.now_ms() - ms > WITHHELD_MAX_MS) {
+            notes
+                .problems
+                .extend(withheld.iter().map(|it| format!("the link is too slow to copy {it}")));
+        }
         notes.not_copied.extend(withheld);
         let trimmed = log_starts::apply(context, &cut.log_starts, &followed).await;
         notes.problems.extend(trimmed.err().map(|error| error.to_string()));

@@ -28,7 +28,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_
 const WAIT: Duration = Duration::from_secs(5);
 /// While a partition waits to be opened.
 const SHORT_WAIT: Duration = Duration::from_millis(100);
-/// One response per round trip, so this limits throughput: 335 MB/s at a round-trip time of 100 ms.
+/// At most one response per round trip, which limits throughput to 335 MB/s at a round-trip time of 100 ms.
 const RESPONSE_BYTES: i32 = 32 << 20;
 /// A reader that stays behind for this long is treated like one that was away.
 const SLOW_MS: i64 = 600_000;
@@ -117,7 +117,7 @@ impl Fetcher {
     async fn copy(&mut self) -> Result<std::convert::Infallible, Error> {
         let (env, (connection, version)) = (self.source.env().clone(), self.connect().await?);
         let step = format!("fetch from broker {} of the source", self.id.broker);
-        let mut appends = Vec::new();
+        let (mut appends, mut requested_at) = (Vec::new(), env.now());
         loop {
             if self.session.is_empty() {
                 env.sleep_until(if self.closed.is_empty() {
@@ -141,7 +141,9 @@ impl Fetcher {
             request.max_wait_ms = if is_calm { WAIT } else { SHORT_WAIT }.as_millis() as i32;
             let timeout = self.source.config().request_timeout + WAIT;
             let fetch = connection.call_version(&request, version, timeout);
-            let (response, failed) = join(fetch, self.append(std::mem::take(&mut appends))).await;
+            let append = self.append(std::mem::take(&mut appends), requested_at);
+            requested_at = env.now();
+            let (response, failed) = join(fetch, append).await;
             for (slot, error) in failed {
                 self.close(slot, error);
             }
@@ -208,10 +210,14 @@ impl Fetcher {
     }
 
     /// Returns the appends that failed, with their errors.
-    async fn append(&self, mut appends: Vec<(usize, Append)>) -> Vec<(usize, String)> {
+    async fn append(
+        &self,
+        mut appends: Vec<(usize, Append)>,
+        requested_at: Instant,
+    ) -> Vec<(usize, String)> {
         let topics = appends.iter().map(|(slot, _)| &self.assigned[*slot].topic);
         if !self.id.copies_schemas
-            && let Err(topic) = self.shared.registries.wait_for(topics).await
+            && let Err(topic) = self.shared.registries.wait_for(topics, requested_at).await
         {
             let error = format!("the schemas in topic {topic} are not copied yet");
             return appends.into_iter().map(|(slot, _)| (slot, error.clone())).collect();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Admin, Cluster};
-use env::Backoff;
+use env::{Backoff, Instant};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use system_topics::SCHEMAS;
@@ -33,8 +33,14 @@ pub(super) struct Registries {
     source: Cluster,
     /// By schema topic, as is `overdue`.
     known: Mutex<BTreeMap<Str, Arc<Registry>>>,
-    /// After a timeout, no record waits for a registry until its task here has seen the mirror catch up.
-    overdue: Mutex<BTreeMap<Str, Running>>,
+    overdue: Mutex<BTreeMap<Str, Overdue>>,
+}
+
+/// A registry that has timed out. Records that are requested afterwards do not wait for it.
+struct Overdue {
+    since: Instant,
+    /// Ends when the mirror has caught up.
+    watch: Running,
 }
 
 impl Registries {
@@ -48,9 +54,16 @@ impl Registries {
     /// # Errors
     /// This schema topic has timed out. The records must be fetched again, which fails if the whole source
     /// is lost.
-    pub(super) async fn wait_for(&self, topics: impl Iterator<Item = &Str>) -> Result<(), Str> {
+    pub(super) async fn wait_for(
+        &self,
+        topics: impl Iterator<Item = &Str>,
+        requested_at: Instant,
+    ) -> Result<(), Str> {
         let names = BTreeSet::from_iter(topics.filter_map(|topic| self.schema_topic(topic)));
-        join_all(names.into_iter().map(|name| self.wait(name))).await.into_iter().collect()
+        join_all(names.into_iter().map(|name| self.wait(name, requested_at)))
+            .await
+            .into_iter()
+            .collect()
     }
 
     /// `None` if the link copies no schemas for the topic.
@@ -63,9 +76,11 @@ impl Registries {
         })
     }
 
-    async fn wait(&self, topic: Str) -> Result<(), Str> {
-        if self.overdue.lock().get(&topic).is_some_and(|task| !task.0.is_finished()) {
-            return Ok(());
+    async fn wait(&self, topic: Str, requested_at: Instant) -> Result<(), Str> {
+        if let Some(overdue) = self.overdue.lock().get(&topic)
+            && !overdue.watch.0.is_finished()
+        {
+            return if requested_at > overdue.since { Ok(()) } else { Err(topic) };
         }
         let registry = Arc::clone(self.known.lock().entry(topic.clone()).or_insert_with(|| {
             let (context, source) = (Arc::clone(&self.context), self.source.clone());
@@ -81,8 +96,9 @@ impl Registries {
             self.context.name
         );
         let watch = async move { while !registry.is_copied_in_time().await {} };
-        let task = Running(self.context.env().spawn("mirror registry", watch));
-        self.overdue.lock().insert(topic.clone(), task);
+        let env = self.context.env();
+        let watch = Running(env.spawn("mirror registry", watch));
+        self.overdue.lock().insert(topic.clone(), Overdue { since: env.now(), watch });
         Err(topic)
     }
 }

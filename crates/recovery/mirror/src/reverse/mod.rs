@@ -15,7 +15,7 @@ use system_topics::SCHEMAS;
 use wire::Str;
 
 pub use self::saved::SavedRecord;
-use self::topic::{Method, TopicPlan};
+use self::topic::TopicPlan;
 use crate::coordinator::schemas::{self, Stray};
 use crate::link::{Goal, Link, LinkOptions};
 use crate::state::{LinkState, id_text};
@@ -131,16 +131,13 @@ impl Reversal {
                 }
                 Some(here) if is_same && id_text(here.id) == known.local_id => {
                     let name = Str::copy_from(topic);
+                    let (clusters, is_trimmed) =
+                        ([&self.old.cluster, new], self.state.services.is_trimmed(topic));
                     let plan =
-                        TopicPlan::new([&self.old.cluster, new], &name, known, [found, here])
-                            .await?;
+                        TopicPlan::new(clusters, &name, known, [found, here], is_trimmed).await?;
                     if plan.is_possible() {
-                        let surplus = plan.surplus(&plan.ends);
-                        self.continued.extend(
-                            (surplus.is_empty() && plan.method == Method::Truncate)
-                                .then(|| topic.clone()),
-                        );
-                        self.surplus.extend(surplus);
+                        self.continued.extend(plan.is_continued().then(|| topic.clone()));
+                        self.surplus.extend(plan.surplus(&plan.ends));
                         self.topics.insert(name, plan);
                         continue;
                     }

@@ -1,5 +1,7 @@
 //! Makes one topic of the old source a prefix of the new source's.
 
+use std::collections::BTreeMap;
+
 use client_core::{Admin, Cluster, ConfigChange, NewTopic, TopicSnapshot};
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
@@ -29,6 +31,9 @@ pub(super) struct TopicPlan {
     pub(super) common: Vec<i64>,
     /// Where the new source's copies of the old source's records begin and end.
     pub(super) copied: Vec<(i64, i64)>,
+    /// The partitions that are emptied, because the new source has records that the old one has trimmed.
+    /// Their results may be in the surplus of another topic.
+    overtrimmed: Vec<i32>,
     pub(super) method: Method,
     /// The mirror had its own retention, so each cluster keeps its own.
     pub(super) has_own_retention: bool,
@@ -43,6 +48,7 @@ impl TopicPlan {
         name: &Str,
         known: &Topic,
         [there, here]: [&TopicSnapshot; 2],
+        is_trimmed: bool,
     ) -> Result<Self, Error> {
         let offsets = |cluster, count, which| {
             layout::offsets_of(cluster, (name.clone(), count), (which, false))
@@ -52,7 +58,7 @@ impl TopicPlan {
             offsets(old, there.count(), LATEST).await?,
         );
         let new_starts = offsets(new, here.count(), EARLIEST).await?;
-        let (mut common, mut copied) = (Vec::new(), Vec::new());
+        let (mut common, mut copied, mut overtrimmed) = (Vec::new(), Vec::new(), Vec::new());
         for (index, (&start, &end)) in starts.iter().zip(&ends).enumerate() {
             let (partition, at) =
                 (index as i32, |all: &[i64]| all.get(index).copied().unwrap_or(0));
@@ -65,24 +71,19 @@ impl TopicPlan {
             let agrees = have_same_tail([old, new], &(name.clone(), partition), range).await?;
             common.push(if agrees { range.1 } else { 0 });
             copied.push((at(&new_starts), if agrees { copied_end } else { 0 }));
+            if is_trimmed && !known.has_own_retention && at(&new_starts) < start.min(copied_end) {
+                overtrimmed.push(partition);
+            }
         }
         let (settings, theirs) =
             (Settings::of_one(old, name).await?, Settings::of_one(new, name).await?);
-        let mut changes = settings.changes_to(&theirs.for_mirror().0);
-        changes.retain(|(key, _)| !known.has_own_retention || !RETENTION.contains(&key.as_str()));
-        let describe = |key: &Str| {
-            format!(
-                "Change {key} of topic {name} from {} to {}.",
-                settings.get(key),
-                theirs.get(key)
-            )
-        };
         let mut plan = TopicPlan {
             name: name.clone(),
             starts,
             ends,
             common,
             copied,
+            overtrimmed,
             method: Method::Truncate,
             has_own_retention: known.has_own_retention,
             assignment: there
@@ -91,11 +92,7 @@ impl TopicPlan {
                 .take(here.partitions.len())
                 .map(|it| it.replica_nodes.clone())
                 .collect(),
-            changed_settings: changes
-                .iter()
-                .filter(|(key, _)| settings.get(key) != theirs.get(key))
-                .map(|(key, _)| describe(key))
-                .collect(),
+            changed_settings: describe_changes(name, known, &settings, &theirs),
             settings,
         };
         plan.method = plan.choose_method(old, &plan.ends).await?;
@@ -125,7 +122,14 @@ impl TopicPlan {
         let cut = |it: Surplus| {
             (it.partition, if empties { 0 } else { self.common[it.partition as usize] })
         };
-        self.surplus(ends).into_iter().map(cut).collect()
+        let mut cuts = BTreeMap::from_iter(self.surplus(ends).into_iter().map(cut));
+        cuts.extend(self.overtrimmed.iter().map(|partition| (*partition, 0)));
+        cuts.into_iter().collect()
+    }
+
+    /// Whether the topic continues where it ends.
+    pub(super) fn is_continued(&self) -> bool {
+        self.method == Method::Truncate && self.cuts(&self.ends, false).is_empty()
     }
 
     pub(super) fn surplus(&self, ends: &[i64]) -> Vec<Surplus> {
@@ -153,6 +157,9 @@ impl TopicPlan {
         };
         let mut steps: Vec<String> =
             surplus.iter().filter(|it| it.start < it.end).map(truncate).collect();
+        steps.extend(self.overtrimmed.iter().map(|partition| {
+            format!("Copy {name}-{partition} anew: this cluster still has records that were deleted there.")
+        }));
         steps.extend(match &self.method {
             Method::Truncate => None,
             Method::Empty(why) => Some(format!("Copy these partitions of {name} anew: {why}.")),
@@ -206,4 +213,14 @@ impl TopicPlan {
         }
         Ok(())
     }
+}
+
+fn describe_changes(name: &str, known: &Topic, old: &Settings, new: &Settings) -> Vec<String> {
+    let keys = old.changes_to(&new.for_mirror().0).into_iter().map(|(key, _)| key);
+    keys.filter(|key| !known.has_own_retention || !RETENTION.contains(&key.as_str()))
+        .filter(|key| old.get(key) != new.get(key))
+        .map(|key| {
+            format!("Change {key} of topic {name} from {} to {}.", old.get(&key), new.get(&key))
+        })
+        .collect()
 }
