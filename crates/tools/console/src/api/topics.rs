@@ -157,7 +157,7 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
     for (_, created) in call.admin().create_topics(vec![topic]).await? {
         created?;
     }
-    call.console.survey().after_change().await?;
+    call.console.survey().after_topic_change(&new.name, |partitions| partitions > 0).await?;
     answer(&json!({"name": new.name}))
 }
 
@@ -165,7 +165,10 @@ pub(crate) async fn delete(call: Call) -> Result<Response, Error> {
     for (_, deleted) in call.admin().delete_topics(&[Str::copy_from(call.argument(0))]).await? {
         deleted?;
     }
-    call.console.survey().after_change().await?;
+    call.console
+        .survey()
+        .after_topic_change(call.argument(0), |partitions| partitions == 0)
+        .await?;
     Ok(Response::empty())
 }
 
@@ -178,7 +181,10 @@ struct MorePartitions {
 pub(crate) async fn add_partitions(mut call: Call) -> Result<Response, Error> {
     let MorePartitions { count } = call.json().await?;
     call.admin().create_partitions(&Str::copy_from(call.argument(0)), count, None).await?;
-    call.console.survey().after_change().await?;
+    call.console
+        .survey()
+        .after_topic_change(call.argument(0), |partitions| partitions >= count)
+        .await?;
     Ok(Response::empty())
 }
 

@@ -48,6 +48,9 @@ const KEPT_MAX: usize = 10_000;
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(12);
 /// How often sizes and first offsets are asked for.
 const SLOW_PART_EVERY: Duration = Duration::from_secs(10);
+/// How long a change may take to reach a broker. It may never show: a producer can re-create a deleted topic.
+const METADATA_LAG_MAX: Duration = Duration::from_secs(3);
+const METADATA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What is known of the cluster.
 #[derive(Clone, Debug, Default)]
@@ -117,6 +120,27 @@ impl Survey {
         self.taken_since(Some(self.0.cluster.env().now()), ClusterSnapshot::is_complete).await
     }
 
+    /// [`after_change`](Self::after_change) for a topic that the controller has created, grown or deleted.
+    /// Brokers apply that later. `is_applied` gets the number of partitions, which is 0 without the topic.
+    ///
+    /// # Errors
+    /// The cluster was never reached.
+    pub(crate) async fn after_topic_change(
+        &self,
+        name: &str,
+        is_applied: impl Fn(i32) -> bool,
+    ) -> Result<View, Error> {
+        let (cluster, names) = (&self.0.cluster, [Str::copy_from(name)]);
+        let deadline = cluster.env().now() + METADATA_LAG_MAX;
+        while let Ok(layout) = cluster.snapshot(Some(&names)).await
+            && !is_applied(layout.topics.get(name).map_or(0, |topic| topic.count()))
+            && cluster.env().now() < deadline
+        {
+            cluster.env().sleep(METADATA_POLL_INTERVAL).await;
+        }
+        self.after_change().await
+    }
+
     /// Sets the connectors whose groups are expected to consume their topics.
     pub(crate) fn set_connectors(&self, connectors: Arc<[Connector]>) {
         *self.0.connectors.lock() = connectors;
@@ -147,8 +171,7 @@ impl Survey {
             }
             _ => {
                 let picture = Arc::new(self.take(now).await?);
-                let known = Known { picture: Some(Arc::clone(&picture)), failure: None };
-                self.0.known.send_replace(known);
+                self.publish(Arc::clone(&picture));
                 Ok(picture)
             }
         }
@@ -232,9 +255,16 @@ impl Survey {
         }
     }
 
-    fn publish(&self, picture: ClusterSnapshot) {
-        let picture = Some(Arc::new(picture));
-        self.0.known.send_replace(Known { picture, failure: None });
+    /// A background survey can end after one that began later, and must not undo what that one shows.
+    fn publish(&self, picture: impl Into<Arc<ClusterSnapshot>>) {
+        let picture = picture.into();
+        self.0.known.send_if_modified(|known| {
+            let is_newest = known.picture.as_ref().is_none_or(|it| it.began <= picture.began);
+            if is_newest {
+                *known = Known { picture: Some(picture), failure: None };
+            }
+            is_newest
+        });
     }
 
     async fn take(&self, began: Instant) -> Result<ClusterSnapshot, Error> {
@@ -314,6 +344,25 @@ mod tests {
     use env::Sim;
 
     use super::*;
+
+    #[test]
+    fn a_slow_survey_does_not_bring_back_a_deleted_topic() {
+        let sim = Sim::new(1);
+        let env = sim.node("console").start();
+        let config = ClientConfig::new("nowhere:9092", "console").unwrap();
+        sim.block_on(async {
+            let survey = Survey::new(&Cluster::new(&env, config));
+            let begin = |topics| ClusterSnapshot {
+                began: env.now(),
+                ..ClusterSnapshot::of_topics(0, topics)
+            };
+            let slow = begin(vec![Topic::with_records("deleted", 1)]);
+            env.sleep(PAUSE_MIN).await;
+            survey.publish(begin(Vec::new()));
+            survey.publish(slow);
+            assert!(survey.known().unwrap().topics.is_empty());
+        });
+    }
 
     #[test]
     fn a_large_picture_is_kept_only_while_somebody_looks() {
