@@ -1,7 +1,7 @@
 //! Queues and repartition topics, whose records are deleted as soon as they are processed.
 
 use client_core::ConfigChange;
-use mirror::{Command, LinkOptions};
+use mirror::{Command, LinkOptions, Reversal};
 use wire::Str;
 
 use crate::support::*;
@@ -92,6 +92,25 @@ fn a_failover_during_a_redrive_and_the_failback_keep_the_dead_letter() {
         a.link().await.command(Command::Promote).await;
         assert_eq!(a.values(&JOBS).await, b.values(&JOBS).await);
         assert_eq!(a.values(&LETTERS).await, ["letter"]);
+    });
+}
+
+#[test]
+fn a_failback_notices_a_late_redrive_and_reuses_no_offset() {
+    run(8, async |world| {
+        let (a, b, link) = linked_queue(world, &["letter"]).await;
+        link.command(Command::Failover).await;
+        let plan = Reversal::plan(&link.links, LINK, &a.cluster).await.expect("a plan");
+        a.admin().delete_records([((LETTERS, 0), 1)].into()).await.expect("a deletion");
+        let error = plan.execute(&link.links, &b.source(), &mut |_| Ok(())).await.unwrap_err();
+        assert!(error.to_string().contains("changed since the plan"), "{error}");
+
+        link.reverse(&a, &b).await.expect("a reversal");
+        b.hosts[0].kill();
+        a.link().await.command(Command::Failover).await;
+        a.write(&LETTERS, &["new"]).await;
+        assert_eq!(a.values(&LETTERS).await, ["new"]);
+        assert_eq!(a.offset((&LETTERS, 0), -1).await, 2);
     });
 }
 

@@ -8,6 +8,7 @@ use wire::offset_spec::LATEST;
 
 use super::cut::Cut;
 use super::{Coordinator, Ends, Notes, Step, TEXTS_MAX, log_starts};
+use crate::link::Goal;
 use crate::services::Role;
 use crate::state::{Key, Lag, id_text};
 use crate::supervisor::Context;
@@ -94,7 +95,10 @@ impl Coordinator {
         let mut notes = self.groups.commit(context, &cut.groups, &followed).await?;
         self.withheld_since_ms =
             self.withheld_since_ms.or(Some(cut.time_ms)).filter(|_| !withheld.is_empty());
-        if self.withheld_since_ms.is_some_and(|ms| context.now_ms() - ms > WITHHELD_MAX_MS) {
+        // A problem would keep a promotion from fencing the source, which ends the gaps.
+        if context.link.goal == Goal::Mirror
+            && self.withheld_since_ms.is_some_and(|ms| context.now_ms() - ms > WITHHELD_MAX_MS)
+        {
             notes
                 .problems
                 .extend(withheld.iter().map(|it| format!("the link is too slow to copy {it}")));

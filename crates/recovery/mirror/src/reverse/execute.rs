@@ -68,7 +68,7 @@ impl Reversal {
             );
             for (topic, plan) in &self.topics {
                 Box::pin(self.save(&links.cluster, (topic, plan), &ends[topic], save)).await?;
-                if !self.is_internal(topic) && !plan.surplus(&ends[topic]).is_empty() {
+                if !self.is_internal(topic) && !plan.truncated(&ends[topic]).is_empty() {
                     used_offsets.entry(topic.to_string()).or_insert_with(|| ends[topic].clone());
                 }
             }
@@ -131,7 +131,7 @@ impl Reversal {
                 || matches!(plan.method, Method::Replace(_))
                 || std::mem::discriminant(&plan.choose_method(old, &ends).await?)
                     == std::mem::discriminant(&plan.method);
-            if !is_as_planned || ends.len() != plan.ends.len() {
+            if !is_as_planned || ends.len() != plan.ends.len() || plan.has_new_trims(old).await? {
                 return Err(Error::Unavailable(format!(
                     "topic {topic} of the old source has changed since the plan; it is read-only now, so run this again"
                 )));
@@ -243,9 +243,8 @@ impl Reversal {
                     .or_default()
                     .insert(key.1, position.offset.min(common));
                 // A share group may also have acknowledged records above its start offset.
-                let is_truncated =
-                    ends[&key.0].get(key.1 as usize).is_some_and(|end| *end > common);
-                if position.offset > common || (is_truncated && offsets::is_share_group(&group)) {
+                let is_truncated = || plan.truncated(&ends[&key.0]).contains(&key.1);
+                if position.offset > common || (offsets::is_share_group(&group) && is_truncated()) {
                     due.insert(key, Position { offset: position.offset.min(common), ..position });
                 }
             }

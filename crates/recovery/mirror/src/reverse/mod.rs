@@ -138,6 +138,7 @@ impl Reversal {
                     if plan.is_possible() {
                         self.continued.extend(plan.is_continued().then(|| topic.clone()));
                         self.surplus.extend(plan.surplus(&plan.ends));
+                        self.skipped.extend(plan.warning.clone());
                         self.topics.insert(name, plan);
                         continue;
                     }
@@ -190,7 +191,7 @@ impl Reversal {
             format!("Save and delete schema {id} of subject {subject}, which this cluster lacks.")
         }));
         steps.extend(self.access.changes.iter().cloned());
-        if !self.surplus.is_empty() {
+        if self.topics.values().any(|it| !it.truncated(&it.ends).is_empty()) {
             let seconds = execute::MEMBERS_TIMEOUT.as_secs();
             steps.push(format!(
                 "Wait up to {seconds} s for the consumers of truncated records to leave."

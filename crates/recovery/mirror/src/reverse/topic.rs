@@ -31,9 +31,10 @@ pub(super) struct TopicPlan {
     pub(super) common: Vec<i64>,
     /// Where the new source's copies of the old source's records begin and end.
     pub(super) copied: Vec<(i64, i64)>,
-    /// The partitions that are emptied, because the new source has records that the old one has trimmed.
-    /// Their results may be in the surplus of another topic.
-    overtrimmed: Vec<i32>,
+    /// Whether a partition is emptied if the new source has records that the old one has trimmed. Their
+    /// results may be in the surplus of another topic.
+    restores_trimmed: bool,
+    pub(super) warning: Option<String>,
     pub(super) method: Method,
     /// The mirror had its own retention, so each cluster keeps its own.
     pub(super) has_own_retention: bool,
@@ -58,7 +59,7 @@ impl TopicPlan {
             offsets(old, there.count(), LATEST).await?,
         );
         let new_starts = offsets(new, here.count(), EARLIEST).await?;
-        let (mut common, mut copied, mut overtrimmed) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut common, mut copied) = (Vec::new(), Vec::new());
         for (index, (&start, &end)) in starts.iter().zip(&ends).enumerate() {
             let (partition, at) =
                 (index as i32, |all: &[i64]| all.get(index).copied().unwrap_or(0));
@@ -71,9 +72,6 @@ impl TopicPlan {
             let agrees = have_same_tail([old, new], &(name.clone(), partition), range).await?;
             common.push(if agrees { range.1 } else { 0 });
             copied.push((at(&new_starts), if agrees { copied_end } else { 0 }));
-            if is_trimmed && !known.has_own_retention && at(&new_starts) < start.min(copied_end) {
-                overtrimmed.push(partition);
-            }
         }
         let (settings, theirs) =
             (Settings::of_one(old, name).await?, Settings::of_one(new, name).await?);
@@ -83,7 +81,8 @@ impl TopicPlan {
             ends,
             common,
             copied,
-            overtrimmed,
+            restores_trimmed: is_trimmed && !known.has_own_retention,
+            warning: None,
             method: Method::Truncate,
             has_own_retention: known.has_own_retention,
             assignment: there
@@ -95,8 +94,50 @@ impl TopicPlan {
             changed_settings: describe_changes(name, known, &settings, &theirs),
             settings,
         };
+        plan.check_overtrimmed(old).await?;
         plan.method = plan.choose_method(old, &plan.ends).await?;
         Ok(plan)
+    }
+
+    /// Returns the partitions to empty if the old source has these log starts.
+    fn overtrimmed(&self, starts: &[i64]) -> Vec<i32> {
+        let partitions =
+            (0..).zip(starts.iter().zip(&self.copied)).filter(|_| self.restores_trimmed);
+        partitions
+            .filter(|(_, (start, (first, end)))| first < end.min(start))
+            .map(|it| it.0)
+            .collect()
+    }
+
+    /// Retention moves a log start too, so that alone is no reason to replace a tiered topic.
+    async fn check_overtrimmed(&mut self, old: &Cluster) -> Result<(), Error> {
+        let cuts = Vec::from_iter(self.overtrimmed(&self.starts).into_iter().map(|it| (it, 0)));
+        if !cuts.is_empty()
+            && let Some(reason) = truncate::check(old, &self.name, &cuts).await?
+        {
+            self.restores_trimmed = false;
+            self.warning = Some(format!(
+                "topic {} has records here that the old source has deleted, and may not get back: \
+                 {reason}; process or redrive them before the promotion",
+                self.name
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the old source has trimmed other partitions since the plan.
+    pub(super) async fn has_new_trims(&self, old: &Cluster) -> Result<bool, Error> {
+        if !self.restores_trimmed {
+            return Ok(false);
+        }
+        let topic = (self.name.clone(), self.starts.len() as i32);
+        let starts = layout::offsets_of(old, topic, (EARLIEST, false)).await?;
+        Ok(self.overtrimmed(&starts) != self.overtrimmed(&self.starts))
+    }
+
+    /// Returns the partitions that are truncated or emptied.
+    pub(super) fn truncated(&self, ends: &[i64]) -> Vec<i32> {
+        self.cuts(ends, false).into_iter().map(|(partition, _)| partition).collect()
     }
 
     pub(super) async fn choose_method(&self, old: &Cluster, ends: &[i64]) -> Result<Method, Error> {
@@ -123,13 +164,13 @@ impl TopicPlan {
             (it.partition, if empties { 0 } else { self.common[it.partition as usize] })
         };
         let mut cuts = BTreeMap::from_iter(self.surplus(ends).into_iter().map(cut));
-        cuts.extend(self.overtrimmed.iter().map(|partition| (*partition, 0)));
+        cuts.extend(self.overtrimmed(&self.starts).into_iter().map(|partition| (partition, 0)));
         cuts.into_iter().collect()
     }
 
     /// Whether the topic continues where it ends.
     pub(super) fn is_continued(&self) -> bool {
-        self.method == Method::Truncate && self.cuts(&self.ends, false).is_empty()
+        self.method == Method::Truncate && self.truncated(&self.ends).is_empty()
     }
 
     pub(super) fn surplus(&self, ends: &[i64]) -> Vec<Surplus> {
@@ -157,7 +198,7 @@ impl TopicPlan {
         };
         let mut steps: Vec<String> =
             surplus.iter().filter(|it| it.start < it.end).map(truncate).collect();
-        steps.extend(self.overtrimmed.iter().map(|partition| {
+        steps.extend(self.overtrimmed(&self.starts).into_iter().map(|partition| {
             format!("Copy {name}-{partition} anew: this cluster still has records that were deleted there.")
         }));
         steps.extend(match &self.method {
