@@ -224,11 +224,32 @@ def test_replay_writes_only_committed_records(clusters):
     eventually("the old source follows", lambda: a.values("orders"), ["first", "committed"])
 
 
-def test_reverse_lists_a_schema_whose_id_is_taken(clusters):
-    def register(side: Side, subject: str, kind: str) -> int:
-        body = {"schema": json.dumps(kind)}
-        return succeed(lambda: side.http("schema.registry", "POST", f"/subjects/{subject}/versions", body))["id"]
+def register(side: Side, subject: str, kind: str, **fields: int) -> int:
+    body = {"schema": json.dumps(kind), **fields}
+    return succeed(lambda: side.http("schema.registry", "POST", f"/subjects/{subject}/versions", body))["id"]
 
+
+def test_a_failover_keeps_the_id_of_a_lost_schema_free_for_its_import(clusters):
+    a, b = clusters.pair("schema.registry")
+    create(a, "orders")
+    register(a, "common", "int")
+    b.follow(a)
+    b.pause()
+    lost = register(a, "orders-value", "long")
+    assert register(a, ":.team:orders-value", "long") == 1
+    b(FAILOVER)
+    assert register(b, "orders-value", "string") == 1002
+    b.restart()
+    assert register(b, ":.team:refunds-value", "string") == 1002
+    b.http("schema.registry", "PUT", "/mode/orders-value?force=true", {"mode": "IMPORT"})
+    assert register(b, "orders-value", "long", id=lost) == lost
+    b.http("schema.registry", "DELETE", "/mode/orders-value")
+    b.http("schema.registry", "DELETE", "/subjects/orders-value/versions/latest")
+    assert b.http("schema.registry", "GET", "/subjects/orders-value/versions/latest")["id"] == 1002
+    assert b.http("schema.registry", "GET", f"/schemas/ids/{lost}")["schema"] == '"long"'
+
+
+def test_reverse_lists_a_schema_whose_id_is_taken(clusters):
     a, b = clusters.pair("schema.registry")
     create(a, "orders")
     register(a, "common", "int")

@@ -138,6 +138,9 @@ pub(crate) struct Link {
     /// Whether the promotion or failover makes the source's topics read-only.
     #[serde(default)]
     pub(crate) fences: bool,
+    /// After a reversal: the highest schema ID that the source had used or reserved, by schema topic.
+    #[serde(default)]
+    pub(crate) used_schema_ids: BTreeMap<String, i32>,
     /// With [`Goal::Reversed`]: the old source has no link yet, and had these `used_offsets`.
     #[serde(default)]
     pub(crate) reversing: Option<BTreeMap<String, Vec<i64>>>,

@@ -110,3 +110,39 @@ fn records_are_copied_while_the_schemas_cannot_be_and_wait_again_afterwards() {
         }
     });
 }
+
+async fn reserved(site: &Site, registry: &str) -> Vec<i64> {
+    let values = site.values(registry).await;
+    let id = |value: &String| serde_json::from_str::<serde_json::Value>(value).ok()?["id"].as_i64();
+    values.iter().filter(|it| it.contains("failover_ms")).filter_map(id).collect()
+}
+
+#[test]
+fn a_second_failover_reserves_ids_above_those_of_the_first() {
+    for (registry, topic) in REGISTRIES {
+        run(5, async |world| {
+            let (a, b, link) = linked(world, (registry, topic), None).await;
+            link.command(Command::Failover).await;
+            register(&b, registry, 1_002).await;
+            link.reverse(&a, &b).await.expect("a reversal");
+            b.hosts[0].kill();
+            a.link().await.command(Command::Failover).await;
+            assert_eq!(reserved(&a, registry).await, [2_002], "{registry}");
+        });
+    }
+}
+
+#[test]
+fn a_failover_reserves_ids_in_both_clusters_and_a_promotion_does_not() {
+    for (registry, topic) in REGISTRIES {
+        run(4, async |world| {
+            let (a, b, link) = linked(world, (registry, topic), None).await;
+            link.command(Command::Failover).await;
+            assert_eq!(reserved(&b, registry).await, [1_001], "{registry}");
+            register(&a, registry, 2).await;
+            link.reverse(&a, &b).await.expect("a reversal");
+            a.link().await.command(Command::Promote).await;
+            assert_eq!(reserved(&a, registry).await, [1_001], "{registry}");
+        });
+    }
+}

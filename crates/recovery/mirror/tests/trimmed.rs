@@ -115,6 +115,37 @@ fn a_failback_notices_a_late_redrive_and_reuses_no_offset() {
 }
 
 #[test]
+fn a_repeated_failback_keeps_the_group_offsets_of_an_emptied_partition() {
+    run(9, async |world| {
+        let (a, b, link) = linked_queue(world, &["first", "second"]).await;
+        link.command(Command::Failover).await;
+        a.commit("audit", &LETTERS, 2).await;
+        a.admin().delete_records([((LETTERS, 0), 1)].into()).await.expect("a deletion");
+        tokio::select! {
+            biased;
+            () = async { while a.offset((&LETTERS, 0), -1).await > 0 {} } => {}
+            _ = link.reverse(&a, &b) => panic!("the reversal was not interrupted"),
+        }
+        link.reverse(&a, &b).await.expect("a reversal");
+        assert_eq!(a.committed("audit").await, Some(2));
+    });
+}
+
+#[test]
+fn a_pending_cut_does_not_trim_a_mirror_with_its_own_retention() {
+    run(10, async |world| {
+        let (a, b, link) = linked_queue(world, &["letter"]).await;
+        redrive_behind_a_backlog(&a).await;
+        world.env.sleep(SECOND * 10).await;
+        a.write(&JOBS, &["x".repeat(5_000).as_str(); 100]).await;
+        b.set(&LETTERS, "retention.ms", "999999999").await;
+        link.in_sync().await;
+        world.env.sleep(SECOND * 10).await;
+        assert_eq!(b.values(&LETTERS).await, ["letter"]);
+    });
+}
+
+#[test]
 fn a_promotion_after_a_redrive_has_the_letter_once() {
     run(5, async |world| {
         let (a, b, link) = linked_queue(world, &["letter"]).await;

@@ -14,7 +14,7 @@ use wire::offset_spec::EARLIEST;
 use super::Ends;
 use crate::error::During as _;
 use crate::services::applications;
-use crate::state::id_text;
+use crate::state::{Topic, id_text};
 use crate::supervisor::Context;
 use crate::{Error, layout};
 
@@ -42,8 +42,7 @@ pub(super) async fn refresh(
     let (counts, local_ids): (Vec<_>, Vec<_>) = context.store.with(&context.name, |state| {
         let followed = state.topics.iter().filter(|(name, topic)| {
             state.services.is_trimmed(name)
-                && !topic.has_left()
-                && !topic.has_own_retention
+                && follows_deletions(topic)
                 && remote
                     .topics
                     .get(name.as_str())
@@ -63,6 +62,10 @@ pub(super) async fn refresh(
         }
     }
     Ok(())
+}
+
+fn follows_deletions(topic: &Topic) -> bool {
+    !topic.has_left() && !topic.has_own_retention
 }
 
 /// Deletes the records below `starts`, in the topics of `ends` and at most up to those.
@@ -91,7 +94,8 @@ async fn due_imports(
 ) -> Result<Vec<(i32, ImportRequest)>, Error> {
     let Context { name: link, local, store, .. } = context;
     let names: Vec<Str> = store.with(link, |state| {
-        starts.keys().filter(|it| ends.contains_key(*it) && state.follows(it)).cloned().collect()
+        let is_followed = |name: &str| state.topics.get(name).is_some_and(follows_deletions);
+        starts.keys().filter(|it| ends.contains_key(*it) && is_followed(it)).cloned().collect()
     });
     if names.is_empty() {
         return Ok(Vec::new());

@@ -7,6 +7,7 @@ mod groups;
 mod lag;
 mod log_starts;
 mod promotion;
+pub(crate) mod reserved_ids;
 mod sampling;
 pub(crate) mod schemas;
 mod settings;

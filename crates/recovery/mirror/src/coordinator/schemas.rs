@@ -17,7 +17,7 @@ use system_topics::SCHEMAS;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
-use super::Notes;
+use super::{Notes, reserved_ids};
 use crate::Error;
 use crate::error::During as _;
 use crate::layout;
@@ -30,7 +30,7 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-type Records = Vec<(Bytes, Option<Bytes>)>;
+pub(crate) type Records = Vec<(Bytes, Option<Bytes>)>;
 
 /// The lock keeps a round of the coordinator and [`SchemaCopier::follow`] from copying the same records.
 #[derive(Clone, Default)]
@@ -132,11 +132,19 @@ async fn copy(
 
 /// Lets the registry accept writes again.
 pub(super) async fn release(context: &Context) -> Result<(), Error> {
-    if context.store.with(&context.name, |state| state.schemas.is_some()) {
-        write(&context.local, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
-    } else {
-        Ok(())
+    let is_copied = context.store.with(&context.name, |state| state.schemas.is_some());
+    if !is_copied && !context.link.used_schema_ids.contains_key(SCHEMAS) {
+        return Ok(());
     }
+    if let Some(value) = reserved_ids::due(context, SCHEMAS).await? {
+        write(&context.local, vec![(reserved_ids::KEY.into(), Some(value))]).await?;
+    }
+    write(&context.local, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
+}
+
+/// Whether a registry stores its schemas in this topic.
+pub(crate) fn has_schemas(topic: &str) -> bool {
+    system_topics::find(topic).is_some_and(|row| row.name == SCHEMAS)
 }
 
 fn json(bytes: &[u8]) -> Value {
@@ -145,7 +153,8 @@ fn json(bytes: &[u8]) -> Value {
 
 /// Modes are left out, since one of a subject would let clients register schemas here.
 fn is_copied(key: &[u8]) -> bool {
-    json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
+    key == reserved_ids::KEY.as_bytes()
+        || json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
 }
 
 /// A schema that only one cluster has. The other can give its ID to another schema.

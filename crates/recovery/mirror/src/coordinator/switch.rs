@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use client_core::Cluster;
 use futures_util::future::join_all;
+use records::BatchBuilder;
 use wire::Str;
 use wire::extensions::ImportRequest;
 use wire::offset_spec::LATEST;
 
-use super::fence;
+use super::{fence, reserved_ids, schemas};
 use crate::error::During as _;
 use crate::gate::{self, GATE, Settings};
 use crate::layout;
@@ -44,7 +45,7 @@ pub(super) async fn run(context: &Context, is_planned: bool) -> Result<(), Error
         try_to_fence(context, &switch, &topics).await?;
         store.write(vec![Key::Switch.put(name, &switch)]).await?;
     }
-    let released = super::schemas::release(context).await;
+    let released = schemas::release(context).await;
     released.and(open_all(context, None, switch.is_planned).await)?;
     tracing::info!("mirror link {name} has ended; its topics accept writes");
     let finished_ms = Some(context.now_ms());
@@ -219,8 +220,23 @@ async fn open(
             on_every_leader(local, topic, Some(&[index]), request).await?;
         }
     }
+    if schemas::has_schemas(topic) {
+        reserve_ids(context, topic).await?;
+    }
     gate::set(local, topic, None).await?;
     wait_until_open(local, topic).await
+}
+
+/// A tenant's registry accepts writes as soon as its topic opens, so the reservation is imported before.
+async fn reserve_ids(context: &Context, topic: &Str) -> Result<(), Error> {
+    let Context { name, local, .. } = context;
+    let Some(value) = reserved_ids::due(context, topic).await? else { return Ok(()) };
+    let end = frozen_ends(local, topic, name).await?.first().copied().unwrap_or(0);
+    let mut batch = BatchBuilder::new(end);
+    batch.push_key_value(context.now_ms(), Some(reserved_ids::KEY.as_bytes()), Some(&value));
+    let (link, records) = (gate::stopping(name).into(), batch.build());
+    let request = ImportRequest { link, records, expected_end_offset: end, ..Default::default() };
+    on_every_leader(local, topic, Some(&[0]), request).await.map(drop)
 }
 
 /// The log ends of a topic whose gate says that the link stops. Nothing is appended after them.

@@ -22,6 +22,7 @@ use self::fetcher::Fetcher;
 use self::registries::Registries;
 use self::throttle::Throttle;
 use crate::Error;
+use crate::coordinator::schemas::has_schemas;
 use crate::layout;
 use crate::state::{Errors, Key, LinkState, id_text};
 use crate::supervisor::{Context, Running};
@@ -215,7 +216,7 @@ async fn assign(shared: &Shared) -> Result<Assignment, Error> {
             {
                 match leader {
                     Some(broker) => {
-                        let copies_schemas = registries::has_schemas(&assigned.topic);
+                        let copies_schemas = has_schemas(&assigned.topic);
                         assignment
                             .entry(FetcherId { broker, copies_schemas })
                             .or_default()

@@ -1,7 +1,7 @@
 //! Holds back fetched records until the mirror has their schemas.
 //!
 //! A producer registers a schema before it uses the ID. So after a fetch, the source's schema topic has
-//! every schema of the response. A failover without one would give its ID to another schema.
+//! every schema of the response. After a failover without one, its records could not be decoded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,11 +21,6 @@ use crate::supervisor::{Context, Running};
 /// After this time, records are copied without their schemas: one unavailable topic must not stop a link.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(500));
-
-/// Whether a registry stores its schemas in this topic.
-pub(super) fn has_schemas(topic: &str) -> bool {
-    system_topics::find(topic).is_some_and(|row| row.name == SCHEMAS)
-}
 
 /// The source's registries: the cluster's and its tenants'. The fetchers of a link share them.
 pub(super) struct Registries {
@@ -59,6 +54,7 @@ impl Registries {
         topics: impl Iterator<Item = &Str>,
         requested_at: Instant,
     ) -> Result<(), Str> {
+        let topics = BTreeSet::from_iter(topics).into_iter();
         let names = BTreeSet::from_iter(topics.filter_map(|topic| self.schema_topic(topic)));
         join_all(names.into_iter().map(|name| self.wait(name, requested_at)))
             .await

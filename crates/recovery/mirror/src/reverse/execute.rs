@@ -90,7 +90,11 @@ impl Reversal {
     }
 
     fn link_back(&self) -> Link {
-        let mut link = Link { options: self.options.clone(), ..Link::default() };
+        let mut link = Link {
+            options: self.options.clone(),
+            used_schema_ids: self.used_schema_ids.clone(),
+            ..Link::default()
+        };
         for (topic, plan) in &self.topics {
             let switch =
                 self.state.topics[topic.as_str()].switch.as_ref().or(self.state.switch.as_ref());
@@ -236,16 +240,16 @@ impl Reversal {
             let step = format!("rewind group {id} in the old source");
             for (key, position) in offsets::read(old, &group).await.during(&step)? {
                 let Some(plan) = self.topics.get(&key.0) else { continue };
-                let common = plan.common.get(key.1 as usize).copied().unwrap_or(0);
+                let limit = plan.group_offset_max(key.1, &ends[&key.0]);
                 known
                     .offsets
                     .entry(key.0.to_string())
                     .or_default()
-                    .insert(key.1, position.offset.min(common));
+                    .insert(key.1, position.offset.min(limit));
                 // A share group may also have acknowledged records above its start offset.
                 let is_truncated = || plan.truncated(&ends[&key.0]).contains(&key.1);
-                if position.offset > common || (offsets::is_share_group(&group) && is_truncated()) {
-                    due.insert(key, Position { offset: position.offset.min(common), ..position });
+                if position.offset > limit || (offsets::is_share_group(&group) && is_truncated()) {
+                    due.insert(key, Position { offset: position.offset.min(limit), ..position });
                 }
             }
             match offsets::write(old, &group, &due).await {

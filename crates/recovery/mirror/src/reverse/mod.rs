@@ -16,6 +16,7 @@ use wire::Str;
 
 pub use self::saved::SavedRecord;
 use self::topic::TopicPlan;
+use crate::coordinator::reserved_ids;
 use crate::coordinator::schemas::{self, Stray};
 use crate::link::{Goal, Link, LinkOptions};
 use crate::state::{LinkState, id_text};
@@ -41,6 +42,7 @@ pub struct Reversal {
     topics: BTreeMap<Str, TopicPlan>,
     /// By the topic of their registry.
     strays: BTreeMap<Str, Vec<Stray>>,
+    used_schema_ids: BTreeMap<String, i32>,
     access: access::Differences,
     /// The topics that continue where they end.
     pub continued: BTreeSet<String>,
@@ -83,13 +85,14 @@ impl Reversal {
                 state,
                 topics,
                 strays,
+                used_schema_ids: BTreeMap::new(),
                 access,
                 continued,
                 surplus,
                 skipped,
             };
             Box::pin(plan.add_topics(new, &layout, &new_layout)).await?;
-            Box::pin(plan.add_strays(new, &layout)).await?;
+            Box::pin(plan.add_registries(new, &layout)).await?;
             plan.skipped.append(&mut plan.access.remaining);
             let running = plan.state.services.skipped.iter().filter(|it| {
                 layout.topics.contains_key(it.as_str()) && !plan.topics.contains_key(it.as_str())
@@ -162,7 +165,7 @@ impl Reversal {
         Ok(())
     }
 
-    async fn add_strays(
+    async fn add_registries(
         &mut self,
         new: &Cluster,
         old_layout: &ClusterSnapshot,
@@ -170,10 +173,11 @@ impl Reversal {
         for topic in old_layout.topics.keys() {
             let is_copied = self.topics.contains_key(topic)
                 || (*topic == *SCHEMAS && self.options.schemas && self.state.schemas.is_some());
-            if is_copied && system_topics::find(topic).is_some_and(|row| row.name == SCHEMAS) {
+            if is_copied && schemas::has_schemas(topic) {
                 let (ours, _) = schemas::read(&self.old.cluster, topic, 0).await?;
                 let (theirs, _) = schemas::read(new, topic, 0).await?;
                 self.strays.insert(topic.clone(), schemas::strays(&ours, &theirs));
+                self.used_schema_ids.insert(topic.to_string(), reserved_ids::highest(&theirs));
             }
         }
         Ok(())

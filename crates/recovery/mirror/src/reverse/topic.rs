@@ -28,7 +28,9 @@ pub(super) struct TopicPlan {
     starts: Vec<i64>,
     pub(super) ends: Vec<i64>,
     /// Below these offsets, both clusters have the same records with the same outcome.
-    pub(super) common: Vec<i64>,
+    common: Vec<i64>,
+    /// The same, but with the records that the old source no longer has.
+    agreed: Vec<i64>,
     /// Where the new source's copies of the old source's records begin and end.
     pub(super) copied: Vec<(i64, i64)>,
     /// Whether a partition is emptied if the new source has records that the old one has trimmed. Their
@@ -59,18 +61,18 @@ impl TopicPlan {
             offsets(old, there.count(), LATEST).await?,
         );
         let new_starts = offsets(new, here.count(), EARLIEST).await?;
-        let (mut common, mut copied) = (Vec::new(), Vec::new());
+        let (mut agreed, mut copied) = (Vec::new(), Vec::new());
         for (index, (&start, &end)) in starts.iter().zip(&ends).enumerate() {
             let (partition, at) =
                 (index as i32, |all: &[i64]| all.get(index).copied().unwrap_or(0));
             let copied_end = at(known.ends.as_deref().unwrap_or_default());
             // The old source may commit a transaction that was aborted here.
-            let agreed =
+            let decided =
                 if known.aborted.contains(&partition) { at(&known.stable) } else { copied_end };
             // The old source may have been restored from a backup, and written to since.
-            let range = (start.max(at(&new_starts)), end.min(agreed));
+            let range = (start.max(at(&new_starts)), end.min(decided));
             let agrees = have_same_tail([old, new], &(name.clone(), partition), range).await?;
-            common.push(if agrees { range.1 } else { 0 });
+            agreed.push(if agrees { decided } else { 0 });
             copied.push((at(&new_starts), if agrees { copied_end } else { 0 }));
         }
         let (settings, theirs) =
@@ -78,8 +80,9 @@ impl TopicPlan {
         let mut plan = TopicPlan {
             name: name.clone(),
             starts,
+            common: agreed.iter().zip(&ends).map(|(agreed, end)| *agreed.min(end)).collect(),
             ends,
-            common,
+            agreed,
             copied,
             restores_trimmed: is_trimmed && !known.has_own_retention,
             warning: None,
@@ -138,6 +141,13 @@ impl TopicPlan {
     /// Returns the partitions that are truncated or emptied.
     pub(super) fn truncated(&self, ends: &[i64]) -> Vec<i32> {
         self.cuts(ends, false).into_iter().map(|(partition, _)| partition).collect()
+    }
+
+    /// Returns the highest offset that a group may keep. That is above the log end of a partition that an
+    /// earlier attempt has emptied.
+    pub(super) fn group_offset_max(&self, partition: i32, ends: &[i64]) -> i64 {
+        let at = |offsets: &[i64]| offsets.get(partition as usize).copied().unwrap_or(0);
+        at(if at(ends) == 0 { &self.agreed } else { &self.common })
     }
 
     pub(super) async fn choose_method(&self, old: &Cluster, ends: &[i64]) -> Result<Method, Error> {

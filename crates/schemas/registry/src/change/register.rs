@@ -92,7 +92,7 @@ pub(crate) fn register(
             check_id(state, context, id, &draft)?;
             id
         }
-        None => state.id_max(context).saturating_add(1),
+        None => state.next_id(context),
     };
     let value = draft.value(subject, version, id);
     let records = records(state, subject, &value, all);

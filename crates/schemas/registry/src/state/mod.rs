@@ -50,6 +50,8 @@ pub(crate) struct State {
     /// By subject or context; none stands for the registry.
     configs: BTreeMap<Option<String>, Config>,
     modes: BTreeMap<Option<String>, Mode>,
+    /// The cluster that this one has replaced may have assigned the IDs up to this one.
+    reserved_id_max: i32,
 }
 
 impl State {
@@ -89,6 +91,9 @@ impl State {
                 if let Some(context) = self.contexts.get_mut(&name) {
                     context.is_recorded = false;
                 }
+            }
+            (Key::ReservedIds, Some(Value::ReservedIds(id))) => {
+                self.reserved_id_max = self.reserved_id_max.max(id);
             }
             _ => {}
         }
@@ -277,6 +282,10 @@ impl State {
     /// The highest id that a context has seen; 0 before the first.
     pub(crate) fn id_max(&self, context: &str) -> i32 {
         self.contexts.get(context).map_or(0, |context| context.id_max)
+    }
+
+    pub(crate) fn next_id(&self, context: &str) -> i32 {
+        self.id_max(context).max(self.reserved_id_max).saturating_add(1)
     }
 
     /// The names of all contexts, the default one among them.

@@ -16,6 +16,8 @@ pub(crate) enum Key {
     Mode(Option<String>),
     /// Written to learn where the topic ends.
     Noop,
+    /// Written by a failover. To other registries, it is a [`Key::Noop`].
+    ReservedIds,
     DeleteSubject(String),
     ClearSubject(Option<String>),
     Context(String),
@@ -30,6 +32,7 @@ struct Read {
     subject: Option<String>,
     version: Option<i32>,
     context: Option<String>,
+    ottla: Option<String>,
 }
 
 impl Key {
@@ -38,13 +41,14 @@ impl Key {
     /// # Errors
     /// The bytes are no key.
     pub(crate) fn read(bytes: &[u8]) -> Result<Option<Self>, serde_json::Error> {
-        let Read { keytype, subject, version, context } = serde_json::from_slice(bytes)?;
+        let Read { keytype, subject, version, context, ottla } = serde_json::from_slice(bytes)?;
         // An empty subject is left out.
         let named = || subject.clone().unwrap_or_default();
         Ok(Some(match keytype.as_str() {
             "SCHEMA" => Self::Schema { subject: named(), version: version.unwrap_or_default() },
             "CONFIG" => Self::Config(subject),
             "MODE" => Self::Mode(subject),
+            "NOOP" if ottla.as_deref() == Some("reserved-ids") => Self::ReservedIds,
             "NOOP" => Self::Noop,
             "DELETE_SUBJECT" => Self::DeleteSubject(named()),
             "CLEAR_SUBJECT" => Self::ClearSubject(subject),
@@ -76,6 +80,9 @@ impl Key {
             Self::Config(subject) => of_subject("CONFIG", subject.as_deref()),
             Self::Mode(subject) => of_subject("MODE", subject.as_deref()),
             Self::Noop => "{\"keytype\":\"NOOP\",\"magic\":0}".to_owned(),
+            Self::ReservedIds => {
+                r#"{"keytype":"NOOP","magic":0,"ottla":"reserved-ids"}"#.to_owned()
+            }
             Self::DeleteSubject(subject) => of_subject("DELETE_SUBJECT", Some(subject)),
             Self::ClearSubject(subject) => of_subject("CLEAR_SUBJECT", subject.as_deref()),
             Self::Context(context) => {

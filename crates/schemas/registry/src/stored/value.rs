@@ -113,6 +113,11 @@ struct DeleteSubjectValue {
     version: i32,
 }
 
+#[derive(Serialize, Deserialize)]
+struct ReservedIdsValue {
+    id: i32,
+}
+
 /// What a record says.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
@@ -123,6 +128,8 @@ pub(crate) enum Value {
     DeleteSubject(i32),
     ClearSubject,
     Context,
+    /// All IDs up to this one, in every context.
+    ReservedIds(i32),
 }
 
 impl Value {
@@ -144,6 +151,9 @@ impl Value {
             }
             Key::ClearSubject(_) => Self::ClearSubject,
             Key::Context(_) => Self::Context,
+            Key::ReservedIds => {
+                Self::ReservedIds(serde_json::from_slice::<ReservedIdsValue>(bytes)?.id)
+            }
             Key::Noop => return Ok(None),
         }))
     }
@@ -155,7 +165,7 @@ impl Value {
                 subject.clone()
             }
             Key::Schema { subject, .. } | Key::DeleteSubject(subject) => Some(subject.clone()),
-            Key::Noop | Key::Context(_) => None,
+            Key::Noop | Key::ReservedIds | Key::Context(_) => None,
         };
         match self {
             Self::Schema(value) => to_string(value),
@@ -169,6 +179,7 @@ impl Value {
                 Some(subject) => format!("{{\"subject\":{}}}", to_string(&subject)),
                 None => "{}".to_owned(),
             },
+            Self::ReservedIds(id) => to_string(&ReservedIdsValue { id: *id }),
             Self::Context => {
                 let Key::Context(context) = key else { return String::new() };
                 format!("{{\"tenant\":\"{TENANT}\",\"context\":{}}}", to_string(context))
