@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Formatter};
 
 use sql_types::{SqlType, Value, time, write_double};
 
-use super::{Quoted, each, list, optional, put, quote_string, when};
+use super::{Quoted, each, in_backquotes, list, optional, put, quote_string, when};
 use crate::{Arithmetic, Comparison, Expr, ExprKind, Logical, TimeUnit};
 
 impl Display for Expr {
@@ -15,6 +15,10 @@ impl Display for Expr {
                 Quoted(name).fmt(f)
             }
             ExprKind::Column { source: Some(source), name } => {
+                // A dot before a digit would begin a number.
+                if name.starts_with(|it: char| it.is_ascii_digit()) && !f.alternate() {
+                    return put!(f, Quoted(source), ".", in_backquotes(name));
+                }
                 put!(f, Quoted(source), ".", Quoted(name))
             }
             ExprKind::Lambda { parameters, body } => {

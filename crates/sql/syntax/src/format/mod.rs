@@ -17,7 +17,11 @@ pub fn quote_name(name: &str) -> Cow<'_, str> {
     if is_word && !is_reserved(name) && !name.bytes().any(|byte| byte.is_ascii_lowercase()) {
         return name.into();
     }
-    format!("`{}`", name.replace('`', "``")).into()
+    in_backquotes(name).into()
+}
+
+fn in_backquotes(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
 }
 
 /// Returns a string literal.

@@ -157,3 +157,10 @@ fn shuffled_statements_never_panic_and_survive_formatting() {
     }
     assert!(parsed > 1_000, "{parsed}");
 }
+
+#[test]
+fn a_qualified_name_that_begins_with_a_digit_is_written_in_quotes() {
+    for text in ["T.`1ST`", "1T.`2ND`", "T.`1 ``a`", "1ST", "T->1ST"] {
+        assert_eq!(parse_expression(text).unwrap().to_string(), text);
+    }
+}
