@@ -317,7 +317,7 @@ def test_secure(world: World, fences: bool) -> None:
     eventually(
         "schemas keep their IDs",
         lambda: [register(registries[1], "b", "long"), register(registries[1], "c", "string")],
-        [2, 3],
+        [2, 1003],
     )
     files = [file for file in mirror.folder.rglob("*") if file.is_file()]
     assert not any(b"-secret" in file.read_bytes() for file in files), "a password is stored in clear"

@@ -255,8 +255,22 @@ def test_reverse_lists_a_schema_whose_id_is_taken(clusters):
     register(a, "common", "int")
     b.follow(a)
     b(PROMOTE)
-    assert register(a, "stray-value", "long") == register(b, "new-value", "string")
+    stray = register(a, "stray-value", "long")
+    assert register(b, "new-value", "string") == stray + 1000
+    b.http("schema.registry", "PUT", "/mode/imported-value", {"mode": "IMPORT"})
+    assert register(b, "imported-value", "bytes", id=stray) == stray
     assert "stray-value" in b("mirror reverse dr")
+
+
+def test_a_restore_does_not_assign_the_id_of_a_lost_schema(clusters, directory):
+    a, b = clusters.pair("schema.registry")
+    kept = register(a, "common", "int")
+    a(f"backup create {directory}/backups")
+    lost = register(a, "orders-value", "long")
+    assert b.http("schema.registry", "GET", "/subjects") == []
+    assert "schema IDs" in b(f"backup restore {directory}/backups --execute")
+    assert register(b, "refunds-value", "string") >= lost + 1000
+    assert register(b, "common", "int") == kept
 
 
 def test_a_link_finds_its_source_without_the_bootstrap_broker(clusters):

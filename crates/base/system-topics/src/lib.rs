@@ -7,6 +7,7 @@ pub mod commit_metadata;
 mod declaration;
 pub mod jobs;
 mod lookup;
+pub mod schema_ids;
 pub mod settings;
 mod table;
 

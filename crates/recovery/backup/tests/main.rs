@@ -9,6 +9,7 @@ mod partial_restores;
 mod prunes;
 mod restores;
 mod schedules;
+mod schema_ids;
 mod support;
 mod times;
 mod transfers;

@@ -175,6 +175,12 @@ pub(crate) struct LinkState {
 }
 
 impl LinkState {
+    /// Whether the end of the link reserves IDs in the cluster's registry.
+    pub(crate) fn reserves_schema_ids(&self) -> bool {
+        let was_shared = |link: &Link| link.used_schema_ids.contains_key(system_topics::SCHEMAS);
+        self.schemas.is_some() || self.link.as_ref().is_some_and(was_shared)
+    }
+
     /// The topics and groups that are to leave the link, and have not begun to.
     pub(crate) fn waiting_part(&self) -> Option<Part> {
         let mut part = self.link.as_ref()?.part.clone()?;

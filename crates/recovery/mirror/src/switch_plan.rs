@@ -1,7 +1,9 @@
 //! What a promotion or a failover is for, and what it will do. It does no I/O.
 
 use serde::{Deserialize, Serialize};
+use system_topics::schema_ids::GAP;
 
+use crate::coordinator::schemas::has_schemas;
 use crate::link::{Filter, Part};
 use crate::state::LinkState;
 use crate::{Command, Error, LinkReport};
@@ -109,6 +111,11 @@ impl SwitchPlan {
             plan.add_failover(report, scope, started.as_deref());
         }
         let SwitchPlan { steps, warnings, topics, groups } = &mut plan;
+        if (part.is_none() && state.reserves_schema_ids())
+            || topics.iter().any(|it| has_schemas(it))
+        {
+            steps.push(format!("Skip the next {GAP} schema IDs, which the source may assign."));
+        }
         steps.extend(listed(&*topics).map(|it| format!("Open to producers: {it}.")));
         steps.extend(started.map(|it| format!("Start here: {it}.")));
         steps.extend(listed(&*groups).map(|it| format!("Stop copying the offsets of: {it}.")));

@@ -133,7 +133,7 @@ fn a_second_failover_reserves_ids_above_those_of_the_first() {
 }
 
 #[test]
-fn a_failover_reserves_ids_in_both_clusters_and_a_promotion_does_not() {
+fn a_failover_and_the_promotion_that_undoes_it_each_reserve_ids() {
     for (registry, topic) in REGISTRIES {
         run(4, async |world| {
             let (a, b, link) = linked(world, (registry, topic), None).await;
@@ -142,7 +142,22 @@ fn a_failover_reserves_ids_in_both_clusters_and_a_promotion_does_not() {
             register(&a, registry, 2).await;
             link.reverse(&a, &b).await.expect("a reversal");
             a.link().await.command(Command::Promote).await;
-            assert_eq!(reserved(&a, registry).await, [1_001], "{registry}");
+            assert_eq!(reserved(&a, registry).await, [1_001, 2_001], "{registry}");
         });
     }
+}
+
+#[test]
+fn a_link_that_has_copied_no_schemas_keeps_the_mode() {
+    run(5, async |world| {
+        let (a, b, link) = linked(world, REGISTRIES[0], None).await;
+        let (key, mode) = (r#"{"keytype":"MODE","magic":0}"#, r#"{"mode":"IMPORT"}"#);
+        write(&a.producer(None), ("_schemas", 0), key, Some(mode)).await.expect("a mode");
+        link.command(Command::Failover).await;
+        link.reverse(&a, &b).await.expect("a reversal");
+        b.hosts[0].kill();
+        a.link().await.command(Command::Failover).await;
+        let values = a.values("_schemas").await;
+        assert_eq!(Vec::from_iter(values.iter().filter(|it| it.contains("mode"))), [mode]);
+    });
 }

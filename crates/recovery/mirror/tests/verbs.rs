@@ -182,10 +182,9 @@ fn acls_quotas_and_schemas_are_copied_and_only_copies_are_removed() {
         until(&world.env, "the ACL is removed", async || acls().await.len() < 2).await;
         link.command(Command::Promote).await;
         assert_eq!(acls().await, [(pattern, rule("User:both"))]);
-        assert_eq!(
-            b.values("_schemas").await,
-            [r#"{"mode":"READONLY"}"#, r#"{"id":7}"#, r#"{"mode":"READWRITE"}"#]
-        );
+        let mut values = b.values("_schemas").await;
+        assert!(values.remove(2).starts_with(r#"{"id":1007,"#));
+        assert_eq!(values, [r#"{"mode":"READONLY"}"#, r#"{"id":7}"#, r#"{"mode":"READWRITE"}"#]);
     });
 }
 

@@ -8,6 +8,7 @@ use wire::Str;
 
 use super::pace::Pace;
 use super::part::{Gap, Piece};
+use super::reserved_ids::UsedIds;
 use super::transactions::marker_of;
 use super::{Plan, TopicPlan, gap};
 use crate::brokers::{self, retrying};
@@ -81,32 +82,36 @@ impl Filling<'_> {
         let mut importer = Importer::open(cluster, &self.layout, &topic.name, index as i32).await?;
         // Such a topic gets all records again after an interruption, which a replay does not mind.
         let shift = if topics::is_appendable(&topic.name) { importer.end } else { 0 };
-        let records_end = self.copy(topic, index, shift, &mut importer).await?;
-        // The service that wrote the first records must keep its sequence numbers.
-        if shift != 0 {
-            return Ok(None);
+        let (records_end, ids) = self.copy(topic, index, shift, &mut importer).await?;
+        // Otherwise the service that wrote the first records must keep its sequence numbers.
+        if shift == 0 {
+            importer.finish(part.start.min(part.end), part.end).await?;
         }
-        let is_empty = part.is_empty();
-        importer.finish(part.start.min(part.end), part.end).await?;
+        let now_ms = cluster.env().clock().wall_ms();
+        let elapsed_ms = now_ms.saturating_sub(part.reached_ms);
+        if let Some(batch) = ids.reservation(importer.end, now_ms, elapsed_ms) {
+            importer.append(batch).await?;
+        }
         if !topic.has_gap {
             return Ok(None);
         }
-        let elapsed_ms = cluster.env().clock().wall_ms().saturating_sub(part.reached_ms);
+        let is_empty = part.is_empty();
         let next = gap::unreached(part.reached, elapsed_ms).max(importer.end);
         importer.finish(if is_empty { next } else { part.start }, next).await?;
         Ok(Some(Gap { records_end: if is_empty { 0 } else { records_end }, next }))
     }
 
-    /// Returns an offset from which on the partition has only markers and empty batches.
+    /// Returns an offset from which on the partition has only markers and empty batches, and the IDs
+    /// that a reservation must be above.
     async fn copy(
         &self,
         topic: &TopicPlan,
         index: usize,
         shift: i64,
         importer: &mut Importer<'_>,
-    ) -> Result<i64, Error> {
+    ) -> Result<(i64, UsedIds), Error> {
         let (plan, part) = (self.plan, &topic.parts[index]);
-        let mut records_end = part.start;
+        let (mut records_end, mut ids) = (part.start, UsedIds::default());
         let mut reads: Vec<BoxFuture<'_, Result<(&Piece, Bytes), Error>>> = Vec::new();
         for piece in part.kept() {
             if piece.chunk.end < part.end && piece.chunk.end + shift <= importer.end {
@@ -129,6 +134,9 @@ impl Filling<'_> {
                 if !batch.is_control() && batch.record_count() != Some(0) {
                     records_end = batch.next_offset();
                 }
+                if topic.reserves_ids {
+                    ids.add(&batch);
+                }
                 self.prepare(&batch, shift, &mut request).map_err(damage)?;
             }
             if request.len() >= REQUEST_BYTES {
@@ -138,7 +146,7 @@ impl Filling<'_> {
             self.progress.add(chunk.size.into(), chunk.size.into());
         }
         importer.append(request.into()).await?;
-        Ok(records_end)
+        Ok((records_end, ids))
     }
 
     async fn wait_for_room(&self, topic: &TopicPlan, index: usize) {

@@ -14,6 +14,7 @@ mod mark;
 mod offsets;
 mod pace;
 mod part;
+mod reserved_ids;
 mod select;
 mod source;
 mod target;
@@ -49,7 +50,7 @@ pub struct RestoreOptions {
     pub at_ms: Option<i64>,
     /// The duration before now that `at_ms` was given as. The same duration resumes a restore.
     pub ago_ms: Option<i64>,
-    /// Leaves no gap after the restored records, so new records may get the offsets of lost ones.
+    /// Leaves no gaps, so new records and schemas may get the offsets and IDs of lost ones.
     pub reuse_offsets: bool,
     /// Accepts an `at_ms` at which a transaction may be restored in only some partitions.
     pub allow_torn_transactions: bool,
@@ -109,6 +110,7 @@ pub struct TopicPlan {
     mark: Mark,
     row: Option<&'static SystemTopic>,
     has_gap: bool,
+    reserves_ids: bool,
 }
 
 impl TopicPlan {
@@ -119,6 +121,11 @@ impl TopicPlan {
     /// Whether new records get offsets above any that the old topic can have reached.
     pub fn has_gap(&self) -> bool {
         self.has_gap
+    }
+
+    /// Whether this is a registry's topic, whose new schemas get IDs after a gap.
+    pub fn reserves_ids(&self) -> bool {
+        self.reserves_ids
     }
 
     fn is_empty(&self) -> bool {

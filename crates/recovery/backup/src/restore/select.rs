@@ -63,6 +63,8 @@ impl Plan {
                     && !self.options.reuse_offsets
                     && topic.row.is_none()
                     && !gap::must_be_contiguous(&name);
+                topic.reserves_ids =
+                    topics::allocates_ids(&topic.name) && !self.options.reuse_offsets;
                 self.topics.push(topic);
             }
         }
@@ -149,6 +151,7 @@ impl Plan {
             mark: Mark::new(&backups, self.at_ms, self.options.ago_ms, &first.name),
             row: None,
             has_gap: false,
+            reserves_ids: false,
         }
     }
 }

@@ -1,36 +1,29 @@
-//! Keeps a registry from reusing the IDs of schemas that a failover has left behind.
+//! Reserves the schema IDs that only the source may know; see [`schema_ids`].
 //!
-//! Producers cache such IDs, and copied records can have them. Consumers would decode those records with
-//! whichever schema got the ID next.
+//! A promotion does so too, because the source's registry keeps accepting schemas.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use system_topics::schema_ids::{self, GAP};
 
 use super::schemas::{self, Records};
 use crate::Error;
 use crate::supervisor::Context;
 
-/// Other registries ignore a `NOOP` record.
-pub(super) const KEY: &str = r#"{"keytype":"NOOP","magic":0,"ottla":"reserved-ids"}"#;
-/// The source is assumed to have registered at most this many schemas that were not copied.
-const COUNT: i32 = 1_000;
-/// A reservation applies to all contexts, so one imported ID above this must not use up theirs.
-const ID_MAX: i32 = i32::MAX / 2;
-
 /// A reservation, or the ID of a schema.
 #[derive(Serialize, Deserialize)]
 struct Used {
     id: i32,
-    /// When the failover that made the reservation began.
+    /// When the failover or promotion that made the reservation began.
     failover_ms: Option<i64>,
 }
 
-/// Returns the value to write under [`KEY`]: none in a promotion, or if an earlier attempt has written it.
+/// Returns the value of the reservation, unless an earlier attempt has written it.
 pub(super) async fn due(context: &Context, topic: &str) -> Result<Option<Bytes>, Error> {
     let switch = context.store.with(&context.name, |state| {
         state.topics.get(topic).and_then(|it| it.switch.as_ref()).or(state.switch.as_ref()).cloned()
     });
-    let Some(switch) = switch.filter(|it| !it.is_planned) else { return Ok(None) };
+    let Some(switch) = switch else { return Ok(None) };
     let (records, _) = schemas::read(&context.local, topic, 0).await?;
     let in_source = context.link.used_schema_ids.get(topic).copied().unwrap_or(0);
     Ok(reservation(&records, in_source, switch.began_ms))
@@ -38,7 +31,7 @@ pub(super) async fn due(context: &Context, topic: &str) -> Result<Option<Bytes>,
 
 /// Returns the highest ID that is assigned or reserved.
 pub(crate) fn highest(records: &Records) -> i32 {
-    used(records).map(|it| it.id).filter(|id| *id <= ID_MAX).fold(0, i32::max)
+    schema_ids::highest(used(records).map(|it| it.id))
 }
 
 fn used(records: &Records) -> impl Iterator<Item = Used> {
@@ -50,7 +43,7 @@ fn reservation(records: &Records, in_source: i32, began_ms: i64) -> Option<Bytes
     if used(records).any(|it| it.failover_ms == failover_ms) {
         return None;
     }
-    let id = highest(records).max(in_source).saturating_add(COUNT);
+    let id = highest(records).max(in_source).saturating_add(GAP);
     serde_json::to_vec(&Used { id, failover_ms }).ok().map(Bytes::from)
 }
 

@@ -14,6 +14,7 @@ use client_core::{
 };
 use serde_json::Value;
 use system_topics::SCHEMAS;
+use system_topics::schema_ids::RESERVATION_KEY;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -22,7 +23,7 @@ use crate::Error;
 use crate::error::During as _;
 use crate::layout;
 use crate::reader::Reader;
-use crate::state::{Key, Schemas, id_text};
+use crate::state::{Key, LinkState, Schemas, id_text};
 use crate::supervisor::Context;
 
 const MODE_KEY: &str = r#"{"keytype":"MODE","magic":0}"#;
@@ -130,16 +131,19 @@ async fn copy(
     Ok(notes)
 }
 
-/// Lets the registry accept writes again.
+/// Reserves IDs, and lifts the mode if the link has set it.
 pub(super) async fn release(context: &Context) -> Result<(), Error> {
-    let is_copied = context.store.with(&context.name, |state| state.schemas.is_some());
-    if !is_copied && !context.link.used_schema_ids.contains_key(SCHEMAS) {
+    if !context.store.with(&context.name, LinkState::reserves_schema_ids) {
         return Ok(());
     }
     if let Some(value) = reserved_ids::due(context, SCHEMAS).await? {
-        write(&context.local, vec![(reserved_ids::KEY.into(), Some(value))]).await?;
+        write(&context.local, vec![(RESERVATION_KEY.into(), Some(value))]).await?;
     }
-    write(&context.local, vec![(MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()))]).await
+    if context.store.with(&context.name, |state| state.schemas.is_some()) {
+        let mode = (MODE_KEY.into(), Some(r#"{"mode":"READWRITE"}"#.into()));
+        write(&context.local, vec![mode]).await?;
+    }
+    Ok(())
 }
 
 /// Whether a registry stores its schemas in this topic.
@@ -153,7 +157,7 @@ fn json(bytes: &[u8]) -> Value {
 
 /// Modes are left out, since one of a subject would let clients register schemas here.
 fn is_copied(key: &[u8]) -> bool {
-    key == reserved_ids::KEY.as_bytes()
+    key == RESERVATION_KEY.as_bytes()
         || json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
 }
 

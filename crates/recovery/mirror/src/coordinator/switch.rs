@@ -9,6 +9,7 @@ use std::time::Duration;
 use client_core::Cluster;
 use futures_util::future::join_all;
 use records::BatchBuilder;
+use system_topics::schema_ids::RESERVATION_KEY;
 use wire::Str;
 use wire::extensions::ImportRequest;
 use wire::offset_spec::LATEST;
@@ -233,7 +234,7 @@ async fn reserve_ids(context: &Context, topic: &Str) -> Result<(), Error> {
     let Some(value) = reserved_ids::due(context, topic).await? else { return Ok(()) };
     let end = frozen_ends(local, topic, name).await?.first().copied().unwrap_or(0);
     let mut batch = BatchBuilder::new(end);
-    batch.push_key_value(context.now_ms(), Some(reserved_ids::KEY.as_bytes()), Some(&value));
+    batch.push_key_value(context.now_ms(), Some(RESERVATION_KEY.as_bytes()), Some(&value));
     let (link, records) = (gate::stopping(name).into(), batch.build());
     let request = ImportRequest { link, records, expected_end_offset: end, ..Default::default() };
     on_every_leader(local, topic, Some(&[0]), request).await.map(drop)

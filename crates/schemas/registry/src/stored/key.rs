@@ -1,6 +1,7 @@
 //! Keys of records.
 
 use serde::Deserialize;
+use system_topics::schema_ids::RESERVATION_KEY;
 
 use super::json::to_string;
 
@@ -16,7 +17,7 @@ pub(crate) enum Key {
     Mode(Option<String>),
     /// Written to learn where the topic ends.
     Noop,
-    /// Written by a failover. To other registries, it is a [`Key::Noop`].
+    /// Written by a mirror link or a restore. To other registries, it is a [`Key::Noop`].
     ReservedIds,
     DeleteSubject(String),
     ClearSubject(Option<String>),
@@ -32,7 +33,6 @@ struct Read {
     subject: Option<String>,
     version: Option<i32>,
     context: Option<String>,
-    ottla: Option<String>,
 }
 
 impl Key {
@@ -41,14 +41,14 @@ impl Key {
     /// # Errors
     /// The bytes are no key.
     pub(crate) fn read(bytes: &[u8]) -> Result<Option<Self>, serde_json::Error> {
-        let Read { keytype, subject, version, context, ottla } = serde_json::from_slice(bytes)?;
+        let Read { keytype, subject, version, context } = serde_json::from_slice(bytes)?;
         // An empty subject is left out.
         let named = || subject.clone().unwrap_or_default();
         Ok(Some(match keytype.as_str() {
             "SCHEMA" => Self::Schema { subject: named(), version: version.unwrap_or_default() },
             "CONFIG" => Self::Config(subject),
             "MODE" => Self::Mode(subject),
-            "NOOP" if ottla.as_deref() == Some("reserved-ids") => Self::ReservedIds,
+            "NOOP" if bytes == RESERVATION_KEY.as_bytes() => Self::ReservedIds,
             "NOOP" => Self::Noop,
             "DELETE_SUBJECT" => Self::DeleteSubject(named()),
             "CLEAR_SUBJECT" => Self::ClearSubject(subject),
@@ -80,9 +80,7 @@ impl Key {
             Self::Config(subject) => of_subject("CONFIG", subject.as_deref()),
             Self::Mode(subject) => of_subject("MODE", subject.as_deref()),
             Self::Noop => "{\"keytype\":\"NOOP\",\"magic\":0}".to_owned(),
-            Self::ReservedIds => {
-                r#"{"keytype":"NOOP","magic":0,"ottla":"reserved-ids"}"#.to_owned()
-            }
+            Self::ReservedIds => RESERVATION_KEY.to_owned(),
             Self::DeleteSubject(subject) => of_subject("DELETE_SUBJECT", Some(subject)),
             Self::ClearSubject(subject) => of_subject("CLEAR_SUBJECT", subject.as_deref()),
             Self::Context(context) => {
@@ -111,6 +109,7 @@ mod tests {
             (Key::Config(Some(subject())), r#"{"keytype":"CONFIG","subject":"a\"b","magic":0}"#),
             (Key::Config(None), r#"{"keytype":"CONFIG","magic":0}"#),
             (Key::Mode(None), r#"{"keytype":"MODE","magic":0}"#),
+            (Key::ReservedIds, r#"{"keytype":"NOOP","magic":0,"ottla":"reserved-ids"}"#),
             (Key::Noop, r#"{"keytype":"NOOP","magic":0}"#),
             (
                 Key::DeleteSubject(subject()),

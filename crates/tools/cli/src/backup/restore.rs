@@ -40,8 +40,7 @@ pub struct Restore {
     /// Leaves out the users and connectors, so that no passphrase is needed.
     #[arg(long)]
     without_secrets: bool,
-    /// Lets new records follow the restored ones without a gap. They may then get offsets that lost
-    /// records had.
+    /// Leaves no gap in offsets or schema IDs. New records and schemas may then get those of lost ones.
     #[arg(long)]
     reuse_offsets: bool,
     /// Applies the plan.
@@ -152,6 +151,9 @@ fn show(context: &mut Context<'_>, plan: &Plan) -> Result<(), Error> {
             context,
             "The gap keeps new records from getting the offsets of lost ones; --reuse-offsets omits it.",
         )?;
+    }
+    if plan.topics.iter().any(backup::TopicPlan::reserves_ids) {
+        note(context, "Restored schema IDs are followed by a gap; --reuse-offsets omits it.")?;
     }
     for warning in &plan.warnings {
         warn(context, warning);

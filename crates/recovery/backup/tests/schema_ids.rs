@@ -1,0 +1,69 @@
+//! A restored registry does not assign the IDs of lost schemas again.
+
+use backup::RestoreOptions;
+use system_topics::schema_ids::RESERVATION_KEY;
+
+use crate::support::*;
+
+const REGISTRIES: [&str; 2] = ["_schemas", "_schemas.tenant.acme"];
+const COMPACTED: [(&str, &str); 1] = [("cleanup.policy", "compact")];
+
+async fn back_up_registries(world: &World) {
+    let old = world.site("old", 1, &[]).await;
+    for topic in REGISTRIES {
+        old.create(topic, 1, &[COMPACTED[0], ("compression.type", "zstd")]).await;
+        for value in [r#"{"id":7}"#, r#"{"id":2147483647}"#, "text", r#"{"id":2}"#] {
+            write(&old.producer(None), topic, 0, value, Some(value)).await;
+        }
+    }
+    world.backup(&old).await;
+    old.destroy();
+}
+
+/// Returns the highest reserved ID of each registry.
+async fn reserved(site: &Site) -> Vec<i64> {
+    let mut ids = Vec::new();
+    for topic in REGISTRIES {
+        let last = site.read(topic, 0).await.into_iter().rfind(|row| row.1 == RESERVATION_KEY);
+        let Some((_, _, Some(value))) = last else { continue };
+        let value: serde_json::Value = serde_json::from_str(&value).expect("JSON");
+        ids.push(value["id"].as_i64().expect("an ID"));
+    }
+    ids
+}
+
+#[test]
+fn each_restore_reserves_ids_above_those_of_an_earlier_one() {
+    run(1, async |world| {
+        back_up_registries(world).await;
+        let first = world.site("first", 1, &[]).await;
+        // A registry that has started already.
+        first.create(REGISTRIES[0], 1, &COMPACTED).await;
+        write(&first.producer(None), REGISTRIES[0], 0, "noop", None).await;
+        world.restore(&first, &RestoreOptions::default()).await.expect("a restore");
+        assert!(matches!(reserved(&first).await[..], [1_007..1_030, 1_007..1_030]));
+        first.destroy();
+
+        world.env.sleep(SECOND * 3_600).await;
+        let second = world.site("second", 1, &[]).await;
+        world.restore(&second, &RestoreOptions::default()).await.expect("a restore");
+        assert!(matches!(reserved(&second).await[..], [4_607..4_630, 4_607..4_630]));
+
+        let backup = Some(world.backup(&second).await.id);
+        let third = world.site("third", 1, &[]).await;
+        let options = RestoreOptions { backup, ..RestoreOptions::default() };
+        world.restore(&third, &options).await.expect("a restore");
+        assert!(matches!(reserved(&third).await[..], [5_607..5_630, 5_607..5_630]));
+    });
+}
+
+#[test]
+fn a_restore_that_reuses_offsets_reserves_no_ids() {
+    run(2, async |world| {
+        back_up_registries(world).await;
+        let new = world.site("new", 1, &[]).await;
+        let options = RestoreOptions { reuse_offsets: true, ..RestoreOptions::default() };
+        world.restore(&new, &options).await.expect("a restore");
+        assert!(reserved(&new).await.is_empty());
+    });
+}
