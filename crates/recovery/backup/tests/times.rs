@@ -228,3 +228,77 @@ fn records_that_a_truncation_discarded_before_the_time_stay_away() {
         assert_eq!(site.read("a", 0).await, site.read("orders", 0).await);
     });
 }
+
+#[test]
+fn a_re_created_registry_is_restored_whole_from_the_topic_of_that_time() {
+    run(1, async |world| {
+        let old = world.site("old", 1, &[]).await;
+        let begin = async |topic: &str, key| {
+            old.create(topic, 1, &[]).await;
+            write(&old.producer(None), topic, 0, key, Some("v")).await;
+        };
+        let replace = async |topic: &'static str| {
+            old.admin().delete_topics(&[topic.into()]).await.expect("a deletion");
+            begin(topic, "new").await;
+        };
+        let (before, after) = ("_schemas.tenant.acme", "_schemas");
+        for topic in ["orders", before, after] {
+            begin(topic, "old").await;
+        }
+        world.backup(&old).await;
+        replace(before).await;
+        let at_ms = Some(moment(world).await);
+        write(&old.producer(None), before, 0, "later", Some("v")).await;
+        replace(after).await;
+        world.backup(&old).await;
+
+        let new = world.site("new", 1, &[]).await;
+        let options = RestoreOptions { at_ms, ..RestoreOptions::default() };
+        let warnings = world.restore(&new, &options).await.expect("a restore");
+        let keys =
+            async |topic| Vec::from_iter(new.read(topic, 0).await.into_iter().map(|it| it.1));
+        assert_eq!(keys(after).await, ["old"]);
+        assert_eq!(keys(before).await, ["new", "later"]);
+        assert_warns(&warnings, "after the earlier backup are missing", after);
+        assert_warns(&warnings, "had been re-created", before);
+    });
+}
+
+#[test]
+fn a_registry_is_not_chosen_by_old_timestamps_or_damage_without_a_warning() {
+    run(1, async |world| {
+        let mut site = world.site("old", 1, &[]).await;
+        site.create("_schemas", 1, &[]).await;
+        write(&site.producer(None), "_schemas", 0, "old", Some("v")).await;
+        world.backup(&site).await;
+        let (at_ms, earlier_keys) = (moment(world).await, world.bucket.keys());
+        site.admin().delete_topics(&["_schemas".into()]).await.expect("a deletion");
+        site.create("_schemas", 1, &[]).await;
+        let producer = site.producer(None);
+        let backdated = ProducerRecord {
+            topic: "_schemas".into(),
+            timestamp: Some(at_ms),
+            ..Default::default()
+        };
+        producer.send(backdated).await.expect("room").settled().await.expect("a delivery");
+        write(&producer, "_schemas", 0, "new", Some("v")).await;
+        let with_times = world.backup(&site).await;
+        world.restore(&site, &at(at_ms, "_schemas", "a")).await.expect("a restore");
+        assert_eq!(site.read("a", 0).await[0].1, "old");
+
+        world.bucket.remove(&format!("backups/{}", with_times.id));
+        site.hosts[0].kill();
+        site.start(&[0]).await;
+        world.backup(&site).await;
+        let warnings = world.restore(&site, &at(at_ms, "_schemas", "b")).await.expect("a restore");
+        assert_warns(&warnings, "before or after that time", "_schemas");
+
+        for key in world.bucket.keys() {
+            if key.starts_with("data/") && !earlier_keys.contains(&key) {
+                world.bucket.corrupt(&key, 7);
+            }
+        }
+        let error = world.restore(&site, &at(at_ms, "_schemas", "c")).await.expect_err("damage");
+        assert!(error.to_string().contains("is damaged"), "{error}");
+    });
+}

@@ -33,6 +33,8 @@ const GONE: &str = "the later backup lacks these topics, or has new ones under t
                     records after the earlier backup are missing in";
 const REPLACED: &str =
     "these topics had been re-created by that time, and the new ones are restored";
+const UNDECIDED: &str = "these schema topics were re-created, and it is not certain whether before or \
+                         after that time; --backup with --topic restores either one";
 const NARROWED: &str = "added partitions that had no records at that time are left out of";
 const EMPTY: &str = "the backups have no records of that time, so these topics will be empty";
 
@@ -45,7 +47,9 @@ impl Plan {
         let mut notes = self.find_ends(at_ms, Clock::Brokers).await?;
         if self.has_no_records() {
             let by_timestamps = self.find_ends(at_ms, Clock::Producers).await?;
-            if !self.has_no_records() {
+            if self.has_no_records() {
+                notes = self.find_ends(at_ms, Clock::Brokers).await?;
+            } else {
                 notes = by_timestamps;
                 self.warnings.push(format!(
                     "the brokers received all records after {}, as with imported history, so record \
@@ -55,6 +59,10 @@ impl Plan {
             }
         }
         self.keep_topics_of_that_time(notes);
+        // Later schemas stay, so that their IDs are not assigned again.
+        for topic in self.topics.iter_mut().filter(|it| it.has_schemas()) {
+            topic.parts.iter_mut().for_each(|part| part.end = part.reached);
+        }
         self.find_torn_transactions(at_ms).await?;
         match self.topics.pop_if(|it| it.is_commits()) {
             Some(log) => self.replay(&log).await,
@@ -63,7 +71,7 @@ impl Plan {
     }
 
     fn has_no_records(&self) -> bool {
-        let is_data = |it: &&TopicPlan| !it.is_commits() && !topics::allocates_ids(&it.source);
+        let is_data = |it: &&TopicPlan| !it.is_commits() && !it.has_schemas();
         self.topics.iter().filter(is_data).all(|it| it.failure.is_some() || it.is_empty())
     }
 
@@ -73,11 +81,18 @@ impl Plan {
         self.copy_at(*origin).partitions.get(index)
     }
 
-    /// The partitions to cut, by the place of their topic and their index.
+    /// Whether the topic before this one is an older one with its name.
+    fn is_re_created(&self, place: usize) -> bool {
+        place > 0 && self.topics[place - 1].name == self.topics[place].name
+    }
+
+    /// The partitions to cut, by the place of their topic and their index. A schema topic is cut only to
+    /// find out whether it existed at that time.
     pub(super) fn cut_partitions(&self) -> Vec<(usize, usize)> {
         let topics = self.topics.iter().enumerate();
-        let topics =
-            topics.filter(|(_, it)| it.failure.is_none() && !topics::allocates_ids(&it.source));
+        let topics = topics.filter(|(place, it)| {
+            it.failure.is_none() && (!it.has_schemas() || self.is_re_created(*place))
+        });
         let all =
             topics.flat_map(|(place, it)| (0..it.parts.len()).map(move |index| (place, index)));
         all.filter(|(place, index)| self.later_copy(&self.topics[*place], *index).is_some())
@@ -109,12 +124,21 @@ impl Plan {
         let topic = &self.topics[place];
         let (part, name) = (&topic.parts[index], &topic.source);
         let Some(later) = self.later_copy(topic, index) else { return Notes::new() };
+        let is_imprecise = found.error_ms > 1_000;
+        if topic.has_schemas() {
+            let twins = [place - 1, place].map(|place| (place, UNDECIDED, name.clone()));
+            return if found.is_by_timestamps || is_imprecise {
+                twins.into()
+            } else {
+                Notes::new()
+            };
+        }
         let known = if topic.origins.len() > 1 { part.seam } else { 0 };
         let lost = later.start.min(found.latest_end);
         let notes = [
             (found.is_by_timestamps, BY_TIMESTAMPS, name.clone()),
             (
-                found.error_ms > 1_000,
+                is_imprecise,
                 IMPRECISE,
                 format!("{name}-{index} (within {} s)", found.error_ms / 1_000 + 1),
             ),
@@ -135,8 +159,10 @@ impl Plan {
         let mut dropped = BTreeSet::new();
         for place in 0..self.topics.len() {
             let (topic, name) = (&self.topics[place], self.topics[place].source.clone());
-            if place > 0 && self.topics[place - 1].name == topic.name {
-                let is_newer = topic.failure.is_none() && !topic.is_empty();
+            if self.is_re_created(place) {
+                // Older schemas are no fallback, because the newer topic's IDs mean other schemas.
+                let is_newer =
+                    (topic.failure.is_none() || topic.has_schemas()) && !topic.is_empty();
                 dropped.insert(if is_newer { place - 1 } else { place });
                 notes.push((place, REPLACED, name.clone()));
             }
@@ -168,6 +194,10 @@ impl Plan {
 }
 
 impl TopicPlan {
+    fn has_schemas(&self) -> bool {
+        topics::allocates_ids(&self.source)
+    }
+
     pub(super) fn is_commits(&self) -> bool {
         self.source == CONSUMER_OFFSETS
     }
