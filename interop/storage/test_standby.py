@@ -265,10 +265,10 @@ def test_reverse_lists_a_schema_whose_id_is_taken(clusters):
 def test_a_restore_does_not_assign_the_id_of_a_lost_schema(clusters, directory):
     a, b = clusters.pair("schema.registry")
     kept = register(a, "common", "int")
-    a(f"backup create {directory}/backups")
+    a(f"backup create file://{directory}/backups")
     lost = register(a, "orders-value", "long")
     assert b.http("schema.registry", "GET", "/subjects") == []
-    assert "schema IDs" in b(f"backup restore {directory}/backups --execute")
+    assert "schema IDs" in b(f"backup restore file://{directory}/backups --execute")
     assert register(b, "refunds-value", "string") >= lost + 1000
     assert register(b, "common", "int") == kept
 
