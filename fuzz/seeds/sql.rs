@@ -13,8 +13,8 @@ pub(crate) fn write_corpus() -> std::io::Result<()> {
         fs::write(directory.join(format!("seed-{index}")), block)?;
     }
     for (target, file) in [
-        ("sql_expression", "expr/src/tests/functions.txt"),
-        ("sql_standard", "binder/src/examples.txt"),
+        ("sql_expression", "expr/tests/expressions/functions.txt"),
+        ("sql_standard", "binder/tests/examples.txt"),
     ] {
         let directory = crate::corpus(target);
         fs::create_dir_all(&directory)?;

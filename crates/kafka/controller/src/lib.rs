@@ -26,6 +26,7 @@ mod timers;
 
 pub use broker_watch::{BrokerWatch, OFFSET_OF_ENDED_BROKER};
 pub use handle::{Handle, start};
+pub use handlers::elect_leaders_error;
 pub use listener::ControllerHandler;
 pub use liveness::Liveness;
 pub use publisher::{LeaderChange, Metadata, MetadataEvent, follow};

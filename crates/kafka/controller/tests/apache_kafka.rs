@@ -3,17 +3,13 @@
 //! `golden/` holds the answers of Apache Kafka 4.4.0 on its controller listener, written
 //! by the example `ask_kafka`, and the metadata records it wrote with each of them.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-mod admin;
-mod support;
-
 use std::path::Path;
 
-use admin::{Known, Step, Tail, sequences, show};
 use env::Env;
-use support::{Node, context};
 use wire::{Reader, Request, Response, Writer};
+
+use crate::admin::{Known, Step, Tail, sequences, show};
+use crate::support::{Node, context};
 
 #[test]
 fn answers_and_records_are_those_of_apache_kafka() {

@@ -1,9 +1,5 @@
 //! The controller on a quorum of one, in simulated time.
 
-#![allow(clippy::unwrap_used, reason = "a test")]
-
-mod support;
-
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +8,6 @@ use controller::{MetadataEvent, OFFSET_OF_ENDED_BROKER};
 use env::Env;
 use metadata::{Image, ResourceType};
 use quorum_node::SnapshotSource;
-use support::{NODE_ID, Node, context};
 use wire::messages::create_topics_request::CreatableTopic;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::{
@@ -21,6 +16,8 @@ use wire::messages::{
 };
 use wire::stored::metadata::MetadataRecord;
 use wire::{ApiKey, ErrorCode, Request, Response, Str, Uuid};
+
+use crate::support::{NODE_ID, Node, context};
 
 const DIR: &str = "/data";
 

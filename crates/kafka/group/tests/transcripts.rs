@@ -1,9 +1,9 @@
 //! Runs the transcripts: commands in, effects out, as text (see `transcript/mod.rs`).
 
-mod transcript;
-
 use std::fs;
 use std::path::Path;
+
+use crate::transcript;
 
 /// Every file in `transcripts/` says what it says. `UPDATE_TRANSCRIPTS=1` writes what it would say.
 #[test]

@@ -1,11 +1,9 @@
 //! Runs the transcripts: commands in, effects out, as text (see `transcript/mod.rs`).
 
-mod transcript;
-
 use std::fs;
 use std::path::Path;
 
-use transcript::{Subject, run};
+use crate::transcript::{self, Subject, run};
 
 /// Every file in `transcripts/coordinator` says what it says. `UPDATE_TRANSCRIPTS=1` writes what it
 /// would say.

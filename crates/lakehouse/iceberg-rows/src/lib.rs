@@ -20,8 +20,6 @@ mod plan;
 mod planner;
 mod row;
 mod scalar;
-#[cfg(test)]
-mod tests;
 mod window;
 
 pub use change::{Change, Evolution, Record, Unmapped};

@@ -1,11 +1,11 @@
 //! JSON Schema: records checked as Python's jsonschema does, changes by the registry's rules, and the
 //! text that is stored.
 
-mod random;
-
 use schema::json_schema::{Policy, Schema};
 use schema::{Checks, Error, ReferencedSchema};
 use serde_json::{Value, json};
+
+use crate::random;
 
 fn parse(text: &str) -> Result<Schema, Error> {
     Schema::parse(text, &[], Checks::New)

@@ -1,10 +1,9 @@
 //! Protobuf: what is stored, what protoc says of it, and what the registry's rules say of changes.
 
-mod random;
-
-use random::Random;
 use schema::protobuf::Schema;
 use schema::{Checks, Error, ReferencedSchema, Style};
+
+use crate::random::Random;
 
 fn parse(text: &str) -> Result<Schema, Error> {
     Schema::parse(text, &[], Checks::New)

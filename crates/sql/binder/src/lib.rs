@@ -19,8 +19,6 @@ mod scope;
 mod statement;
 mod statements;
 mod syntax;
-#[cfg(test)]
-mod tests;
 
 pub use binder::{Parameters, bind, bind_default, bind_view};
 pub use catalog::{Call, Check, Column, Name, Resolver, Source, Table, View};

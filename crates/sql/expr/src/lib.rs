@@ -32,6 +32,3 @@ pub use order::compare;
 pub use registry::{ExternalBody, Function, Functions, Kind};
 pub use signature::{Parameter, Variant};
 pub use values::deep_size;
-
-#[cfg(test)]
-mod tests;

@@ -25,8 +25,6 @@ mod numeric;
 mod order;
 mod resolve;
 mod table;
-#[cfg(test)]
-mod tests;
 mod text;
 mod tree;
 mod types;

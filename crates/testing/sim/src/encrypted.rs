@@ -21,11 +21,11 @@ use crate::plan::Plan;
 use crate::run::{self, Outcome};
 use crate::{cluster, tiered, value};
 
-const NO_REUSE: &str = "no position of a key stream encrypts two different bytes";
-const NOTHING_CLEAR: &str = "no record reaches a disk or the store in clear";
+pub const NO_REUSE: &str = "no position of a key stream encrypts two different bytes";
+pub const NOTHING_CLEAR: &str = "no record reaches a disk or the store in clear";
 const KEY_FILE: &str = "/keys";
 const HEADER: usize = 128;
-const MAGIC: &[u8] = b"OTTLAENC";
+pub const MAGIC: &[u8] = b"OTTLAENC";
 const SALT: std::ops::Range<usize> = 28..60;
 
 /// Runs a seed. Half of them have a cluster, and a third of each half has tiered storage.
@@ -63,7 +63,7 @@ fn key_file(names: &[&str], versions: u8) -> Vec<u8> {
 
 /// Every byte that was ever written under each salt, on any node.
 #[derive(Debug, Default)]
-pub(crate) struct Writes {
+pub struct Writes {
     streams: Mutex<HashMap<Vec<u8>, Vec<Option<u8>>>>,
     violation: Mutex<Option<(&'static str, String)>>,
 }
@@ -95,7 +95,7 @@ impl Writes {
         }
     }
 
-    fn violation(&self) -> Option<(&'static str, String)> {
+    pub fn violation(&self) -> Option<(&'static str, String)> {
         self.violation.lock().take()
     }
 
@@ -196,29 +196,4 @@ pub(crate) fn read_segment(files: &Files, path: &Path) -> Option<(Vec<u8>, u64)>
     let content = bytes.get_mut(HEADER..)?;
     stream.less_safe_encrypt(content, EncryptionContext::Iv128([0_u8; 16].into())).ok()?;
     Some((content.to_vec(), HEADER as u64))
-}
-
-#[cfg(test)]
-mod tests {
-    use env::{OpenOptions, SimDisk};
-
-    use super::*;
-
-    #[test]
-    fn a_reused_key_stream_and_a_clear_segment_are_noticed() {
-        let (disk, writes) = (SimDisk::new(), Arc::new(Writes::default()));
-        disk.observe(writes.clone());
-        let open = |name| disk.files().open(name, OpenOptions::create()).unwrap();
-        let file = open("/0.log");
-        file.write_all_at(&[MAGIC, &[1; 200]].concat(), 0).unwrap();
-        file.write_all_at(&[1; 20], 200).unwrap();
-        assert_eq!(writes.violation(), None);
-        file.set_len(150).unwrap();
-        file.write_all_at(&[2], 150).unwrap();
-        assert_eq!(writes.violation().unwrap().0, NO_REUSE);
-        open("/1.log").write_all_at(&[1; 200], 0).unwrap();
-        assert_eq!(writes.violation().unwrap().0, NOTHING_CLEAR);
-        open("/other").write_all_at(&[&b"7:"[..], &[b'x'; 40]].concat(), 0).unwrap();
-        assert_eq!(writes.violation().unwrap().0, NOTHING_CLEAR);
-    }
 }

@@ -13,7 +13,7 @@
 
 mod audit;
 mod cluster;
-mod encrypted;
+pub mod encrypted;
 mod faults;
 pub mod history;
 mod host;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod encoding;
 mod fill;
 mod generated;
 mod hostile;

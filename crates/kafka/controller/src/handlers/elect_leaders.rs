@@ -28,7 +28,7 @@ impl Handle {
         };
         match elected {
             Ok(elected) => response(ErrorCode::None.code(), &elected),
-            Err(error) => refused(context.version, &request, &error),
+            Err(error) => elect_leaders_error(context.version, &request, &error),
         }
     }
 }
@@ -51,8 +51,13 @@ fn from_wire(request: &ElectLeadersRequest) -> Result<ElectLeaders, Error> {
     Ok(ElectLeaders { election_type, partitions })
 }
 
-/// Sets the error on each partition and, from version 1 on, at the top level.
-fn refused(version: i16, request: &ElectLeadersRequest, error: &Error) -> ElectLeadersResponse {
+/// Builds the response to a failed `ElectLeaders` request. The error is set on each partition and,
+/// from version 1 on, at the top level.
+pub fn elect_leaders_error(
+    version: i16,
+    request: &ElectLeadersRequest,
+    error: &Error,
+) -> ElectLeadersResponse {
     let topics = request.topic_partitions.iter().flatten();
     let failed = topics.map(|topic| {
         let results = topic.partitions.iter().map(|index| (*index, Err(error.clone())));
@@ -83,19 +88,5 @@ fn response(error_code: i16, elected: &ElectLeadersResult) -> ElectLeadersRespon
         error_code,
         replica_election_results: topics.collect(),
         ..ElectLeadersResponse::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_refusal_can_be_told_in_every_version() {
-        let error = Error::standard(Reason::RequestTimedOut);
-        for version in 0..=2 {
-            let refused = refused(version, &ElectLeadersRequest::default(), &error);
-            assert_eq!(refused.encode(&mut wire::Writer::new(), version), Ok(()));
-        }
     }
 }

@@ -29,3 +29,5 @@ mod queue_rights;
 mod unregister_broker;
 mod unregister_controller;
 mod update_features;
+
+pub use elect_leaders::elect_leaders_error;

@@ -12,10 +12,10 @@ use quorum::{
 };
 use wire::{Bytes, Uuid};
 
-use crate::disk::{Batch, Content, Disk, SNAPSHOT_BYTES, Snapshot};
-use crate::invariants::Invariants;
-use crate::network::{Happening, Network, Schedule};
-use crate::random::Rng;
+use super::disk::{Batch, Content, Disk, SNAPSHOT_BYTES, Snapshot};
+use super::invariants::Invariants;
+use super::network::{Happening, Network, Schedule};
+use super::random::Rng;
 
 /// A third of Kafka's defaults, so that more happens in a run.
 const TIMEOUTS: Timeouts = Timeouts {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorum::{LeaderEpoch, NodeId, Offset};
 
-use crate::disk::{Batch, Disk};
+use super::disk::{Batch, Disk};
 
 /// Observes all replicas at once.
 #[derive(Debug, Default)]

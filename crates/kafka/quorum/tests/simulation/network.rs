@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorum::NodeId;
 use quorum::message::{Request, RequestId, Response};
 
-use crate::random::Rng;
+use super::random::Rng;
 
 /// Something that happens at a given time.
 #[derive(Clone, Debug)]

@@ -44,7 +44,7 @@ impl Dialect {
     }
 
     /// A lower-case name as it would be without quotes.
-    pub(crate) fn fold(self, name: &str) -> String {
+    pub fn fold(self, name: &str) -> String {
         match self {
             Self::Postgres => name.to_owned(),
             Self::Ksql => name.to_ascii_uppercase(),

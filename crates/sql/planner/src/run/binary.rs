@@ -25,9 +25,16 @@ pub(super) fn fatal(message: impl std::fmt::Display) -> BoxError {
 
 /// The serde of rows with `width` columns. Null columns at the end are left out.
 #[derive(Clone)]
-pub(super) struct RowSerde {
+pub struct RowSerde {
     pub(super) width: usize,
     pub(super) migrations: Arc<[Migration]>,
+}
+
+impl RowSerde {
+    /// Creates the serde of rows that need no migration.
+    pub fn new(width: usize) -> Self {
+        Self { width, migrations: Arc::default() }
+    }
 }
 
 /// Writes rows as their first generation. A foreign-key join stores the hash of each left row, and
@@ -76,63 +83,5 @@ impl Serde<Row> for RowSerde {
         row = pending.iter().fold(row, |row, migration| migration.apply(row));
         row.resize(self.width, Value::Null);
         Ok(row)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const ARRAY: u8 = 12;
-
-    fn sample() -> Row {
-        let price = Value::decimal("-12.50".parse().expect("a decimal"));
-        let entry = (Value::string("é"), Value::Array([Value::Null, Value::Boolean(true)].into()));
-        vec![
-            Value::Integer(-3),
-            Value::Bigint(i64::MIN),
-            Value::Null,
-            Value::Double(1.5),
-            Value::Struct([price, Value::Bytes([0, 255].into())].into()),
-            Value::Map([entry].into()),
-            Value::Time(1),
-            Value::Date(-1),
-            Value::Timestamp(300),
-            Value::Null,
-        ]
-    }
-
-    fn serde() -> RowSerde {
-        RowSerde { width: 10, migrations: Arc::default() }
-    }
-
-    fn encoded() -> Vec<u8> {
-        let mut bytes = Vec::new();
-        serde().serialize("", &sample(), &mut bytes).expect("encodes");
-        bytes
-    }
-
-    #[test]
-    fn stored_bytes_do_not_change() {
-        let hex: String = encoded().iter().map(|byte| format!("{byte:02x}")).collect();
-        let expected = "0305 04ffffffffffffffffff01 00 053ff8000000000000 0e02060402fb1e080200ff \
-                        0d010702c3a90c020002 0902 0a01 0bd804";
-        assert_eq!(hex, expected.replace(' ', ""));
-        assert_eq!(serde().deserialize("", &encoded()).expect("decodes"), sample());
-    }
-
-    #[test]
-    fn damaged_bytes_never_panic() {
-        let (bytes, serde) = (encoded(), serde());
-        for at in 0..bytes.len() {
-            drop(serde.deserialize("", &bytes[..at]));
-            for byte in 0..=255 {
-                let mut damaged = bytes.clone();
-                damaged[at] = byte;
-                drop(serde.deserialize("", &damaged));
-            }
-        }
-        assert!(serde.deserialize("", &[ARRAY, 1].repeat(100_000)).is_err());
-        assert!(serde.deserialize("", &[ARRAY, 0xff, 0xff, 0xff, 0xff, 0x0f]).is_err());
     }
 }

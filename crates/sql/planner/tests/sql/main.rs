@@ -4,5 +4,6 @@ mod limits;
 mod oracle;
 mod replay;
 mod standard;
+mod stored_rows;
 mod transcript;
 mod world;

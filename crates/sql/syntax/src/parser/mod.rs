@@ -3,8 +3,6 @@
 mod expression;
 mod query;
 mod statement;
-#[cfg(test)]
-mod tests;
 mod types;
 
 use sql_types::SqlType;

@@ -1,11 +1,10 @@
 //! Aggregates and table functions.
 
+use sql_expr::{Aggregate, to_json};
 use sql_syntax::parse_expression;
 use sql_types::Value;
 
 use super::{COMPILER, Columns, ROW};
-use crate::values::Content;
-use crate::{Aggregate, to_json};
 
 /// Calls over column I, and their results for [`INPUT`].
 const CALLS: &[(&str, &str)] = &[
@@ -104,7 +103,8 @@ fn distinct_counts_are_exact_at_first_and_close_later() {
         row[0] = Value::Integer(count);
         distinct.add(&mut state, &row, 0, &mut Vec::new()).unwrap();
         if count % 512 == 0 {
-            let error = (distinct.result(&state).double() / f64::from(count) - 1.0).abs();
+            let Value::Bigint(estimate) = distinct.result(&state) else { panic!("not a BIGINT") };
+            let error = (estimate as f64 / f64::from(count) - 1.0).abs();
             assert!(error <= if count == 512 { 0.0 } else { 0.05 }, "{error} at {count}");
         }
     }

@@ -1,7 +1,5 @@
 //! Checks the rules of the encoding one by one.
 
-#![allow(clippy::unwrap_used, reason = "tests")]
-
 use std::io;
 use std::sync::Arc;
 

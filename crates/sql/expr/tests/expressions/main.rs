@@ -1,16 +1,17 @@
 //! Compiles and evaluates expressions from their text.
 
+#![allow(clippy::unwrap_used, reason = "a test")]
+
 mod aggregates;
 mod robustness;
 
 use std::sync::{Arc, LazyLock};
 
-use sql_syntax::{Expr, ExprKind, parse_expression, parse_type};
-use sql_types::{SqlType, Value};
-
-use crate::{
+use sql_expr::{
     Compiled, Compiler, Error, FixedContext, Functions, Options, Scope, Slot, from_json, to_json,
 };
+use sql_syntax::{Expr, ExprKind, parse_expression, parse_type};
+use sql_types::{SqlType, Value};
 
 /// The row that expressions see: name, type and JSON.
 const COLUMNS: &[(&str, &str, &str)] = &[

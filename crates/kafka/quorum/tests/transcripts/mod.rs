@@ -2,7 +2,7 @@
 //!
 //! Lines that begin with `>` are events, `@` sets the time, and `machine` starts a machine at time
 //! 0. The `<` lines after an event are its commands. `UPDATE_TRANSCRIPTS=1 cargo test -p ottla-quorum
-//! --test transcripts` writes the actual commands into the files, for review.
+//! transcripts` writes the actual commands into the files, for review.
 
 #![allow(
     clippy::unwrap_used,

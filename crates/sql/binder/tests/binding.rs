@@ -1,9 +1,10 @@
 //! What needs no server. `interop/standard_sql/test_queries.py` compares results with PostgreSQL.
 
-use sql_algebra::Relation;
-use sql_scalar::{Env, Result, Scalar, Type};
+#![allow(clippy::unwrap_used, reason = "a test")]
 
-use crate::*;
+use sql_algebra::Relation;
+use sql_binder::*;
+use sql_scalar::{Env, Result, Scalar, Type};
 
 /// The table `t`, and the views `v0` over it, `v1` over `v0` and so on.
 struct Catalog;

@@ -1,6 +1,6 @@
 //! Simulates quorums of several machines with message loss, reordering, partitions, crashes, lost
 //! writes and voter changes, on virtual time. A seed reproduces a run: `QUORUM_SEED=17 cargo test
-//! -p quorum --test simulation`. `QUORUM_SEEDS=50` runs fifty times as many seeds as usual.
+//! -p ottla-quorum simulation`. `QUORUM_SEEDS=50` runs fifty times as many seeds as usual.
 
 #![allow(
     clippy::unwrap_used,

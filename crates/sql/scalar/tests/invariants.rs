@@ -1,6 +1,8 @@
 //! The crate's invariants. `interop/standard_sql/test_expressions.py` compares with PostgreSQL.
 
-use crate::*;
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+use sql_scalar::*;
 
 /// Values in ascending order, with `=` between equal ones.
 const ORDERED: &[(&str, &str)] = &[

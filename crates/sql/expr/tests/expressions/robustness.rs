@@ -1,9 +1,9 @@
 //! Generated calls and patterns never panic, and results have their declared types.
 
+use sql_expr::{Context, DateTimePattern, FixedContext, Kind, Zone};
 use sql_types::{SqlType, Value};
 
 use super::{COMPILER, ROW, compile};
-use crate::{Context, DateTimePattern, FixedContext, Kind, Zone};
 
 pub(super) fn has_type(value: &Value, ty: &SqlType) -> bool {
     use {SqlType as T, Value as V};

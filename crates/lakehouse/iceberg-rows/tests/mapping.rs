@@ -3,9 +3,8 @@
 use bytes::Bytes;
 use connector::Value;
 use iceberg::{Field, Properties, Schema, Type};
+use iceberg_rows::*;
 use schema::framing::{SchemaId, prefix};
-
-use crate::*;
 
 /// A writer with a registry, and a catalog that renumbers the fields of a new table.
 #[derive(Default)]

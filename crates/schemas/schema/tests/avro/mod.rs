@@ -1,11 +1,11 @@
 //! The tables in `tests/avro`, answered by Apache Avro for Java, and errors that name their place.
 
-#[path = "avro/generate.rs"]
 mod generate;
-mod random;
 
 use schema::avro::Schema;
 use schema::{Checks, Error, Identity, NewSchema, Reference, ReferencedSchema, Style};
+
+use crate::random;
 
 fn parse(text: &str) -> Result<Schema, Error> {
     Schema::parse(text, &[], Checks::New)
@@ -26,7 +26,7 @@ fn table(text: &str) -> Vec<(&str, Vec<&str>)> {
 #[test]
 fn schemas_are_stored_as_java_prints_them() {
     let mut wrong = Vec::new();
-    for (line, answers) in table(include_str!("avro/canonical.txt")) {
+    for (line, answers) in table(include_str!("canonical.txt")) {
         let Some(&answer) = answers.first() else { continue };
         let found = parse(line);
         let found = found.as_ref().map_or("refused", Schema::canonical);
@@ -47,7 +47,7 @@ fn schemas_are_stored_as_java_prints_them() {
 fn schemas_are_compared_as_java_compares_them() {
     let mut group: Vec<(&str, Schema)> = Vec::new();
     let (mut wrong, mut compared) = (Vec::new(), 0);
-    let text = include_str!("avro/compatibility.txt");
+    let text = include_str!("compatibility.txt");
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let Some(answer) = line.strip_prefix("> ") else {
             if compared > 0 && !line.is_empty() {
@@ -80,7 +80,7 @@ fn schemas_are_compared_as_java_compares_them() {
 fn records_are_written_and_read_as_java_does() {
     let (mut writer, mut reader) = (None, None);
     let mut wrong = Vec::new();
-    for (line, answers) in table(include_str!("avro/records.txt")) {
+    for (line, answers) in table(include_str!("records.txt")) {
         let Some((word, text)) = line.split_once(' ') else { continue };
         match word {
             "schema" => {

@@ -4,9 +4,7 @@
 //! back or is none any more. Once all are honest and nothing changes, the group comes to rest with
 //! every partition assigned.
 
-#[path = "random/cluster.rs"]
 mod cluster;
-#[path = "random/world.rs"]
 mod world;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,9 @@
 //! Tests of the parser and the formatter.
 
-use super::*;
-use crate::{split, substitute, tokenize};
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+use sql_syntax::*;
+use sql_types::SqlType;
 
 /// Statements as the formatter writes them, but on one line.
 const CANONICAL: &[&str] = &[
@@ -31,7 +33,7 @@ const CANONICAL: &[&str] = &[
     "ASSERT SCHEMA SUBJECT 's' ID 7",
 ];
 
-fn statement(text: &str) -> Result<Statement> {
+fn statement(text: &str) -> Result<Statement, SyntaxError> {
     parse_statement(text, Position::START, &|name| (name == "MONEY").then_some(SqlType::Bigint))
 }
 

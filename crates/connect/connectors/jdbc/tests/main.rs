@@ -1,0 +1,4 @@
+//! The JDBC source and sink on SQLite.
+
+mod source;
+mod sqlite;

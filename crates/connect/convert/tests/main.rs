@@ -1,0 +1,4 @@
+//! Converters and transforms, compared with Confluent's and Debezium's.
+
+mod confluent;
+mod debezium;

@@ -1,0 +1,7 @@
+//! The group coordinator: transcripts, and hostile, random and stored members.
+
+mod hostile_members;
+mod random_members;
+mod stored_members;
+mod transcript;
+mod transcripts;

@@ -1,0 +1,4 @@
+//! The KRaft state machine: transcripts and simulation.
+
+mod simulation;
+mod transcripts;

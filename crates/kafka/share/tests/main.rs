@@ -1,0 +1,5 @@
+//! Share groups: transcripts and random histories.
+
+mod partition_histories;
+mod transcript;
+mod transcripts;
