@@ -20,6 +20,18 @@ pub(crate) struct Crate {
     /// The names of its dependencies without those of tests: crates of the workspace and external
     /// ones.
     pub(crate) dependencies: Vec<String>,
+    pub(crate) targets: Vec<Target>,
+}
+
+/// A library, binary, example, integration test or build script.
+pub(crate) struct Target {
+    /// The path of its root module from the workspace's root.
+    pub(crate) root: PathBuf,
+    pub(crate) is_integration_test: bool,
+    /// Whether `cargo test` runs its tests.
+    pub(crate) test: bool,
+    /// Whether `cargo test` runs its doctests.
+    pub(crate) doctest: bool,
 }
 
 /// Returns the directory of the root Cargo.toml.
@@ -82,6 +94,17 @@ fn read_crate(package: &Value, root: &Path) -> Crate {
         package: package["name"].as_str().unwrap_or_default().to_owned(),
         name: short_name(package),
         dependencies: normal.map(short_name).collect(),
+        targets: list(&package["targets"]).map(|target| read_target(target, root)).collect(),
+    }
+}
+
+fn read_target(target: &Value, root: &Path) -> Target {
+    let source = Path::new(target["src_path"].as_str().unwrap_or_default());
+    Target {
+        root: source.strip_prefix(root).unwrap_or(source).to_owned(),
+        is_integration_test: target["kind"][0] == "test",
+        test: target["test"].as_bool().unwrap_or_default(),
+        doctest: target["doctest"].as_bool().unwrap_or_default(),
     }
 }
 

@@ -49,6 +49,7 @@ mod tests {
             package: name.to_owned(),
             name: name.to_owned(),
             dependencies: dependencies.iter().map(ToString::to_string).collect(),
+            ..Crate::default()
         };
         let mut complaints = Vec::new();
         check(&files, &[krate("own", &["a", "d"]), krate("top", &["own"])], &mut complaints);

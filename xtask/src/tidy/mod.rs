@@ -5,9 +5,11 @@ mod dependencies;
 mod documents;
 mod links;
 mod markdown;
+mod modules;
 mod rules;
 mod rust;
 mod settings;
+mod test_targets;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -50,7 +52,9 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
     links::check(&files, |path| root.join(path).exists(), &mut complaints);
     rules::check(&files, &mut complaints);
     settings::check(&files, &mut complaints);
-    dependencies::check(&files, &workspace::crates()?, &mut complaints);
+    let crates = workspace::crates()?;
+    dependencies::check(&files, &crates, &mut complaints);
+    test_targets::check(&files, &crates, &mut complaints);
     for Complaint { file, line, what } in &complaints {
         let line = line.map(|line| format!(":{line}")).unwrap_or_default();
         println!("{}{line}: {what}", file.display());
