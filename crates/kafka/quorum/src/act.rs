@@ -41,7 +41,7 @@ impl Machine {
         }
     }
 
-    /// Ends the hand-over of leadership when all voters know of it, when another node leads, or at
+    /// Ends the handover of leadership when all voters know of it, when another node leads, or at
     /// the deadline.
     fn act_on_shutdown(&mut self, ctx: &mut Context<'_>) -> bool {
         let Some(deadline) = self.shutdown_deadline else { return false };
@@ -87,7 +87,7 @@ impl Machine {
         false
     }
 
-    /// Returns to the leader it had, or to waiting, after it was refused.
+    /// Returns to the follower or unattached role after a failed pre-vote.
     fn return_from_prospective(&mut self, ctx: &mut Context<'_>) {
         match self.leader() {
             Some(leader) if !self.leader_endpoints.is_empty() => {
@@ -129,9 +129,10 @@ impl Machine {
         false
     }
 
-    /// Leaves the others time for an election of their own. Two candidates that refuse each other
-    /// would otherwise start new epochs at the same pace for ever, and a third voter, perhaps the
-    /// only one whose log is complete, would never hold its election within one of them.
+    /// Backs off after a lost election, so that the other voters have time for an election of their
+    /// own. Two candidates that reject each other would otherwise start new epochs at the same pace
+    /// forever, and a third voter, perhaps the only one whose log is complete, would never hold its
+    /// election within one of them.
     fn wait_after_defeat(&mut self, ctx: &mut Context<'_>) {
         let Role::Candidate(role) = &mut self.role else { return };
         if !role.is_defeated {
@@ -249,8 +250,8 @@ impl Machine {
         false
     }
 
-    /// Fetches from any server that may know the leader. The server refuses, and its answer names
-    /// the leader.
+    /// Fetches from any server that may know the leader. The server rejects the fetch, and its
+    /// response names the leader.
     fn look_for_leader(&mut self, ctx: &mut Context<'_>) {
         if self.peers.is_fetching() {
             return;
@@ -277,7 +278,7 @@ impl Machine {
         self.fetch_from(id, endpoint, ctx);
     }
 
-    /// Fetches the next piece of a snapshot, or the next records. The fetch offset covers only
+    /// Fetches the next chunk of a snapshot, or the next records. The fetch offset covers only
     /// durable records, because the leader uses it to commit.
     fn fetch_from(&mut self, id: NodeId, endpoint: Endpoint, ctx: &mut Context<'_>) {
         if self.log.durable_end_offset() < self.log.end_offset() {
@@ -334,7 +335,7 @@ impl Machine {
         }
     }
 
-    /// Makes sure that the voter set contains this node with its present data.
+    /// Makes sure that the voter set contains this node with its current data.
     fn check_membership(&mut self, ctx: &mut Context<'_>) {
         let Role::Follower(role) = &mut self.role else { return };
         if role.membership_deadline > ctx.now.ms {
@@ -390,8 +391,8 @@ impl Machine {
         self.send(Destination { id: voter.key.id, endpoint }, sent, request, ctx);
     }
 
-    /// Sends a request, unless the peer has not answered the previous one or its backoff has not
-    /// ended.
+    /// Sends a request, unless the peer has not responded to the previous one or its backoff has
+    /// not ended.
     pub(crate) fn send(
         &mut self,
         to: Destination,

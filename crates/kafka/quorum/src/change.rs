@@ -1,7 +1,7 @@
 //! Changes the voters, one at a time, and raises `kraft.version` (kafka-semantics 219, 220).
 //!
-//! The leader asks a new voter which versions it supports and waits until it has caught up. The
-//! voter counts from the moment its record is appended. The answer is sent after the record is
+//! The leader requests a new voter's supported versions and waits until it has caught up. The voter
+//! counts from the moment its record is appended. The response is sent after the record is
 //! committed.
 
 use std::fmt;
@@ -271,7 +271,7 @@ impl Machine {
         }
     }
 
-    /// Handles the new voter's answer about its supported versions, or the failure to get one.
+    /// Handles the new voter's response with its supported versions, or the failure to get one.
     pub(crate) fn new_voter_answered(
         &mut self,
         from: NodeId,
@@ -316,7 +316,7 @@ impl Machine {
         }
     }
 
-    /// Tells whether the leader was removed from the voters and this is committed. Until then it
+    /// Returns whether the leader was removed from the voters and this is committed. Until then it
     /// must stay the leader, since no other node could commit the change.
     pub(crate) fn leader_was_removed(&self) -> bool {
         let Role::Leader(leader) = &self.role else { return false };

@@ -1,4 +1,4 @@
-//! The actions that a quorum machine asks its driver to do.
+//! The commands that a quorum machine returns to its driver.
 
 use wire::Bytes;
 
@@ -25,7 +25,7 @@ pub enum Command {
     },
     /// Stores the status of this replica and syncs it.
     PersistVoterStatus { status: VoterStatus },
-    /// Appends one control batch. The log ends at `base_offset`. The driver must answer with
+    /// Appends one control batch. The log ends at `base_offset`. The driver must respond with
     /// [`Event::Flushed`].
     ///
     /// [`Event::Flushed`]: crate::Event::Flushed
@@ -37,7 +37,7 @@ pub enum Command {
         records: Vec<ControlRecord>,
     },
     /// Appends the batch that [`Event::Append`] announced. The log ends at `base_offset`. The
-    /// driver must answer with [`Event::Flushed`].
+    /// driver must respond with [`Event::Flushed`].
     ///
     /// [`Event::Append`]: crate::Event::Append
     /// [`Event::Flushed`]: crate::Event::Flushed
@@ -58,7 +58,7 @@ pub enum Command {
         refusal: AppendRefusal,
     },
     /// Appends batches from the leader without a change. The log ends at `base_offset`. The driver
-    /// must answer with [`Event::Flushed`].
+    /// must respond with [`Event::Flushed`].
     ///
     /// [`Event::Flushed`]: crate::Event::Flushed
     AppendFetched {
@@ -73,8 +73,8 @@ pub enum Command {
         /// The first offset to remove.
         end_offset: Offset,
     },
-    /// Answers a request. If the answer contains [`FetchOutcome::Read`] or [`PieceContent::Read`],
-    /// the driver replaces it by data from the log or the snapshot.
+    /// Responds to a request. If the response contains [`FetchOutcome::Read`] or
+    /// [`PieceContent::Read`], the driver replaces it by data from the log or the snapshot.
     ///
     /// [`FetchOutcome::Read`]: crate::message::FetchOutcome::Read
     /// [`PieceContent::Read`]: crate::message::PieceContent::Read
@@ -83,7 +83,7 @@ pub enum Command {
         token: Token,
         response: Response,
     },
-    /// Sends a request. The driver must answer with one [`Event::Response`]. After the request
+    /// Sends a request. The driver must respond with one [`Event::Response`]. After the request
     /// timeout the machine gives up by itself and ignores a later response.
     ///
     /// [`Event::Response`]: crate::Event::Response
@@ -93,7 +93,7 @@ pub enum Command {
         to: Destination,
         request: Request,
     },
-    /// Stores a piece of a snapshot that is being downloaded. Position 0 starts a new download.
+    /// Stores a chunk of a snapshot that is being downloaded. Position 0 starts a new download.
     WriteSnapshotPiece {
         id: SnapshotId,
         /// The position in the file, in bytes.
@@ -101,14 +101,14 @@ pub enum Command {
         bytes: Bytes,
     },
     /// The download is complete. The driver checks the snapshot, stores it durably under its name,
-    /// and starts the log again at the snapshot's end. It must answer with
+    /// and starts the log again at the snapshot's end. It must respond with
     /// [`Event::SnapshotInstalled`] or [`Event::SnapshotUnsound`].
     ///
     /// [`Event::SnapshotInstalled`]: crate::Event::SnapshotInstalled
     /// [`Event::SnapshotUnsound`]: crate::Event::SnapshotUnsound
     InstallSnapshot { id: SnapshotId },
-    /// Tells the node who leads. The machine gives this command once per change, before anything is
-    /// committed in the epoch.
+    /// Notifies the node of the current leader. The machine emits this command once per change,
+    /// before anything is committed in the epoch.
     LeaderChanged {
         epoch: LeaderEpoch,
         /// `None` while the leader is unknown.
@@ -119,14 +119,14 @@ pub enum Command {
         /// The first offset that is not committed.
         high_watermark: Offset,
     },
-    /// Answers [`Event::UpgradeKRaftVersion`].
+    /// The result of [`Event::UpgradeKRaftVersion`].
     ///
     /// [`Event::UpgradeKRaftVersion`]: crate::Event::UpgradeKRaftVersion
     Upgraded {
         /// The token of the event.
         token: Token,
         /// The offset of the record with the new version, or the log end if nothing had to change;
-        /// else the reason of the refusal.
+        /// else the reason for the rejection.
         result: Result<Offset, Refusal>,
     },
     /// The node can stop: the machine has nothing more to do.

@@ -14,7 +14,7 @@ pub struct Config {
     pub endpoints: Vec<Endpoint>,
     /// The listener that the quorum uses: the first of `controller.listener.names`.
     pub listener: String,
-    /// `controller.quorum.bootstrap.servers`: the servers to ask while no leader is known.
+    /// `controller.quorum.bootstrap.servers`: the servers to query while no leader is known.
     pub bootstrap_servers: Vec<Endpoint>,
     /// `controller.quorum.auto.join.enable`: an observer with the controller role adds itself to
     /// the voters.
@@ -45,7 +45,7 @@ pub struct Timeouts {
     pub election: Millis,
     /// `controller.quorum.election.backoff.max.ms`: after a leader has resigned, its less preferred
     /// successors wait before they become candidates, but never longer than this. A candidate that
-    /// was refused waits for a random part of it.
+    /// was rejected waits for a random part of it.
     pub election_backoff_max: Millis,
     /// `controller.quorum.fetch.timeout.ms`: a voter that could not fetch for this time starts an
     /// election. A leader resigns if no majority has fetched for 1.5 times as long.
@@ -58,7 +58,7 @@ pub struct Timeouts {
     pub fetch_wait_max: Millis,
     /// The time after which a voter change is aborted. Not a setting in Kafka.
     pub change: Millis,
-    /// An observer that has not fetched for this time is forgotten. Not a setting in Kafka.
+    /// An observer that has not fetched for this time expires. Not a setting in Kafka.
     pub observer_session: Millis,
 }
 
@@ -80,9 +80,10 @@ impl Default for Timeouts {
 
 /// Limits on the machine's memory, whatever other nodes send.
 pub(crate) mod limits {
-    /// The observers whose state is kept. Further ones can fetch, but are not listed.
+    /// The maximum number of observers whose state is kept. Further ones can fetch, but are not
+    /// listed.
     pub(crate) const OBSERVERS_MAX: usize = 10_000;
-    /// The fetches that can wait for records. A further one is answered at once.
+    /// The maximum number of parked fetches. Further ones get an immediate response.
     pub(crate) const PARKED_FETCHES_MAX: usize = 10_000;
     /// The maximum number of decisions for one event. If there are more, two rules trigger each
     /// other forever.

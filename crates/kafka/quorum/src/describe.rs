@@ -5,7 +5,7 @@ use crate::types::{Endpoint, LeaderEpoch, NodeId, Offset, ReplicaKey};
 /// The quorum as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumDescription {
-    /// The leader, which is the node that answers.
+    /// The leader, which is the node that responds.
     pub leader: NodeId,
     pub epoch: LeaderEpoch,
     /// `None` until a high watermark is known in this epoch.
@@ -25,9 +25,9 @@ pub struct ReplicaState {
     /// The log end at its last fetch, -1 if unknown.
     pub log_end_offset: Offset,
     /// The leader's wall time at the replica's last fetch, -1 if unknown. For the leader itself,
-    /// the present time.
+    /// the current time.
     pub last_fetch_timestamp: i64,
     /// The leader's wall time when the replica last had all records, -1 if unknown. For the leader
-    /// itself, the present time.
+    /// itself, the current time.
     pub last_caught_up_timestamp: i64,
 }

@@ -28,17 +28,18 @@ impl Machine {
         known.unwrap_or(voter)
     }
 
-    /// Tells whether another directory has taken the place of this replica's.
+    /// Returns whether another directory has superseded this replica's.
     pub(crate) fn is_superseded(&self, replica: &ReplicaKey) -> bool {
         let known = self.known_directory(replica.id);
         !replica.directory_id.is_zero() && known.is_some_and(|known| known != *replica)
     }
 
-    /// Notes the directory of a voter that fetches from a valid position of this leader's log.
+    /// Records the directory of a voter that fetches from a valid position of this leader's log.
     pub(crate) fn note_fetching_directory(&mut self, request: &FetchRequest) {
         let Role::Leader(leader) = &self.role else { return };
         let has_caught_up = leader.high_watermark.is_some_and(|at| request.offset >= at);
-        // An unverified one is noted at once, so that a majority knows of it before it counts.
+        // An unverified directory is recorded at once, so that a majority knows of it before it
+        // counts.
         if request.is_unverified || has_caught_up || !self.is_superseded(&request.replica) {
             self.note_directory(request.replica);
         }
@@ -55,7 +56,7 @@ impl Machine {
         }
     }
 
-    /// Takes the leader's list. Apache Kafka sends none, and then nothing is known any more.
+    /// Adopts the leader's list of directories. Apache Kafka sends none, which clears the list.
     pub(crate) fn follow_directories(&mut self, mut directories: Vec<ReplicaKey>) {
         directories.retain(|key| self.voters().get(key.id).is_some());
         directories.sort_unstable();

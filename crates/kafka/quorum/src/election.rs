@@ -56,7 +56,7 @@ impl Tally {
         self.granting().len() >= self.needed
     }
 
-    /// Tells whether too many voters have rejected the candidate.
+    /// Returns whether too many voters have rejected the candidate.
     pub(crate) fn is_lost(&self) -> bool {
         let rejected = self.votes.values().filter(|v| **v == Some(false)).count();
         self.votes.len() - rejected < self.needed

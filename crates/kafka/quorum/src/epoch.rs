@@ -1,4 +1,4 @@
-//! Handles the start and the end of a leader's epoch, as other voters hear of them.
+//! Handles BeginQuorumEpoch and EndQuorumEpoch requests.
 
 use crate::error::Refusal;
 use crate::machine::{Context, Machine};
@@ -41,8 +41,8 @@ impl Machine {
         EpochResponse { result, hint: self.hint() }
     }
 
-    /// Accepts a node that says it leads in the epoch. An epoch has only one leader, so a second
-    /// one is refused.
+    /// Accepts a node that claims leadership of the epoch. An epoch has only one leader, so a
+    /// second one is rejected.
     fn accept_leader(
         &mut self,
         leader: NodeId,

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// The reason why a replica refuses a request. Each stands for one of Kafka's error codes; the
+/// The reason why a replica rejects a request. Each stands for one of Kafka's error codes; the
 /// driver converts them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
@@ -39,16 +39,16 @@ pub enum Refusal {
     /// The voter set does not contain this replica.
     #[error("voter not found")]
     VoterNotFound,
-    /// The present `kraft.version` or the peer's protocol does not support this.
+    /// The current `kraft.version` or the peer's protocol does not support this.
     #[error("the current version does not support this operation")]
     UnsupportedVersion,
-    /// The change was not complete in time. The sender may try again.
+    /// The change was not complete in time. The sender may retry.
     #[error("the request timed out")]
     RequestTimedOut,
     /// The feature cannot be set to that version.
     #[error("the feature cannot be set to that version")]
     InvalidUpdateVersion,
-    /// The sender has no right to do this.
+    /// The sender is not authorized.
     #[error("the sender is not authorized")]
     NotAuthorized,
     /// Any other error that a peer returned, as Kafka's error code.
@@ -68,7 +68,7 @@ pub enum AppendRefusal {
 /// metadata could be lost, or differ between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Violation {
-    /// The leader asks to truncate committed records.
+    /// The leader requests the truncation of committed records.
     #[error(
         "leader {leader} of epoch {epoch} requested truncation to offset {to}, below the high \
          watermark {high_watermark}"
@@ -76,7 +76,7 @@ pub enum Violation {
     TruncationBelowHighWatermark {
         leader: i32,
         epoch: i32,
-        /// The log end that the leader asks for.
+        /// The log end that the leader requests.
         to: i64,
         /// The end of the records that are committed here.
         high_watermark: i64,

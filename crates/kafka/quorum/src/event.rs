@@ -14,7 +14,7 @@ pub enum Event {
     ///
     /// [`Machine::next_deadline`]: crate::Machine::next_deadline
     Tick,
-    /// A request came in. The machine answers it with exactly one [`Command::Reply`] with the same
+    /// A request arrived. The machine responds with exactly one [`Command::Reply`] with the same
     /// token, maybe only after later events.
     ///
     /// [`Command::Reply`]: crate::Command::Reply
@@ -31,8 +31,8 @@ pub enum Event {
         request_id: RequestId,
         outcome: Result<Response, SendFailure>,
     },
-    /// The active controller wants to append records as one batch. The machine answers at once with
-    /// [`Command::AppendData`] or [`Command::RejectAppend`].
+    /// The active controller wants to append records as one batch. The machine responds immediately
+    /// with [`Command::AppendData`] or [`Command::RejectAppend`].
     ///
     /// [`Command::AppendData`]: crate::Command::AppendData
     /// [`Command::RejectAppend`]: crate::Command::RejectAppend
@@ -53,7 +53,7 @@ pub enum Event {
     /// The driver has written a snapshot. It contains only committed records.
     SnapshotWritten {
         id: SnapshotId,
-        /// In bytes.
+        /// The size of the snapshot in bytes.
         size: u64,
     },
     /// The driver has executed [`Command::InstallSnapshot`]: the log is empty and starts at the end
@@ -62,7 +62,7 @@ pub enum Event {
     /// [`Command::InstallSnapshot`]: crate::Command::InstallSnapshot
     SnapshotInstalled {
         id: SnapshotId,
-        /// In bytes.
+        /// The size of the snapshot in bytes.
         size: u64,
         /// The `kraft.version` in the snapshot.
         kraft_version: i16,
@@ -80,20 +80,20 @@ pub enum Event {
         /// The oldest snapshot that still exists.
         oldest_snapshot: SnapshotId,
     },
-    /// The controller cannot continue in this epoch, so this node must give up leadership. Ignored
-    /// in another epoch.
+    /// The controller cannot continue in this epoch, so this node must resign. Ignored in another
+    /// epoch.
     Resign {
         /// The epoch to leave.
         epoch: LeaderEpoch,
     },
     /// The failure detector suspects a node. The driver repeats this while the silence lasts.
     Silent { node: NodeId },
-    /// An administrator raises the feature `kraft.version`. The machine answers with
+    /// An administrator raises the feature `kraft.version`. The machine responds with
     /// [`Command::Upgraded`].
     ///
     /// [`Command::Upgraded`]: crate::Command::Upgraded
     UpgradeKRaftVersion {
-        /// Identifies the request in the answer.
+        /// Identifies the request in the response.
         token: Token,
         /// The epoch in which the controller is active, as far as it knows.
         epoch: LeaderEpoch,
@@ -103,11 +103,11 @@ pub enum Event {
         validate_only: bool,
     },
     /// The node is about to stop. A leader first hands over leadership, for at most the given time.
-    /// The machine answers with [`Command::ShutdownComplete`].
+    /// The machine responds with [`Command::ShutdownComplete`].
     ///
     /// [`Command::ShutdownComplete`]: crate::Command::ShutdownComplete
     Shutdown {
-        /// The maximum time for the hand-over.
+        /// The maximum time for the handover.
         timeout_ms: Millis,
     },
 }
@@ -117,7 +117,7 @@ pub enum Event {
 pub enum SendFailure {
     /// There is no connection, it was lost, or the response took too long.
     Unreachable,
-    /// Nothing listens at the peer's address any more: its process has ended.
+    /// Nothing listens at the peer's address any more: its process has exited.
     Ended,
     /// The peer does not support a version that this request needs.
     UnsupportedVersion,

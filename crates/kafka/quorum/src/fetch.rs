@@ -52,7 +52,7 @@ impl Machine {
     }
 
     /// Records that the follower has everything below its fetch offset, which may commit records.
-    /// Then answers with new records, or lets the fetch wait.
+    /// Then responds with new records, or parks the fetch.
     fn serve_valid_fetch(&mut self, token: Token, request: FetchRequest, ctx: &mut Context<'_>) {
         let end_offset = self.log.end_offset();
         if let Role::Leader(leader) = &mut self.role {
@@ -72,7 +72,7 @@ impl Machine {
         }
     }
 
-    /// Tells whether there are records or a high watermark that the follower does not know.
+    /// Returns whether there are records or a high watermark that the follower does not know.
     fn has_news_for(&self, request: &FetchRequest) -> bool {
         let Role::Leader(leader) = &self.role else { return true };
         let has_new_high_watermark = match request.high_watermark {
@@ -83,7 +83,7 @@ impl Machine {
         self.log.end_offset() > request.offset || has_new_high_watermark
     }
 
-    /// Answers the waiting fetches that have new data or whose time is over.
+    /// Completes the parked fetches that have new data or have timed out.
     pub(crate) fn release_fetches(&mut self, ctx: &mut Context<'_>) {
         let Role::Leader(leader) = &mut self.role else { return };
         if leader.parked.is_empty() {

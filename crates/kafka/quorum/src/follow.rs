@@ -94,13 +94,13 @@ impl Machine {
                 if failure == SendFailure::UnsupportedVersion
                     && answered.epoch == self.election.epoch =>
             {
-                // A peer that does not support pre-votes cannot refuse one. Its real vote will
+                // A peer that does not support pre-votes cannot reject one. Its real vote will
                 // decide.
                 if let Role::Prospective(role) = &mut self.role {
                     role.tally.record(answered.peer, true);
                 }
             }
-            // It cannot vote. To wait for it would only take time.
+            // The peer cannot vote, so waiting for it would only delay the election.
             Sent::Vote { pre_vote: true }
                 if failure == SendFailure::Ended && answered.epoch == self.election.epoch =>
             {
@@ -127,12 +127,12 @@ impl Machine {
         let Timeouts { fetch, fetch_wait_max, .. } = self.config.timeouts;
         match &mut self.role {
             Role::Prospective(role) => role.tally.record(node, false),
-            // The leader has just answered a fetch, so only its pings are missing.
+            // The leader has just responded to a fetch, so only its pings are missing.
             Role::Follower(role)
                 if role.has_fetched
                     && now + fetch < role.fetch_deadline + fetch_wait_max * 3 / 2 => {}
             Role::Follower(_) if may_stand => self.leader_has_ended(node, ctx),
-            // An observer abandons its fetch, and asks the other voters for the next leader.
+            // An observer abandons its fetch, and queries the other voters for the next leader.
             Role::Follower(_) => {
                 self.peers.back_off(node, RequestKind::Fetch, now + fetch_wait_max)
             }
@@ -141,8 +141,8 @@ impl Machine {
     }
 
     /// Starts an election soon, since the leader's process has ended. A pre-vote comes first, so a
-    /// voter that is mistaken disturbs nobody. The others need a moment to notice, too, and one
-    /// voter after the other tries, so that votes are not split.
+    /// voter that is mistaken does not disrupt the quorum. The others need a moment to notice, too,
+    /// and the voters' attempts are staggered, so that votes are not split.
     fn leader_has_ended(&mut self, leader: NodeId, ctx: &Context<'_>) {
         let place = self.place_after(leader);
         let Role::Follower(role) = &mut self.role else { return };

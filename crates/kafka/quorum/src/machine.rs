@@ -32,7 +32,7 @@ pub struct Machine {
     pub(crate) log: LogView,
     pub(crate) membership: Membership,
     pub(crate) high_watermark: Option<Offset>,
-    /// The high watermark that a leader told last, which may lie beyond the end of the log here.
+    /// The last high watermark received from a leader. It may lie beyond the local log end.
     pub(crate) told_high_watermark: Option<Offset>,
     /// The end of the records that were known to be committed before this start.
     pub(crate) committed_before: Offset,
@@ -261,7 +261,7 @@ impl Machine {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Tells whether this replica leads, is the only voter, and has no other follower.
+    /// Returns whether this replica leads, is the only voter, and has no other follower.
     pub fn is_alone(&self) -> bool {
         matches!(&self.role, Role::Leader(leader) if leader.is_alone())
     }
@@ -274,12 +274,12 @@ impl Machine {
         }
     }
 
-    /// Tells whether this replica is in the voter set and may vote.
+    /// Returns whether this replica is in the voter set and may vote.
     pub fn is_voter(&self) -> bool {
         self.config.can_be_voter && self.voters().contains(&self.config.local)
     }
 
-    /// Tells whether this replica may become a candidate. It may if it is a voter, or if its
+    /// Returns whether this replica may become a candidate. It may if it is a voter, or if its
     /// removal is not known to be committed. In the second case it may be the only replica with a
     /// log that is long enough, such as a leader that removed itself. It does not count its own
     /// vote then.
@@ -321,9 +321,9 @@ impl Machine {
         self.high_watermark
     }
 
-    /// How far the cluster's metadata is committed as its leader said since this replica started,
-    /// or as this replica knows as the leader; `None` until then. [`high_watermark`] is what of it
-    /// is here, or was known to be before the start.
+    /// The leader's high watermark, as received since this replica started, or its own if it leads;
+    /// `None` until then. [`high_watermark`] covers only the part that is in the local log, or was
+    /// known to be committed before the start.
     ///
     /// [`high_watermark`]: Self::high_watermark
     pub fn leader_high_watermark(&self) -> Option<Offset> {
@@ -333,7 +333,7 @@ impl Machine {
         }
     }
 
-    /// The leader and where it listens, also if that is this replica.
+    /// Returns the leader and its endpoint, even if the leader is this replica.
     pub fn leader_address(&self) -> Option<Destination> {
         let id = self.leader()?;
         Some(Destination { id, endpoint: self.leader_endpoint()?.clone() })

@@ -32,10 +32,10 @@ pub enum Request {
     AddVoter(AddVoterRequest),
     RemoveVoter(RemoveVoterRequest),
     UpdateVoter(UpdateVoterRequest),
-    /// Asks a node which versions of `kraft.version` it supports. The machine only sends this
-    /// request; it never gets it.
+    /// Requests the versions of `kraft.version` that a node supports. The machine only sends this
+    /// request; it never receives it.
     SupportedVersions,
-    /// Asks for the state of the quorum. Only the leader can answer.
+    /// Requests the state of the quorum. Only the leader can serve it.
     Describe,
 }
 
@@ -55,10 +55,10 @@ pub enum Response {
     Describe(Result<Box<QuorumDescription>, Refusal>),
 }
 
-/// The leader as the answering replica knows it. Every response contains this.
+/// The leader as the responding replica knows it. Every response contains this.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaderHint {
-    /// The epoch of the answering replica.
+    /// The epoch of the responding replica.
     pub epoch: LeaderEpoch,
     /// The leader of that epoch, if known.
     pub leader: Option<NodeId>,
@@ -66,7 +66,7 @@ pub struct LeaderHint {
     pub endpoint: Option<Endpoint>,
 }
 
-/// Asks for a vote, or for a pre-vote (KIP-996).
+/// Requests a vote or a pre-vote (KIP-996).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
     /// The replica that the sender wants to reach; `None` from senders before KIP-853.
@@ -76,8 +76,8 @@ pub struct VoteRequest {
     pub epoch: LeaderEpoch,
     /// The end of the sender's log.
     pub log_end: OffsetAndEpoch,
-    /// True if the sender only asks whether it would get the vote. The receiver then keeps its vote
-    /// and its epoch.
+    /// True if the sender only checks whether it would get the vote. The receiver then keeps its
+    /// vote and its epoch.
     pub pre_vote: bool,
     /// The status of the sender. Apache Kafka sends none, which is the default.
     pub status: VoterStatus,
@@ -85,7 +85,7 @@ pub struct VoteRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteResponse {
-    /// The vote, or the reason why the request was refused.
+    /// The vote, or the reason why the request was rejected.
     pub granted: Result<bool, Refusal>,
     pub hint: LeaderHint,
 }
@@ -131,7 +131,7 @@ pub struct FetchRequest {
     pub offset: Offset,
     /// The epoch of the follower's last record.
     pub last_fetched_epoch: LeaderEpoch,
-    /// The high watermark that the follower knows (KIP-1166). The leader answers as soon as it
+    /// The high watermark that the follower knows (KIP-1166). The leader responds as soon as it
     /// knows a higher one.
     pub high_watermark: KnownHighWatermark,
     /// The maximum time that the leader may wait for records.
@@ -164,10 +164,10 @@ pub struct FetchResponse {
     pub directories: Vec<ReplicaKey>,
 }
 
-/// The leader's answer to a valid fetch.
+/// The leader's response to a valid fetch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchOutcome {
-    /// The machine answers with this variant. The driver replaces it by records from `offset` on:
+    /// The machine responds with this variant. The driver replaces it by records from `offset` on:
     /// about `max_bytes` at most, but at least one batch if there is one.
     Read {
         /// The first offset to read.
@@ -204,7 +204,7 @@ pub struct BatchSummary {
     pub control: Vec<(Offset, ControlRecord)>,
 }
 
-/// A replica downloads a snapshot piece by piece.
+/// A replica downloads a snapshot chunk by chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchSnapshotRequest {
     pub replica: ReplicaKey,
@@ -213,7 +213,7 @@ pub struct FetchSnapshotRequest {
     pub snapshot: SnapshotId,
     /// The position of the first byte in the file.
     pub position: i64,
-    /// The maximum size of the piece in the response.
+    /// The maximum size of the chunk in the response.
     pub max_bytes: u32,
 }
 
@@ -223,21 +223,21 @@ pub struct FetchSnapshotResponse {
     pub hint: LeaderHint,
 }
 
-/// A piece of a snapshot file.
+/// A chunk of a snapshot file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPiece {
     pub snapshot: SnapshotId,
     /// The size of the whole file in bytes.
     pub size: u64,
-    /// The position of the piece in the file.
+    /// The position of the chunk in the file.
     pub position: u64,
     pub content: PieceContent,
 }
 
-/// The bytes of a piece, or the instruction to read them.
+/// The bytes of a chunk, or the instruction to read them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PieceContent {
-    /// The machine answers with this variant. The driver replaces it by at most this many bytes of
+    /// The machine responds with this variant. The driver replaces it by at most this many bytes of
     /// the file.
     Read { max_bytes: u32 },
     /// The driver delivers the response to a follower with this variant.
@@ -278,7 +278,7 @@ pub struct ChangeResponse {
     pub hint: LeaderHint,
 }
 
-/// The reason why a voter change was refused.
+/// The reason why a voter change was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeRefusal {
     pub refusal: Refusal,

@@ -69,17 +69,17 @@ impl Peers {
         self.slots.retain(|_, s| !matches!(s, SlotState::Backoff { until } if *until <= now));
     }
 
-    /// Tells whether a request can be sent now.
+    /// Returns whether a request can be sent now.
     pub(crate) fn is_ready(&self, peer: NodeId, kind: RequestKind) -> bool {
         !self.slots.contains_key(&(peer, kind))
     }
 
-    /// Tells whether the pause after a failed request has not ended yet.
+    /// Returns whether the backoff after a failed request has not ended yet.
     pub(crate) fn is_backing_off(&self, peer: NodeId, kind: RequestKind) -> bool {
         matches!(self.slots.get(&(peer, kind)), Some(SlotState::Backoff { .. }))
     }
 
-    /// Tells whether any fetch waits for its response.
+    /// Returns whether any fetch waits for its response.
     pub(crate) fn is_fetching(&self) -> bool {
         self.slots.iter().any(|((_, kind), s)| {
             *kind == RequestKind::Fetch && matches!(s, SlotState::Waiting { .. })
@@ -127,7 +127,7 @@ impl Peers {
         self.slots.insert((peer, kind), SlotState::Backoff { until });
     }
 
-    /// Returns when the next timeout or pause ends.
+    /// Returns when the next timeout or backoff ends.
     pub(crate) fn next_deadline(&self) -> Option<Millis> {
         self.slots
             .values()

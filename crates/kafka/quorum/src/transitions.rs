@@ -141,7 +141,7 @@ impl Machine {
         self.enter(Role::Follower(follower), election, ctx);
     }
 
-    /// Asks the other voters whether they would elect this replica.
+    /// Starts a pre-vote.
     pub(crate) fn become_prospective(&mut self, ctx: &mut Context<'_>) {
         let role = Prospective {
             election_deadline: ctx.now.ms + self.election_timeout(ctx.random),
@@ -194,9 +194,9 @@ impl Machine {
         self.append_control(records, ctx);
     }
 
-    /// The voter set with this replica as it listens today, if that is not what the set says.
-    /// Followers ask the leader to correct theirs; the leader has nobody to ask. Who votes stays
-    /// the same, so nothing has to be waited for.
+    /// Returns the voter set with this replica's current endpoints, if the set has different ones.
+    /// Followers send an update request to the leader; the leader updates its own entry. The
+    /// membership does not change, so there is nothing to wait for.
     fn voters_with_own_addresses(&self) -> Option<VoterSet> {
         let own = self.config.as_voter();
         let is_wrong = !own.endpoints.is_empty()
@@ -207,7 +207,7 @@ impl Machine {
         is_wrong.then(|| self.voters().with(own))
     }
 
-    /// Gives up leadership. The epoch still belongs to this replica until another node starts the
+    /// Resigns as leader. The epoch still belongs to this replica until another node starts the
     /// next.
     pub(crate) fn become_resigned(&mut self, ctx: &mut Context<'_>) {
         let Role::Leader(leader) = &self.role else { return };
@@ -218,7 +218,7 @@ impl Machine {
         self.enter(Role::Resigned(role), self.election, ctx);
     }
 
-    /// Changes the role, stores the election state, informs the node, and refuses the requests that
+    /// Changes the role, stores the election state, informs the node, and rejects the requests that
     /// still waited for the previous role.
     fn enter(&mut self, role: Role, election: ElectionState, ctx: &mut Context<'_>) {
         let old = mem::replace(&mut self.role, role);
@@ -269,7 +269,7 @@ impl Machine {
         ctx.reply(token, Response::Fetch(response));
     }
 
-    /// Answers the administrator whose voter change has ended.
+    /// Responds to the request of a voter change that has ended.
     pub(crate) fn finish_change(
         &self,
         change: &VoterChange,

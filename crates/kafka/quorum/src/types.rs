@@ -82,8 +82,8 @@ impl ReplicaKey {
         Self { id, directory_id: Uuid::ZERO }
     }
 
-    /// Tells whether `other` can be the replica that this key stands for: it has the same node id,
-    /// and the same directory if this key has one.
+    /// Returns whether `other` can be the replica that this key stands for: it has the same node
+    /// id, and the same directory if this key has one.
     pub fn accepts(&self, other: &Self) -> bool {
         self.id == other.id
             && (self.directory_id.is_zero() || self.directory_id == other.directory_id)

@@ -65,7 +65,8 @@ impl Verification {
         log_end: OffsetAndEpoch,
         recovery_deadline: Millis,
     ) -> Self {
-        // A vote beside an empty log was cast in the first election. One in a copy proves nothing.
+        // A vote stored with an empty log was cast in the first election. A vote in a copied
+        // directory proves nothing.
         let voted = election.voted.filter(|_| log_end.offset == 0 && election.epoch < EPOCH_GAP);
         let vote = voted.map(|key| Vote { epoch: election.epoch, candidate: key.id, log_end });
         Self { status, vote, probation: None, recovery_deadline }
@@ -111,9 +112,9 @@ impl Machine {
         self.log.end_offset() == 0
     }
 
-    /// Tells whether the status of both replicas allows a vote. Raft's own rules come on top.
+    /// Returns whether the status of both replicas allows a vote. Raft's own rules come on top.
     pub(crate) fn may_vote_for(&mut self, request: &VoteRequest, ctx: &mut Context<'_>) -> bool {
-        // The first leader may crash before anybody follows it. Its log shows that it has won.
+        // The first leader may crash before any replica follows it. Its log shows that it has won.
         let has_won = self.verification.vote.is_some_and(|vote| {
             vote.log_end.offset == 0
                 && (vote.candidate, vote.epoch) == (request.candidate.id, request.log_end.epoch)
@@ -137,7 +138,7 @@ impl Machine {
         self.verification.vote = Some(Vote { epoch, candidate: candidate.id, log_end });
     }
 
-    /// Returns this replica's vote for the present leader.
+    /// Returns this replica's vote for the current leader.
     fn vote_for_leader(&self) -> Option<Vote> {
         let is_for_leader = |vote: &Vote| {
             vote.epoch == self.election.epoch && Some(vote.candidate) == self.election.leader
@@ -145,12 +146,12 @@ impl Machine {
         self.verification.vote.filter(is_for_leader)
     }
 
-    /// Tells whether the leader must not count this replica's fetches.
+    /// Returns whether the leader must not count this replica's fetches.
     pub(crate) fn is_uncounted(&self) -> bool {
         self.voter_status().is_unverified && self.is_voter() && self.vote_for_leader().is_none()
     }
 
-    /// Records that the leader has answered a fetch with its high watermark.
+    /// Records that the leader has responded to a fetch with its high watermark.
     pub(crate) fn note_leader(&mut self, high_watermark: Offset, ctx: &mut Context<'_>) {
         self.cancel_recovery(ctx);
         let (epoch, now) = (self.election.epoch, ctx.now.ms);

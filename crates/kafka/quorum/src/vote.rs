@@ -77,7 +77,7 @@ impl Machine {
         }
     }
 
-    /// Stores the vote before the candidate gets the answer, and starts a new election timeout.
+    /// Stores the vote before the candidate gets the response, and starts a new election timeout.
     fn promise(&mut self, candidate: ReplicaKey, ctx: &mut Context<'_>) {
         let timeout = self.election_timeout(ctx.random);
         let may_stand = self.may_stand();
@@ -98,7 +98,7 @@ impl Machine {
     pub(crate) fn count_vote(&mut self, from: NodeId, pre_vote: bool, response: &VoteResponse) {
         let granted = match response.granted {
             Ok(granted) => granted,
-            // A peer that does not support pre-votes cannot refuse one. Its real vote will decide.
+            // A peer that does not support pre-votes cannot reject one. Its real vote will decide.
             Err(Refusal::UnsupportedVersion) if pre_vote => true,
             Err(_) => return,
         };

@@ -40,7 +40,7 @@ impl VoterSet {
         self.voters.len()
     }
 
-    /// Tells whether there are no voters. This is so on a node that has not received the set yet.
+    /// Returns whether there are no voters. This is so on a node that has not received the set yet.
     pub fn is_empty(&self) -> bool {
         self.voters.is_empty()
     }
@@ -54,7 +54,7 @@ impl VoterSet {
         self.voters.get(&id)
     }
 
-    /// Tells whether the replica is a voter: the set contains its id, with the same directory or
+    /// Returns whether the replica is a voter: the set contains its id, with the same directory or
     /// with none.
     pub fn contains(&self, replica: &ReplicaKey) -> bool {
         self.get(replica.id).is_some_and(|voter| voter.key.accepts(replica))
@@ -124,7 +124,7 @@ impl Membership {
         self.voter_sets.values().rev().nth(1)
     }
 
-    /// Returns the offset of the record with the present set; `None` for static voters.
+    /// Returns the offset of the record with the current set; `None` for static voters.
     pub fn voters_offset(&self) -> Option<Offset> {
         self.voter_sets.keys().next_back().copied()
     }

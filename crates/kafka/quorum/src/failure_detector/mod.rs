@@ -5,9 +5,10 @@
 //! and at least two, suspect the same process.
 //!
 //! An overloaded host must not be taken for a failed one, so:
-//! - time in which this node was not scheduled is nobody's silence;
+//! - time in which this node was not scheduled does not count as any peer's silence;
 //! - a node whose pings have been late gets a longer timeout;
-//! - a node that hears no majority suspects nobody, since the fault is probably its own.
+//! - a node that receives no pings from a majority suspects no peer, since the fault is probably
+//!   its own.
 //!
 //! A node that never pings, such as Apache Kafka, is never suspected.
 
@@ -19,7 +20,7 @@ use crate::types::{Millis, NodeId};
 
 /// The time between two pings to one voter, and the longest time between two checks.
 pub const PING_INTERVAL: Millis = 250;
-/// The most nodes that are watched, and the most suspects in a ping.
+/// The maximum number of nodes that are watched, and of suspects in a ping.
 const NODES_MAX: usize = 10_000;
 /// A late ping raises its sender's timeout for between one and two of these periods.
 const GAP_MEMORY: Millis = 30_000;
@@ -125,7 +126,7 @@ impl FailureDetector {
             self.is_isolated = false;
             self.nodes.values_mut().for_each(|watched| watched.heard_at = now);
         }
-        // Only voters are witnesses.
+        // Only the suspicions of voters count.
         suspects.truncate(if self.voters.contains(&node) { NODES_MAX } else { 0 });
         suspects.shrink_to_fit();
         match self.nodes.get_mut(&node).filter(|watched| watched.incarnation == incarnation) {

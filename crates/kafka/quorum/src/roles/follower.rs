@@ -7,7 +7,7 @@ pub(crate) struct Follower {
     /// The time from which the leader counts as lost.
     pub(crate) fetch_deadline: Millis,
     /// True if the follower has fetched from this leader; for an observer, if it has done so
-    /// recently. It then refuses the pre-votes of others.
+    /// recently. It then rejects the pre-votes of others.
     pub(crate) has_fetched: bool,
     /// The snapshot that is being downloaded, if the leader has deleted the records that this
     /// replica needs.
@@ -15,7 +15,7 @@ pub(crate) struct Follower {
     /// True if this leader knows the node's endpoints and versions. With `kraft.version` 0, the
     /// voter set does not contain them.
     pub(crate) has_reported: bool,
-    /// The time of the next check that the voter set contains this node with its present data.
+    /// The time of the next check that the voter set contains this node with its current data.
     pub(crate) membership_deadline: Millis,
 }
 

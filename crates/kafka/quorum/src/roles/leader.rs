@@ -60,7 +60,7 @@ pub(crate) enum VoterChangeKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum VoterChangeStage {
-    /// The leader asks the new voter which versions it supports.
+    /// The leader requests the new voter's supported versions.
     Asking,
     /// The new voter must catch up with the log.
     CatchingUp,
@@ -183,7 +183,7 @@ impl Leader {
         }
     }
 
-    /// Forgets what a voter had, since it may have lost it.
+    /// Resets a voter's progress, since it may have lost its log.
     pub(crate) fn forget_progress(&mut self, id: NodeId) {
         if let Some(progress) = self.voters.get_mut(&id).filter(|_| id != self.local.id) {
             *progress =
@@ -270,7 +270,7 @@ impl Leader {
         self.observers.retain(|_, p| p.last_fetch.is_some_and(|then| then.ms + session > now));
     }
 
-    /// Tells whether no other replica has a copy of the log, or fetches it.
+    /// Returns whether no other replica has a copy of the log, or fetches it.
     pub(crate) fn is_alone(&self) -> bool {
         self.voters.keys().all(|id| *id == self.local.id) && self.observers.is_empty()
     }
@@ -283,7 +283,7 @@ impl Leader {
         others.iter().map(|p| p.key).collect()
     }
 
-    /// Tells whether the replica has all records up to `end`.
+    /// Returns whether the replica has all records up to `end`.
     pub(crate) fn is_caught_up(&self, replica: &ReplicaKey, end: OffsetAndEpoch) -> bool {
         let progress = self.observers.get(replica);
         progress.is_some_and(|p| p.end_offset.is_some_and(|offset| offset >= end.offset))

@@ -5,9 +5,9 @@
 //!                 v                                                  |
 //!            unattached --election timeout--> prospective --pre-votes of a majority--> candidate
 //!                 |                             ^     |                                |  |
-//!                 | leader known                |     +--refused: returns to the       |  | votes of
+//!                 | leader known                |     +--rejected: returns to the      |  | votes of
 //!                 v                             |        previous role                 |  | a majority
-//!             follower --fetch timeout----------+-----refused or timed out-------------+  v
+//!             follower --fetch timeout----------+-----rejected or timed out------------+  v
 //!                                               |                                       leader
 //!                                               +--election timeout-- resigned <-- resigns
 //! ```
@@ -72,7 +72,7 @@ impl Ballot<'_> {
 }
 
 impl Role {
-    /// Tells whether this replica votes for the candidate.
+    /// Returns whether this replica votes for the candidate.
     pub(crate) fn grants(&self, ballot: &Ballot<'_>) -> bool {
         match self {
             Self::Unattached(_) | Self::Prospective(_) => ballot.granted_by_uncommitted_voter(),

@@ -1,5 +1,5 @@
-//! Prospective candidate: first asks whether it would be elected, so that a hopeless election
-//! disturbs nobody (KIP-996).
+//! Prospective candidate: holds a pre-vote first, so that an election it cannot win does not
+//! disrupt the quorum (KIP-996).
 
 use crate::election::Tally;
 use crate::types::Millis;
