@@ -22,7 +22,7 @@ pub trait Cluster: fmt::Debug + Send + Sync {
 
     fn topic_names(&self) -> Vec<Str>;
 
-    /// The racks of a partition's replicas. Replicas without a rack are left out.
+    /// The racks of a partition's replicas. Replicas without a rack are omitted.
     fn racks(&self, topic_id: Uuid, partition: i32) -> Vec<Str>;
 
     /// The snapshot contains the metadata log up to this offset.

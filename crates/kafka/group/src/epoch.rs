@@ -1,4 +1,4 @@
-//! Epochs and target assignments, which are the same for all groups of many records.
+//! Epochs and target assignments, which are the same for consumer, share and streams groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub type Partitions = BTreeMap<Uuid, BTreeSet<i32>>;
 /// The epoch of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Epoch {
-    /// Grows when subscriptions or topics change.
+    /// Increases when subscriptions or topics change.
     pub epoch: i32,
     /// A hash of the topics that the group is subscribed to.
     pub metadata_hash: i64,

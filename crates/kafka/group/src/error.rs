@@ -1,8 +1,8 @@
-//! Why a group coordinator refuses a request.
+//! Why a group coordinator rejects a request.
 
 use wire::Str;
 
-/// Why a request, or one item of it, is refused. The broker maps every variant to an error code.
+/// Why a request, or one item of it, is rejected. The broker maps every variant to an error code.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The group id is empty (kafka-semantics 89).
@@ -12,7 +12,7 @@ pub enum Error {
     /// `group.max.session.timeout.ms` (kafka-semantics 90).
     #[error("the session timeout is outside the range that the broker allows")]
     InvalidSessionTimeout,
-    /// The member has to join again with the id in the answer (kafka-semantics 91).
+    /// The member has to rejoin with the id in the response (kafka-semantics 91).
     #[error("the member must rejoin with its assigned member ID")]
     MemberIdRequired,
     /// No such member, or no such group for a request of a member (kafka-semantics 92).
@@ -24,13 +24,13 @@ pub enum Error {
     /// The generation is not the group's current one (kafka-semantics 102, 104, 112).
     #[error("the generation ID is not the group's current generation")]
     IllegalGeneration,
-    /// The group is rebalancing, and the member has to join again (kafka-semantics 102, 104, 112).
+    /// The group is rebalancing, and the member has to rejoin (kafka-semantics 102, 104, 112).
     #[error("the group is rebalancing")]
     RebalanceInProgress,
-    /// The protocol type or the protocols do not fit the group's (kafka-semantics 93).
+    /// The protocol type or the protocols do not match the group's (kafka-semantics 93).
     #[error("the member's protocols are incompatible with those of the group")]
     InconsistentGroupProtocol,
-    /// `group.max.size` members are there already (kafka-semantics 101).
+    /// The group has reached `group.max.size` (kafka-semantics 101).
     #[error("the group has reached its maximum size")]
     GroupMaxSizeReached,
     /// No such group (kafka-semantics 112, 120). The text is Apache Kafka's: DescribeGroups
@@ -54,7 +54,7 @@ pub enum Error {
     #[error("an open transaction has a pending offset commit")]
     UnstableOffsetCommit,
     /// No such consumer group (kafka-semantics 124). The texts from here on are Apache Kafka's:
-    /// answers carry them.
+    /// responses carry them.
     #[error("Consumer group {0} not found.")]
     ConsumerGroupNotFound(Str),
     /// The group is of another type (kafka-semantics 124).
@@ -90,7 +90,7 @@ pub enum Error {
     /// The request contradicts itself (kafka-semantics 123).
     #[error("{0}")]
     InvalidRequest(&'static str),
-    /// `group.consumer.max.size` members are there (kafka-semantics 134).
+    /// The group has reached `group.consumer.max.size` (kafka-semantics 134).
     #[error("The consumer group has reached its maximum capacity of {0} members.")]
     ConsumerGroupFull(usize),
     /// No such share group (kafka-semantics 158).
@@ -99,7 +99,7 @@ pub enum Error {
     /// The group is of another type (kafka-semantics 158).
     #[error("Group {0} is not a share group.")]
     NotShareGroup(Str),
-    /// `group.share.max.size` members are there (kafka-semantics 158).
+    /// The group has reached `group.share.max.size` (kafka-semantics 158).
     #[error("The share group has reached its maximum capacity of {0} members.")]
     ShareGroupFull(usize),
     /// The epoch is not the member's (kafka-semantics 113).

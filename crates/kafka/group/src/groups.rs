@@ -39,9 +39,9 @@ impl GroupType {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListGroups {
-    /// Only groups in these states; an empty list selects all. Upper and lower case are the same.
+    /// Only groups in these states; an empty list selects all. Case-insensitive.
     pub states: Vec<Str>,
-    /// Only groups of these types; an empty list selects all. Upper and lower case are the same.
+    /// Only groups of these types; an empty list selects all. Case-insensitive.
     pub types: Vec<Str>,
 }
 
@@ -57,7 +57,7 @@ pub struct ListedGroup {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeleteGroups {
-    /// No id may be there twice.
+    /// The ids must be unique.
     pub group_ids: Vec<Str>,
 }
 
@@ -106,7 +106,8 @@ impl Group {
         )
     }
 
-    /// Applies a part and returns the one before. A part of another kind of group changes nothing.
+    /// Applies a part and returns the previous one. A part of another kind of group changes
+    /// nothing.
     pub(crate) fn apply(&mut self, part: Part) -> Part {
         match (self, part) {
             (Self::Consumer(group), Part::Consumer(part)) => Part::Consumer(group.apply(part)),

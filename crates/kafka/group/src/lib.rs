@@ -1,7 +1,7 @@
 //! Group coordinators as pure machines: classic, consumer, streams and share groups, and committed
 //! offsets.
 //!
-//! [`Shard`] is the machine, [`Request`] lists what it can be asked, [`Record`] is what it stores.
+//! [`Shard`] is the machine, [`Request`] lists its requests, [`Record`] is what it stores.
 
 mod bounded;
 mod classic;

@@ -1,11 +1,11 @@
-//! The members of a consumer, share or streams group as its records say.
+//! The members of a consumer, share or streams group as stored in its records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use wire::Str;
 
-/// The records about members by member id. `S` is what a member says of itself, `C` its assignment.
+/// The records about members by member id. `S` is a member's subscription, `C` its assignment.
 #[derive(Clone, Debug)]
 pub(crate) struct Members<S, C> {
     by_id: BTreeMap<Str, Member<S, C>>,
@@ -16,7 +16,7 @@ pub(crate) struct Members<S, C> {
 /// The records about one member.
 #[derive(Clone, Debug)]
 pub(crate) struct Member<S, C> {
-    /// Without it, the member has not joined yet or has left.
+    /// `None` if the member has not joined yet or has left.
     pub(crate) subscription: Option<Arc<S>>,
     /// `None` before the first assignment.
     pub(crate) current: Option<Arc<C>>,
@@ -53,7 +53,7 @@ impl<S, C> Members<S, C> {
         self.by_id.keys()
     }
 
-    /// Replaces a subscription, and returns the one before.
+    /// Replaces a subscription, and returns the previous one.
     pub(crate) fn set_subscription(
         &mut self,
         member_id: &Str,
@@ -65,7 +65,7 @@ impl<S, C> Members<S, C> {
         before
     }
 
-    /// Replaces an assignment, and returns the one before.
+    /// Replaces an assignment, and returns the previous one.
     pub(crate) fn set_current(&mut self, member_id: &Str, value: Option<Arc<C>>) -> Option<Arc<C>> {
         self.change(member_id, |member| std::mem::replace(&mut member.current, value))
     }
@@ -84,7 +84,7 @@ impl<S, C> Members<S, C> {
     }
 }
 
-/// Counts one more subscriber.
+/// Increments a subscriber count.
 pub(crate) fn count(counts: &mut BTreeMap<Str, usize>, key: &Str) {
     match counts.get_mut(key) {
         Some(count) => *count += 1,
@@ -92,7 +92,7 @@ pub(crate) fn count(counts: &mut BTreeMap<Str, usize>, key: &Str) {
     }
 }
 
-/// Counts one subscriber less.
+/// Decrements a subscriber count.
 pub(crate) fn uncount(counts: &mut BTreeMap<Str, usize>, key: &Str) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;

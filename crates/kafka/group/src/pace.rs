@@ -1,11 +1,11 @@
-//! How soon a group gets a new target assignment.
+//! Rate limiting of new target assignments.
 //!
-//! Kafka makes one at most every `assignment.interval.ms`, so that it is not made for each of many
-//! members that come at once. That also holds up the member that comes alone, and the whole group
-//! after the last of many has come. Here the interval counts only while the group keeps changing:
-//! one that has been as it is for a tenth of it gets its assignment at once.
+//! Kafka computes one at most every `assignment.interval.ms`, to batch members that join together.
+//! That also delays a member that joins alone, and the whole group after the last join. Here the
+//! interval applies only while the group keeps changing: a group that has been unchanged for a
+//! tenth of the interval gets its assignment immediately.
 
-/// The part of the interval after which a group counts as quiet.
+/// The fraction of the interval after which a group counts as quiet.
 const QUIET_SHARE: i64 = 10;
 
 /// When the group's epoch changed last, as far as heartbeats have seen. It is not stored: after
@@ -46,8 +46,8 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// The times at which members may be given partitions, of those at which the group was looked
-    /// at, each with the epochs before and after.
+    /// Returns the times of the heartbeats that may compute an assignment. Each heartbeat has a
+    /// time and the group epochs before and after it.
     fn allowed(interval_ms: i32, heartbeats: &[(i64, i32, i32)]) -> Vec<i64> {
         let (mut pace, mut made_ms) = (Pace::default(), 0);
         let mut times = Vec::new();
@@ -80,7 +80,7 @@ mod tests {
         assert_eq!(allowed(1_000, &joins), expected);
     }
 
-    /// Members that left changed the epoch without a heartbeat that stays.
+    /// Leaving members bumped the epoch outside of a regular heartbeat.
     #[test]
     fn changes_that_no_heartbeat_made_count() {
         assert_eq!(allowed(1_000, &[(1_000, 0, 1), (1_500, 7, 7), (1_550, 8, 9)]), [1_000]);

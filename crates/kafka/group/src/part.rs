@@ -1,10 +1,10 @@
-//! Groups that are kept as many small records, one for each thing that changes by itself: the
+//! Groups that are kept as many small records, one for each item that changes independently: the
 //! groups of KIP-848, KIP-932 and KIP-1071.
 //!
-//! A [`Part`] is one such record without the group's id. A group is what its parts say, so taking a
-//! part back is applying the part that was there before, and nothing of a large group is copied for
-//! a small change. A kind of group has a variant here, a directory of its own with the group
-//! (`apply` gives the part that it replaced) and the part's stored form, and a variant of
+//! A [`Part`] is one such record without the group's id. A group is defined by its parts, so a part
+//! is reverted by applying the previous one, and nothing of a large group is copied for a small
+//! change. A kind of group has a variant here, a directory of its own with the group (`apply`
+//! returns the part that it replaced) and the part's stored form, and a variant of
 //! [`Group`](crate::groups::Group).
 
 use std::sync::Arc;
@@ -107,11 +107,11 @@ pub(crate) use parts;
 /// A part of any kind of group.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Part {
-    /// Of a consumer group (KIP-848).
+    /// A part of a consumer group (KIP-848).
     Consumer(consumer::Part),
-    /// Of a streams group (KIP-1071).
+    /// A part of a streams group (KIP-1071).
     Streams(streams::Part),
-    /// Of a share group (KIP-932).
+    /// A part of a share group (KIP-932).
     Share(share::Part),
 }
 

@@ -25,13 +25,13 @@ pub enum Record {
     /// A classic group.
     Group {
         group_id: Str,
-        /// Its members and generation.
+        /// The group's members and generation.
         value: Option<Box<GroupMetadataValue>>,
     },
     /// A part of a group that consists of many records.
     Part {
         group_id: Str,
-        /// The record.
+        /// The rest of the key, and the value.
         part: Part,
     },
     /// A record of a group that this program does not understand.
@@ -99,7 +99,7 @@ impl StoredRecord for Record {
 }
 
 impl Record {
-    /// Reads a record that is no offset.
+    /// Reads a record that is not an offset commit.
     fn decode_group(
         record_type: i16,
         key: &Bytes,
@@ -314,7 +314,7 @@ mod tests {
         assert_eq!(encoded, Some(hex(expected)));
     }
 
-    /// kafka-storage 8.1: what a group was created with, as Apache Kafka 4.3.1 wrote it.
+    /// kafka-storage 8.1: the first record of a group, as Apache Kafka 4.3.1 wrote it.
     #[test]
     fn writes_groups_as_kafka_does() {
         let stored = "0003 0000 00000000 ffff ffff 000001a1fd917fd7 00000000";

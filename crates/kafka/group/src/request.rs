@@ -82,8 +82,7 @@ impl Request {
         }
     }
 
-    /// The answer to a request that is wrong whatever the state of the group (kafka-semantics 89,
-    /// 90).
+    /// The response to a request that is invalid in any group state (kafka-semantics 89, 90).
     pub(crate) fn refusal(&self, settings: &Settings) -> Option<Response> {
         let no_id = |group_id: &Str| group_id.is_empty().then_some(Error::InvalidGroupId);
         match self {

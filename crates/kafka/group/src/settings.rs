@@ -22,11 +22,8 @@ pub struct Settings {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval_ms: i64,
-    /// Those of consumer groups.
     pub consumer: ConsumerSettings,
-    /// Those of streams groups.
     pub streams: StreamsSettings,
-    /// Those of share groups.
     pub share: ShareSettings,
 }
 
@@ -46,7 +43,7 @@ pub struct ConsumerSettings {
     pub assignment_interval_ms: Bounded,
     /// Whether a classic group with members may become a consumer group (`migration.policy`).
     pub can_upgrade: bool,
-    /// Whether a consumer group whose members all speak the classic protocol becomes classic.
+    /// Whether a consumer group whose members all use the classic protocol becomes classic.
     pub can_downgrade: bool,
     /// `regex.refresh.interval.ms`.
     pub regex_refresh_interval_ms: i32,

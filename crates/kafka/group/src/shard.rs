@@ -40,8 +40,8 @@ pub const GROUP_TOPIC: &str = system_topics::CONSUMER_OFFSETS;
 
 /// The group coordinator of one partition of `__consumer_offsets`: its groups and their offsets.
 ///
-/// Members of classic groups are soft state and change while a request is decided on; when their
-/// record cannot be written, `written` takes that back.
+/// Members of classic groups are soft state and change while a request is handled; when their
+/// record cannot be written, `written` reverts the change.
 #[derive(Debug)]
 pub struct Shard {
     settings: Settings,
@@ -102,7 +102,7 @@ impl coordinator::Shard for Shard {
         self.state.revert(offset);
     }
 
-    /// Members continue where they were, and their sessions start again (kafka-semantics 110).
+    /// Members keep their state, and their session timers restart (kafka-semantics 110).
     fn loaded(&mut self, now_ms: i64) -> Outcome<Self> {
         self.state.is_live = true;
         let mut out = Outcome::default();
@@ -350,7 +350,7 @@ fn join(
     }
 }
 
-/// Stops waiting for more members of a group that is removed.
+/// Cancels the initial rebalance delay of a group that is removed.
 fn end_delay(state: &mut State, group_id: &Str, ctx: &mut Context<'_>) {
     if state.delayed_groups.remove(group_id) {
         ctx.out.cancel(Timer::InitialDelay { group_id: group_id.clone() });

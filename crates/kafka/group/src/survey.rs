@@ -4,10 +4,10 @@ use wire::Str;
 
 use crate::state::State;
 
-/// Asks for the next page of groups, in the order of their ids.
+/// Requests the next page of groups, in the order of their ids.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Survey {
-    /// The last group of the page before; `None` for the first page.
+    /// The last group of the previous page; `None` for the first page.
     pub after: Option<Str>,
     /// The page ends at this number of offsets and groups, because other requests wait meanwhile.
     pub full_at: usize,

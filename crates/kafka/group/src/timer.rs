@@ -2,22 +2,21 @@
 
 use wire::Str;
 
-/// What a shard is woken for.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Timer {
-    /// The member has been silent for its session timeout.
+    /// The member's session has timed out.
     Session { group_id: Str, member_id: Str },
     /// The join phase of a rebalance takes too long, or the initial delay is over.
     Join { group_id: Str },
-    /// Members take too long to ask for their assignment.
+    /// Members take too long to request their assignment.
     Sync { group_id: Str },
-    /// A member of a consumer group takes too long to give partitions back.
+    /// A member of a consumer group takes too long to revoke partitions.
     Revocation { group_id: Str, member_id: Str },
-    /// A classic member of a consumer group takes too long to join again.
+    /// A classic member of a consumer group takes too long to rejoin.
     MemberJoin { group_id: Str, member_id: Str },
-    /// A classic member of a consumer group takes too long to ask for its assignment.
+    /// A classic member of a consumer group takes too long to request its assignment.
     MemberSync { group_id: Str, member_id: Str },
-    /// A streams group has waited long enough for more members.
+    /// The initial rebalance delay of a streams group has ended.
     InitialDelay { group_id: Str },
     /// It is time to look for expired offsets.
     Retention,

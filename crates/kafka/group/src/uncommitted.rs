@@ -45,14 +45,14 @@ pub(crate) struct Uncommitted {
 }
 
 impl Uncommitted {
-    /// Notes a change unless it is committed already, which is usual while a log is loaded.
+    /// Records a change unless it is committed already, which is usual while a log is loaded.
     pub(crate) fn push(&mut self, record_offset: i64, before: Before) {
         if record_offset >= self.high_watermark {
             self.changes.push_back(Change { record_offset, before });
         }
     }
 
-    /// Forgets how to undo records below the high watermark.
+    /// Drops the undo entries of records below the high watermark.
     pub(crate) fn commit(&mut self, high_watermark: i64) {
         self.high_watermark = high_watermark;
         while self.changes.front().is_some_and(|change| change.record_offset < high_watermark) {

@@ -11,7 +11,7 @@ use crate::request::Response;
 use crate::timer::Timer;
 
 impl Context<'_> {
-    /// Starts the member's session again.
+    /// Restarts the member's session timer.
     pub(crate) fn await_heartbeat(&mut self, group_id: &Str, member: &Member) {
         self.await_life(group_id, &member.id, i64::from(member.session_timeout_ms));
     }
@@ -40,8 +40,8 @@ impl Context<'_> {
         }
     }
 
-    /// Fails the waiting requests of a removed member, so that its client joins again
-    /// (kafka-semantics 105).
+    /// Fails the waiting requests of a removed member, so that its client rejoins (kafka-semantics
+    /// 105).
     pub(super) fn dismiss(&mut self, member: &Member) {
         let refused = JoinRefused { member_id: Str::new(), error: Error::UnknownMemberId };
         self.reply_join(member.awaiting_join, Err(refused));

@@ -133,7 +133,7 @@ impl ClassicGroup {
         self.stored(None)
     }
 
-    /// This group has replaced a consumer group. Its members have to join again.
+    /// This group has replaced a consumer group. Its members have to rejoin.
     pub(super) fn begin_anew(&mut self, ctx: &mut Context<'_>) {
         for member in self.members.iter() {
             ctx.await_heartbeat(&self.id, member);
@@ -179,7 +179,7 @@ fn classic_member(member_id: &Str, subscription: &Subscription) -> Option<Member
     })
 }
 
-/// Partitions by topic id. Topics that are gone are left out.
+/// Partitions by topic id. Deleted topics are omitted.
 pub(crate) fn by_id(named: &NamedPartitions, cluster: &dyn Cluster) -> Partitions {
     let mut partitions = Partitions::new();
     for (name, indexes) in named {
@@ -190,7 +190,7 @@ pub(crate) fn by_id(named: &NamedPartitions, cluster: &dyn Cluster) -> Partition
     partitions
 }
 
-/// Partitions by topic name. Topics that are gone are left out.
+/// Partitions by topic name. Deleted topics are omitted.
 pub(crate) fn by_name(partitions: &Partitions, cluster: &dyn Cluster) -> NamedPartitions {
     let named = partitions.iter().filter_map(|(topic_id, indexes)| {
         Some((cluster.topic_name(*topic_id)?, indexes.iter().copied().collect()))

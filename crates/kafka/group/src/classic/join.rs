@@ -70,7 +70,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Gives a new member its id and asks it to join again with it. A client that never saw the id
+    /// Gives a new member its id and requires it to rejoin with it. A client that never saw the id
     /// then leaves no member behind (kafka-semantics 91).
     fn add_pending_member(&mut self, request: &JoinGroup, member_id: Str, ctx: &mut Context<'_>) {
         if self.pending_joins.len() >= PENDING_MEMBERS_MAX {
@@ -97,13 +97,13 @@ impl ClassicGroup {
             self.members.get(&member_id).is_some_and(|member| member.matches(&request.protocols));
         match self.state {
             State::PreparingRebalance { .. } => self.rejoin(request, token, ctx),
-            // The member may have missed the answer, so it gets the same answer again
+            // The member may have missed the response, so it gets the same response again
             // (kafka-semantics 98).
             State::CompletingRebalance if unchanged => {
                 let joined = self.joined(&member_id);
                 ctx.out.answer(Response::JoinGroup(Ok(joined)));
             }
-            // A leader joins again when it wants a new assignment (kafka-semantics 98).
+            // A leader rejoins when it wants a new assignment (kafka-semantics 98).
             State::Stable if unchanged && !self.is_leader(&member_id) => {
                 let joined = self.joined(&member_id);
                 ctx.out.answer(Response::JoinGroup(Ok(joined)));
@@ -130,8 +130,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Answers a join later. An older join of the same member fails, because its client has given
-    /// it up.
+    /// Parks a JoinGroup request. An older one from the same member fails, because its client has
+    /// abandoned it.
     pub(super) fn await_join(&mut self, member_id: &Str, token: Token, ctx: &mut Context<'_>) {
         let before = self.members.await_join(member_id, token);
         let refused =
@@ -173,8 +173,8 @@ impl ClassicGroup {
         self.rebalance_or_complete_join(ctx);
     }
 
-    /// A static member comes back without its member id. It gets a new one, and the old one is
-    /// fenced (kafka-semantics 99, 100).
+    /// A static member rejoins without its member id. It gets a new one, and the old one is fenced
+    /// (kafka-semantics 99, 100).
     fn replace_static_member(
         &mut self,
         request: JoinGroup,
@@ -232,7 +232,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The answer that tells a member about the current generation.
+    /// The JoinGroup response for the current generation.
     pub(super) fn joined(&self, member_id: &Str) -> Joined {
         Joined {
             member_id: member_id.clone(),
@@ -250,11 +250,11 @@ impl ClassicGroup {
 #[derive(Clone, Debug)]
 pub(super) struct StaticReplacement {
     pub(super) before: Member,
-    /// Its new id.
+    /// The new member id.
     pub(super) member_id: Str,
-    /// The leader before.
+    /// The previous leader.
     pub(super) led_by: Str,
-    /// The member knows the field `skip_assignment`.
+    /// The member supports the field `skip_assignment`.
     pub(super) skip_assignment: bool,
 }
 

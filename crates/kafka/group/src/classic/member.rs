@@ -15,15 +15,15 @@ pub(crate) struct Member {
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) session_timeout_ms: i32,
     pub(crate) assignment: Bytes,
-    /// The member joined in this rebalance, and learns its id from the answer.
+    /// The member joined in this rebalance, and learns its id from the response.
     pub(crate) is_new: bool,
     /// The preferred protocol comes first. Only [`Members`](super::members::Members) may change
     /// this field, because it counts protocols.
     pub(super) protocols: Vec<Protocol>,
-    /// The JoinGroup request that waits. Only `Members` may change this field, because it counts
-    /// waiting joins.
+    /// The pending JoinGroup request. Only `Members` may change this field, because it counts
+    /// pending joins.
     pub(super) awaiting_join: Option<Token>,
-    /// The SyncGroup request that waits.
+    /// The pending SyncGroup request.
     pub(crate) awaiting_sync: Option<Token>,
 }
 

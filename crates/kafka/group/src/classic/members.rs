@@ -115,7 +115,7 @@ impl Members {
         self.uncount(&old);
     }
 
-    /// Notes that a member's JoinGroup waits, and returns the one that waited before.
+    /// Records that a member's JoinGroup waits, and returns the one that waited before.
     pub(crate) fn await_join(&mut self, member_id: &str, token: Token) -> Option<Token> {
         let member = self.get_mut(member_id)?;
         let before = member.awaiting_join.replace(token);

@@ -1,4 +1,4 @@
-//! From one generation to the next (kafka-semantics 94 to 97, 103, 105).
+//! Rebalances: the transition from one generation to the next (kafka-semantics 94 to 97, 103, 105).
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::timer::Timer;
 
 impl ClassicGroup {
-    /// Starts the members' sessions again after the group was loaded. A group above its maximum
+    /// Restarts the members' session timers after the group was loaded. A group above its maximum
     /// size rebalances, so that it shrinks (kafka-semantics 101, 110).
     pub(crate) fn loaded(&mut self, ctx: &mut Context<'_>) {
         for member in self.members.iter() {
@@ -197,7 +197,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes members that did not ask for their assignment in time (kafka-semantics 103).
+    /// Removes members that did not request their assignment in time (kafka-semantics 103).
     pub(crate) fn expire_sync(&mut self, ctx: &mut Context<'_>) {
         if !(self.is_completing() || self.is_stable()) || self.pending_syncs.is_empty() {
             return;

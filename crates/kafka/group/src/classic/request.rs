@@ -21,12 +21,12 @@ pub struct Protocol {
     pub metadata: Bytes,
 }
 
-/// What depends on the version of JoinGroup.
+/// The features that depend on the JoinGroup version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JoinAbilities {
-    /// The member can join again with the id that it was given (version 4, kafka-semantics 91).
+    /// The member can rejoin with the id that it was given (version 4, kafka-semantics 91).
     pub known_member_id: bool,
-    /// A leader can be told to skip the assignment (version 9, kafka-semantics 99).
+    /// A leader can be instructed to skip the assignment (version 9, kafka-semantics 99).
     pub skip_assignment: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct JoinGroup {
     pub client: Client,
     pub abilities: JoinAbilities,
     pub session_timeout_ms: i32,
-    /// The time that the member may take to join again. Version 0 uses the session timeout.
+    /// The time that the member may take to rejoin. Version 0 uses the session timeout.
     pub rebalance_timeout_ms: i32,
     /// `consumer`, `connect` and the like.
     pub protocol_type: Str,
@@ -50,7 +50,7 @@ pub struct JoinGroup {
     pub random: Uuid,
 }
 
-/// The answer to JoinGroup.
+/// The response to JoinGroup.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Joined {
     pub member_id: Str,
@@ -65,7 +65,7 @@ pub struct Joined {
     pub members: Vec<JoinedMember>,
 }
 
-/// A member in the answer to the leader.
+/// A member in the response to the leader.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JoinedMember {
     pub member_id: Str,
@@ -78,7 +78,7 @@ pub struct JoinedMember {
 /// A join that failed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JoinRefused {
-    /// The member id in the answer; it may be empty.
+    /// The member id in the response; it may be empty.
     pub member_id: Str,
     pub error: Error,
 }
@@ -115,7 +115,7 @@ pub struct Heartbeat {
     pub generation_id: i32,
 }
 
-/// Administrators use it to remove members, too.
+/// LeaveGroup. Administrators also use it to remove members.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaveGroup {
     pub group_id: Str,

@@ -12,8 +12,8 @@ pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
 /// A group of the classic protocol (kafka-semantics H).
 ///
-/// Members, states and waiting requests are soft: they change at once, ahead of the log. What must
-/// survive is written as a whole when a generation is complete, and read back on load.
+/// Members, states and waiting requests are soft state: they change at once, ahead of the log. What
+/// must survive is written as a whole when a generation is complete, and read back on load.
 #[derive(Clone, Debug)]
 pub(crate) struct ClassicGroup {
     pub(crate) id: Str,
@@ -27,7 +27,7 @@ pub(crate) struct ClassicGroup {
     pub(super) members: Members,
     /// Ids of members that have not joined with them yet (kafka-semantics 91).
     pub(super) pending_joins: BTreeSet<Str>,
-    /// Members that have not asked for their assignment yet.
+    /// Members that have not requested their assignment yet.
     pub(super) pending_syncs: BTreeSet<Str>,
     /// The topics that consumers are subscribed to. `None` if a subscription cannot be read.
     pub(crate) subscribed_topics: Option<BTreeSet<Str>>,
@@ -118,8 +118,7 @@ impl ClassicGroup {
         self.protocol_type.as_ref().is_some_and(|protocol| *protocol == *CONSUMER_PROTOCOL_TYPE)
     }
 
-    /// Whether a member may be subscribed to the topic. If a subscription cannot be read, the
-    /// answer is yes.
+    /// Whether a member may be subscribed to the topic. True if a subscription cannot be parsed.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
@@ -136,7 +135,6 @@ impl ClassicGroup {
         self.state_timestamp_ms = Some(now_ms);
     }
 
-    /// How many members there are.
     pub(crate) fn member_count(&self) -> usize {
         self.members.len()
     }

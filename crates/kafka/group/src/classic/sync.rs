@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::request::Response;
 
 impl ClassicGroup {
-    /// Followers wait for the leader's assignment, which is written before anybody gets it.
+    /// Followers wait for the leader's assignment, which is written before any member receives it.
     pub(crate) fn sync(&mut self, request: SyncGroup, token: Token, ctx: &mut Context<'_>) {
         if let Err(error) = self.validate_sync(&request) {
             ctx.out.answer(Response::SyncGroup(Err(error)));

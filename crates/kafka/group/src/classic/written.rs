@@ -14,7 +14,7 @@ use crate::groups::Group;
 use crate::record::Record;
 use crate::timer::Timer;
 
-/// The rest of an event, which waits until the event's records are committed.
+/// The continuation of an event, which runs once the event's records are committed.
 #[derive(Debug)]
 pub struct AfterWrite {
     pub(crate) group_id: Str,
@@ -24,7 +24,7 @@ pub struct AfterWrite {
 #[derive(Debug)]
 pub(super) enum Step {
     /// A join created the group. If its record fails the group is removed, and the group that it
-    /// replaced comes back.
+    /// replaced is restored.
     NewGroup { replaced: Option<Box<Group>> },
     /// Members get the leader's assignment.
     Assignment { generation_id: i32, assignments: HashMap<Str, Bytes> },
@@ -92,7 +92,7 @@ impl ClassicGroup {
                     .members
                     .get(&replacement.member_id)
                     .is_some_and(|member| member.is_awaiting_join());
-                // Otherwise a newer rebalance answers the member.
+                // Otherwise a newer rebalance responds to the member.
                 if self.is_stable() && waits {
                     self.static_member_written(*replacement, result, ctx);
                 }
@@ -168,8 +168,8 @@ impl ClassicGroup {
         let joined = if skip_assignment {
             Joined { skip_assignment: leads, ..self.joined(&member_id) }
         } else {
-            // Versions that cannot skip the assignment must not think they lead: they see the id
-            // the leader had before.
+            // Clients that cannot skip the assignment must not act as the leader, so they get the
+            // leader's previous id.
             Joined { leader: led_by, members: Vec::new(), ..self.joined(&member_id) }
         };
         ctx.reply_join(waiting, Ok(joined));

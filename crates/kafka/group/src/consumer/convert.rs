@@ -63,7 +63,7 @@ impl ConsumerGroup {
     /// Returns whether it did.
     pub(super) fn downgrade_without(&self, leaving: &[Str], ctx: &mut Context<'_>) -> bool {
         let staying = || self.members.iter().filter(|(member_id, ..)| !leaving.contains(member_id));
-        // This runs for each member that leaves, and as a rule ends at the first one that stays.
+        // This runs for each member that leaves, and usually ends at the first one that stays.
         if !ctx.settings.consumer.can_downgrade
             || staying().any(|(_, _, subscription)| subscription.classic.is_none())
         {

@@ -36,7 +36,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// A member owns partitions until it has given them back.
+    /// A member owns partitions until it has revoked them.
     fn describe_member(
         &self,
         member_id: &Str,
@@ -59,7 +59,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Deleted topics are left out.
+/// Deleted topics are omitted.
 fn named(partitions: &BTreeMap<Uuid, BTreeSet<i32>>, cluster: &dyn Cluster) -> Assignment {
     let topics = partitions.iter().filter_map(|(topic_id, indexes)| {
         let name = cluster.topic_name(*topic_id)?;

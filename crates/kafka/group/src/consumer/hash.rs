@@ -16,12 +16,12 @@ const MAGIC: u8 = 0;
 pub(crate) struct TopicHashes(HashMap<Str, i64>);
 
 impl TopicHashes {
-    /// Topics have changed.
+    /// Invalidates the hashes of changed topics.
     pub(crate) fn forget(&mut self, topics: &[Str]) {
         self.0.retain(|name, _| !topics.contains(name));
     }
 
-    /// The hash of topics, whose names must be sorted. Topics that do not exist are left out;
+    /// The hash of topics, whose names must be sorted. Topics that do not exist are omitted;
     /// without topics the hash is 0.
     pub(crate) fn of<'a>(
         &mut self,

@@ -75,7 +75,7 @@ impl ConsumerGroup {
         })
     }
 
-    /// Whether a heartbeat is that of a stable member without news, in a group whose target
+    /// Whether a heartbeat is that of a stable member without changes, in a group whose target
     /// assignment is current. It then runs no assignor and writes no record.
     pub(crate) fn only_renews_session(&self, request: &ConsumerHeartbeat) -> bool {
         let epoch = self.target_epoch.epoch;
@@ -131,7 +131,7 @@ impl ConsumerGroup {
         Ok(current)
     }
 
-    /// A static member that replaces another takes no more room.
+    /// A static member that replaces another does not count towards the maximum group size.
     pub(super) fn check_room(
         &self,
         member_id: &Str,
@@ -336,7 +336,7 @@ impl ConsumerGroup {
         Ok(if next == *subject.current { Arc::clone(&subject.current) } else { Arc::new(next) })
     }
 
-    /// Starts or stops the timer for giving partitions back (kafka-semantics 129).
+    /// Starts or stops the revocation timer (kafka-semantics 129).
     fn time_revocation(
         &self,
         member_id: &Str,
@@ -355,7 +355,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Starts the member's session again (kafka-semantics 131).
+    /// Restarts the member's session timer (kafka-semantics 131).
     pub(super) fn await_heartbeat(&self, member_id: &Str, ctx: &mut Context<'_>) {
         let classic = self.members.get(member_id).and_then(|(_, it)| it.classic.as_ref());
         let after_ms = match classic {

@@ -1,4 +1,4 @@
-//! Members that leave, are silent, or do not give partitions back (kafka-semantics 126, 129, 131).
+//! Members that leave, time out, or do not revoke partitions (kafka-semantics 126, 129, 131).
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ impl ConsumerGroup {
             let mut current = member.current();
             current.epoch = AWAY;
             current.revoking = EpochPartitions::new();
-            // A member that comes back has had its partitions from the start.
+            // A member that rejoins has had its partitions from the start.
             current
                 .assigned
                 .values_mut()
@@ -110,7 +110,7 @@ impl ConsumerGroup {
         ctx.out.cancel(self.sync_timer(member_id));
     }
 
-    /// Removes a member that did not give its partitions back in time.
+    /// Removes a member that did not revoke its partitions in time.
     pub(crate) fn expire_revocation(
         &self,
         member_id: &Str,

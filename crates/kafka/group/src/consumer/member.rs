@@ -16,7 +16,7 @@ use crate::part::StoredAs;
 /// Partitions by topic id, each with the epoch in which it was assigned (KIP-1251).
 pub type EpochPartitions = BTreeMap<Uuid, BTreeMap<i32, i32>>;
 
-/// The subscription of a member, and where it runs.
+/// The subscription of a member, and its client metadata.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Subscription {
     /// Set for static members.
@@ -26,7 +26,7 @@ pub struct Subscription {
     pub topics: BTreeSet<Str>,
     /// A pattern for topics; an empty one does not count.
     pub regex: Option<Str>,
-    /// The time to give partitions back; -1 if unknown.
+    /// The time allowed for revoking partitions; -1 if unknown.
     pub rebalance_timeout_ms: i32,
     /// The preferred assignor.
     pub server_assignor: Option<Str>,
@@ -72,14 +72,14 @@ impl StoredAs<ConsumerGroupMemberMetadataValue> for Subscription {
     }
 }
 
-/// How far a member is on the way to its target assignment (kafka-semantics 129).
+/// The reconciliation state of a member (kafka-semantics 129).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
     /// The member has its target assignment.
     Stable,
-    /// The member has to give partitions back.
+    /// The member has to revoke partitions.
     UnrevokedPartitions,
-    /// Other members have to give partitions back.
+    /// Other members have to revoke partitions.
     UnreleasedPartitions,
     /// A state of a newer broker.
     Unknown,
@@ -108,9 +108,9 @@ impl MemberState {
 /// The current assignment of a member.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Current {
-    /// -2 while a static member is away.
+    /// The member epoch; -2 while a static member has left temporarily.
     pub epoch: i32,
-    /// The epoch before. A member that missed an answer still uses it.
+    /// The previous epoch. A member that missed a response still uses it.
     pub previous_epoch: i32,
     pub state: MemberState,
     pub assigned: EpochPartitions,

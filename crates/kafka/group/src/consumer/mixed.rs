@@ -137,7 +137,7 @@ impl ConsumerGroup {
         })
     }
 
-    /// Handles Heartbeat. A member whose partitions have to change is asked to join again.
+    /// Handles Heartbeat. A member whose partitions have to change must rejoin.
     pub(crate) fn classic_heartbeat(
         &mut self,
         request: &Heartbeat,

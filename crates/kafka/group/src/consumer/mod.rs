@@ -1,9 +1,9 @@
 //! Consumer groups (KIP-848, kafka-semantics J).
 //!
-//! Members send heartbeats that say what they are subscribed to and what they own; the coordinator
-//! computes the *target assignment* and moves every member there step by
-//! step (*reconciliation*), so that a partition has one owner at a time. Everything about a group
-//! is in its records; a heartbeat returns what changes.
+//! Members send heartbeats with their subscription and owned partitions; the coordinator computes
+//! the *target assignment* and moves every member there step by step (*reconciliation*), so that a
+//! partition has one owner at a time. Everything about a group is in its records; a heartbeat
+//! returns what changes.
 //!
 //! ```text
 //! group epoch         subscriptions or topics changed       heartbeat.rs

@@ -18,11 +18,10 @@ use crate::part::{StoredAs, parts};
 /// The topics that a pattern matched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resolved {
-    /// Their names.
     pub topics: BTreeSet<Str>,
-    /// The version of the cluster that was looked at.
+    /// The version of the cluster snapshot that was matched.
     pub version: i64,
-    /// When that was, in milliseconds.
+    /// The time of the match, in milliseconds.
     pub timestamp_ms: i64,
 }
 
@@ -31,7 +30,7 @@ parts! {
     Epoch(Epoch) = 3 ConsumerGroupMetadataValue;
     /// Brokers before 4.1 kept this instead of a hash. It is only ever removed.
     PartitionMetadata(Arc<ConsumerGroupPartitionMetadataValue>) = 4 ConsumerGroupPartitionMetadataValue;
-    /// The subscription of a member, and where it runs.
+    /// The subscription of a member, and its client metadata.
     Member[Str](Arc<Subscription>) = 5 ConsumerGroupMemberMetadataValue;
     /// The epoch of the target assignment.
     TargetEpoch(TargetEpoch) = 6 ConsumerGroupTargetAssignmentMetadataValue;

@@ -1,4 +1,5 @@
-//! How a member moves from its current to its target assignment (kafka-semantics 129).
+//! Reconciliation: how a member moves from its current to its target assignment (kafka-semantics
+//! 129).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,7 @@ impl Step<'_> {
             MemberState::UnrevokedPartitions | MemberState::UnreleasedPartitions => {
                 Ok(self.towards_target(current, current.epoch))
             }
-            // The state is of a newer broker, so the member has to join again.
+            // The state was written by a newer broker, so the member has to rejoin.
             MemberState::Unknown if self.owned.is_some_and(<[_]>::is_empty) => {
                 Ok(self.towards_target(current, self.target_epoch))
             }
@@ -65,7 +66,7 @@ impl Step<'_> {
         })
     }
 
-    /// Takes away topics that the member is no longer subscribed to, before there is a new target.
+    /// Revokes topics that the member is no longer subscribed to, before there is a new target.
     fn without_unsubscribed(&self, current: &Current) -> Current {
         let is_subscribed = |topic_id: &Uuid| self.subscribed.contains(topic_id);
         if current.assigned.keys().all(is_subscribed) {
@@ -88,7 +89,7 @@ impl Step<'_> {
         }
     }
 
-    /// First the member gives back partitions outside its target. Then it gets those that no other
+    /// First the member revokes partitions outside its target. Then it gets those that no other
     /// member has.
     fn towards_target(&self, current: &Current, epoch: i32) -> Current {
         let nothing = BTreeSet::new();

@@ -2,7 +2,7 @@
 //!
 //! Matching all topics may take long, so it is done outside of the machine: [`ResolveRegexes`] goes
 //! out and [`RegexesResolved`] comes back. Patterns have the syntax of RE2. They take linear time,
-//! and a pattern that needs much memory is refused.
+//! and a pattern that needs much memory is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,29 +26,28 @@ use crate::record::Record;
 
 /// The shortest time between two matches of a group's patterns.
 const REFRESH_MIN_MS: i64 = 10_000;
-/// After this time the answer is not expected any more.
+/// After this time the response is not expected any more.
 const ANSWER_MAX_MS: i64 = 5 * 60_000;
-/// The most bytes of a compiled pattern. That also bounds the time of a match.
+/// The maximum number of bytes of a compiled pattern. That also bounds the time of a match.
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
 /// A member with a pattern.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PatternReader {
-    /// Its principal, such as `User:alice`.
+    /// The member's principal, such as `User:alice`.
     pub principal: Str,
-    /// Its address, as Java writes it.
+    /// The member's address, as Java writes it.
     pub host: Str,
 }
 
-/// Asks for the topics that match a group's patterns.
+/// Requests the topics that match a group's patterns.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResolveRegexes {
     pub group_id: Str,
-    /// The patterns.
     pub regexes: Vec<Str>,
-    /// Who asks: topics that it may not describe do not match.
+    /// The requesting member. Topics that it is not authorized to describe do not match.
     pub reader: PatternReader,
-    /// The topics.
+    /// The snapshot whose topics are matched.
     pub cluster: ClusterView,
     /// The time of the request.
     pub now_ms: i64,
@@ -68,7 +67,8 @@ impl ResolveRegexes {
         self.resolve_after("")
     }
 
-    /// The same for the topics that begin with `prefix`, whose names are matched without it.
+    /// Matches the patterns against the topics that begin with `prefix`, whose names are matched
+    /// without it.
     pub fn resolve_after(self, prefix: &str) -> RegexesResolved {
         let names = self.cluster.topic_names();
         let version = self.cluster.version();
@@ -124,7 +124,7 @@ pub(super) enum Change {
 }
 
 impl ConsumerGroup {
-    /// Patterns are matched with the permissions of the member whose heartbeat asks for it, as in
+    /// Patterns are matched with the permissions of the member whose heartbeat requests it, as in
     /// Apache Kafka.
     pub(super) fn note_pattern_reader(&mut self, request: &ConsumerHeartbeat) {
         let PatternReader { principal, host } = &self.pattern_reader;
@@ -136,7 +136,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Compares a member's pattern with the one before. Asks for a match if there is a new pattern
+    /// Compares a member's pattern with the one before. Requests a match if there is a new pattern
     /// or a new topic, or if the last match is old.
     pub(super) fn update_regexes(
         &mut self,

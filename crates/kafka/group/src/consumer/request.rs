@@ -11,7 +11,7 @@ use crate::settings::Settings;
 pub(crate) const JOINING: i32 = 0;
 /// The epoch of a member that leaves.
 pub(crate) const LEAVING: i32 = -1;
-/// The epoch of a static member that leaves for a while.
+/// The epoch of a static member that leaves temporarily.
 pub(crate) const AWAY: i32 = -2;
 
 /// ConsumerGroupHeartbeat (kafka-semantics 123).
@@ -22,12 +22,12 @@ pub struct ConsumerHeartbeat {
     pub member_id: Str,
     /// From version 1 on, members choose their own id.
     pub needs_member_id: bool,
-    /// 0 joins, -1 leaves, -2 leaves for a while.
+    /// 0 joins, -1 leaves, -2 leaves temporarily.
     pub member_epoch: i32,
     /// Set for static members.
     pub instance_id: Option<Str>,
     pub rack_id: Option<Str>,
-    /// The time to give partitions back; -1 if unchanged.
+    /// The time allowed for revoking partitions; -1 if unchanged.
     pub rebalance_timeout_ms: i32,
     /// `None` if unchanged.
     pub topics: Option<Vec<Str>>,
@@ -38,7 +38,7 @@ pub struct ConsumerHeartbeat {
     /// The partitions that the member has; `None` if unchanged.
     pub owned: Option<Vec<(Uuid, Vec<i32>)>>,
     pub client: Client,
-    /// Who sends it, such as `User:alice`.
+    /// The sender's principal, such as `User:alice`.
     pub principal: Str,
     /// Random bits for the id of a member without one.
     pub random: Uuid,
@@ -89,7 +89,7 @@ impl ConsumerHeartbeat {
         self.member_epoch == JOINING
     }
 
-    /// Whether the member leaves, for good or for a while.
+    /// Whether the member leaves, permanently or temporarily.
     pub(crate) fn is_leave(&self) -> bool {
         self.member_epoch == LEAVING || self.member_epoch == AWAY
     }
@@ -101,7 +101,7 @@ impl ConsumerHeartbeat {
             && self.owned.is_some()
     }
 
-    /// Whether the request has no news about the subscription.
+    /// Whether the request leaves the subscription unchanged.
     pub(crate) fn says_nothing_new(&self, before: &super::Subscription) -> bool {
         let Self { rack_id, topics, regex, server_assignor, .. } = self;
         let says_nothing = rack_id.is_none()
@@ -115,7 +115,7 @@ impl ConsumerHeartbeat {
             && before.classic.is_none()
     }
 
-    /// The error of a request that is wrong whatever the state of the group.
+    /// The error of a request that is invalid in any group state.
     pub(crate) fn refusal(&self, settings: &Settings) -> Option<Error> {
         let invalid = |reason| Some(Error::InvalidRequest(reason));
         let is_blank = |text: &Str| text.trim().is_empty();

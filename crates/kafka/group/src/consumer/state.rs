@@ -28,7 +28,7 @@ pub(crate) struct ConsumerGroup {
     pub(super) regexes: BTreeMap<Str, Arc<Resolved>>,
     pub(super) partition_metadata: Option<Arc<ConsumerGroupPartitionMetadataValue>>,
 
-    /// The member that has a partition, or has not given it back yet.
+    /// The member that has a partition, or has not revoked it yet.
     owners: HashMap<(Uuid, i32), Str>,
     /// Members by instance id.
     static_members: BTreeMap<Str, Str>,
@@ -43,11 +43,11 @@ pub(crate) struct ConsumerGroup {
     /// check them.
     pub(super) checked_in_epoch: Option<i32>,
     pub(super) pace: Pace,
-    /// Classic members that were asked to join again.
+    /// Classic members that were instructed to rejoin.
     pub(super) rejoining: BTreeSet<Str>,
     /// When the running match of patterns was started.
     pub(super) resolving_since_ms: Option<i64>,
-    /// The last member with a pattern that was heard of.
+    /// The member with a pattern that sent the most recent heartbeat.
     pub(super) pattern_reader: PatternReader,
 }
 
@@ -75,7 +75,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Applies a part and returns the one before.
+    /// Applies a part and returns the previous one.
     pub(crate) fn apply(&mut self, part: Part) -> Part {
         match part {
             Part::Epoch(epoch) => {
@@ -165,7 +165,7 @@ impl ConsumerGroup {
         self.static_members.get(instance_id)
     }
 
-    /// The member that has a partition, or has not given it back yet.
+    /// The member that has a partition, or has not revoked it yet.
     pub(super) fn owner(&self, topic_id: Uuid, partition: i32) -> Option<&Str> {
         self.owners.get(&(topic_id, partition))
     }
@@ -176,7 +176,7 @@ impl ConsumerGroup {
             || self.regexes.values().any(|resolved| resolved.topics.contains(topic))
     }
 
-    /// The next heartbeat has to check the topics.
+    /// Makes the next heartbeat check the topics.
     pub(crate) fn topics_changed(&mut self) {
         self.checked_in_epoch = None;
     }

@@ -93,7 +93,7 @@ impl ConsumerGroup {
         Ok(self.take_over(owner, member_id, subject, records))
     }
 
-    /// A static member comes back with another id, and gets the partitions of the old one.
+    /// A static member rejoins with another id, and gets the partitions of the old one.
     fn take_over(
         &self,
         owner: &Str,
@@ -141,7 +141,7 @@ impl ConsumerGroup {
         records.extend(parts.into_iter().map(|part| self.record(part)));
     }
 
-    /// The member's target so far, or that of the member that it replaces.
+    /// The member's previous target, or that of the member that it replaces.
     pub(super) fn target_of(&self, subject: &Subject) -> Arc<Partitions> {
         let holder = subject.replaces.as_ref().unwrap_or(&subject.member_id);
         self.targets.get(holder).cloned().unwrap_or_default()
@@ -153,8 +153,7 @@ impl Subject {
         self.subscription.as_ref().is_some_and(|subscription| subscription.classic.is_some())
     }
 
-    /// The new subscription. Fields that the request leaves out stay, and most requests leave out
-    /// all.
+    /// The new subscription. Omitted fields keep their values, and most requests omit all of them.
     pub(super) fn updated(&self, request: &ConsumerHeartbeat) -> Arc<Subscription> {
         match &self.subscription {
             Some(before) if request.says_nothing_new(before) => Arc::clone(before),
@@ -199,7 +198,7 @@ fn new_subject(member_id: &Str) -> Subject {
     }
 }
 
-/// The member may have missed the answer with the newer epoch.
+/// The member may have missed the response with the newer epoch.
 fn validate_epoch(current: &Current, arrival: &Arrival<'_>) -> Result<(), Error> {
     let known = current.epoch;
     let Some(received) = arrival.epoch else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! OffsetDelete, and offsets that go with their group or topic (kafka-semantics 120, 121).
+//! OffsetDelete, and offsets that are deleted with their group or topic (kafka-semantics 120, 121).
 
 use wire::{Str, Uuid};
 

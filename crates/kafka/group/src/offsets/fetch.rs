@@ -26,7 +26,7 @@ impl State {
         match self.groups.get(&request.group_id) {
             Some(Group::Consumer(group)) => group.validate_fetch(member_id.as_ref(), *member_epoch),
             Some(Group::Streams(group)) => group.validate_fetch(member_id.as_ref(), *member_epoch),
-            // Share groups have no offsets here, which is no error in Apache Kafka.
+            // Share groups have no offsets here, which is not an error in Apache Kafka.
             Some(Group::Share(_) | Group::Classic(_) | Group::Other(_)) | None => Ok(()),
         }
     }
@@ -99,7 +99,7 @@ impl View<'_> {
     }
 }
 
-/// Ids that are not known fit any topic (kafka-semantics 118).
+/// An unknown id matches any topic (kafka-semantics 118).
 fn is_same_topic(committed: Uuid, wanted: Uuid) -> bool {
     committed.is_zero() || wanted.is_zero() || committed == wanted
 }

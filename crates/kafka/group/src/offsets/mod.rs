@@ -17,7 +17,7 @@ pub struct CommittedOffset {
     pub offset: i64,
     /// Leader epoch of the last consumed record, -1 if unknown.
     pub leader_epoch: i32,
-    /// Text of the client.
+    /// An opaque string from the client.
     pub metadata: Str,
     pub commit_timestamp_ms: i64,
     /// Only old versions of OffsetCommit set it (kafka-semantics 119).

@@ -17,14 +17,14 @@ pub struct CommitOffsets {
     /// The generation, or the member epoch in a consumer group; -1 for clients that are not
     /// members.
     pub generation_id: i32,
-    /// Version 9 and later know member epochs.
+    /// Version 9 and later support member epochs.
     pub knows_member_epochs: bool,
     /// Only versions 2 to 4 have it (kafka-semantics 119).
     pub retention_ms: Option<i64>,
     pub topics: Vec<CommitTopic>,
 }
 
-/// TxnOffsetCommit: the offsets count when the marker of the transaction is written
+/// TxnOffsetCommit: the offsets take effect when the marker of the transaction is written
 /// (kafka-semantics 153). They have no retention.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnCommitOffsets(pub CommitOffsets);
@@ -41,13 +41,12 @@ pub struct CommitTopic {
 /// An offset to commit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CommitPartition {
-    /// Partition.
     pub index: i32,
     /// Any value is accepted (kafka-semantics 115).
     pub offset: i64,
     /// Leader epoch of the last consumed record, -1 if unknown.
     pub leader_epoch: i32,
-    /// Text of the client.
+    /// An opaque string from the client.
     pub metadata: Str,
 }
 
@@ -65,12 +64,12 @@ pub struct CommittedTopic {
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchOffsets {
     pub group_id: Str,
-    /// `None` asks for all topics.
+    /// `None` requests all topics.
     pub topics: Option<Vec<FetchTopic>>,
     /// The member id and the member epoch (version 9); `None` and -1 for clients that are not
     /// members.
     pub member: (Option<Str>, i32),
-    /// Waits until all written offsets are committed, and refuses partitions with open transactions
+    /// Waits until all written offsets are committed, and rejects partitions with open transactions
     /// (kafka-semantics 117).
     pub require_stable: bool,
 }
@@ -79,7 +78,7 @@ pub struct FetchOffsets {
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchTopic {
     pub name: Str,
-    /// Zero if the client asks by name.
+    /// Zero if the client requests the topic by name.
     pub id: Uuid,
     pub partitions: Vec<i32>,
 }
@@ -88,7 +87,7 @@ pub struct FetchTopic {
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchedTopic {
     pub name: Str,
-    /// The id in the request; zero if the request asked for all topics.
+    /// The id in the request; zero if the request was for all topics.
     pub id: Uuid,
     /// Offsets by partition; `None` where no offset is committed.
     pub partitions: Vec<(i32, Result<Option<CommittedOffset>, Error>)>,
@@ -108,11 +107,11 @@ pub struct DeletedTopic {
     pub name: Str,
     /// The partitions of the request.
     pub partitions: Vec<i32>,
-    /// One result counts for all partitions.
+    /// One result applies to all partitions.
     pub result: Result<(), Error>,
 }
 
-/// Topics were deleted, so their offsets have to go (kafka-semantics 121).
+/// Topics were deleted, so their offsets must be removed (kafka-semantics 121).
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicsDeleted {
     /// Names and ids.

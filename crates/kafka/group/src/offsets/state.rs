@@ -17,11 +17,11 @@ pub(crate) struct Entry {
 /// Offsets by group, topic and partition.
 pub(crate) type OffsetsByTopic = BTreeMap<Str, BTreeMap<i32, Entry>>;
 
-/// The offsets of a shard. Only `set` changes them, and it returns the value before.
+/// The offsets of a shard. Only `set` changes them, and it returns the previous value.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
     by_group: BTreeMap<Str, OffsetsByTopic>,
-    /// Offsets of open transactions by producer id. They count when the marker is written.
+    /// Offsets of open transactions by producer id. They take effect when the marker is written.
     pending: BTreeMap<i64, BTreeMap<Str, OffsetsByTopic>>,
     /// The producers with a transaction open in a group.
     producers: BTreeMap<Str, BTreeSet<i64>>,
@@ -91,7 +91,7 @@ impl Offsets {
     }
 
     /// Sets or removes an offset: the committed one, or the one in a producer's open transaction.
-    /// Returns the value before.
+    /// Returns the previous value.
     pub(crate) fn set(
         &mut self,
         producer_id: Option<i64>,

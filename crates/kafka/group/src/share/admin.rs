@@ -20,7 +20,7 @@ impl ShareGroup {
         self.states.as_deref().cloned().unwrap_or_default()
     }
 
-    /// Notes which states were initialized and which failed.
+    /// Records which states were initialized and which failed.
     pub(crate) fn states_begun(
         &self,
         told: &StatesBegun,
@@ -100,14 +100,14 @@ impl ShareGroup {
         (end, self.changed(states))
     }
 
-    /// The states of topics are deleted.
+    /// Records that the states of these topics were deleted.
     pub(crate) fn states_deleted(&self, topic_ids: &[Uuid]) -> Vec<Part> {
         let mut states = self.states();
         topic_ids.iter().for_each(|topic_id| drop(states.deleting.remove(topic_id)));
         self.changed(states)
     }
 
-    /// Removes deleted topics. Share coordinators delete their states without being asked.
+    /// Removes deleted topics. Share coordinators delete their states on their own.
     pub(crate) fn topics_gone(&self, topic_ids: &BTreeSet<Uuid>) -> Vec<Part> {
         let mut states = self.states();
         if states.topics_gone(topic_ids) { self.changed(states) } else { Vec::new() }

@@ -14,7 +14,7 @@ pub(super) struct Spec<'a> {
     pub(super) member_id: &'a Str,
     /// Existing topics that the member is subscribed to.
     pub(super) topics: BTreeSet<Uuid>,
-    /// The target assignment so far.
+    /// The previous target assignment.
     pub(super) target: Option<&'a Partitions>,
 }
 
@@ -82,7 +82,7 @@ fn share_out(members: &[usize], pool: &Pool, shares: &mut [Pool]) {
     }
     let sharing = members.len().div_ceil(pool.len());
     let total = sharing * pool.len();
-    // The numbers of partitions differ by one at most.
+    // The partition counts differ by one at most.
     let until = |count: usize| (total * count).div_ceil(members.len());
     let wanted: Vec<usize> =
         (0..members.len()).map(|place| until(place + 1) - until(place)).collect();
@@ -171,7 +171,7 @@ mod tests {
         sharing
     }
 
-    /// kafka-semantics 158: several members may share a partition, and none is left out.
+    /// kafka-semantics 158: several members may share a partition, and none is omitted.
     #[test]
     fn partitions_are_shared_out_evenly() {
         let none = BTreeMap::new();

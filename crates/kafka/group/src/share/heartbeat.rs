@@ -261,7 +261,7 @@ impl ShareGroup {
     }
 }
 
-/// Checks the member's epoch. After a lost answer, the one before is valid, too.
+/// Checks the member's epoch. After a lost response, the previous epoch is valid, too.
 fn check_epoch(current: &Current, epoch: i32) -> Result<(), Error> {
     let Current { epoch: known, previous_epoch: previous, .. } = *current;
     if epoch == JOINING || epoch == known || epoch == previous && epoch < known {

@@ -10,12 +10,12 @@ use crate::classic::request::Client;
 use crate::epoch::Partitions;
 use crate::part::StoredAs;
 
-/// The subscription of a member, and where it runs.
+/// The subscription of a member, and its client metadata.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Subscription {
     pub rack_id: Option<Str>,
     pub client: Client,
-    /// Topics it is subscribed to.
+    /// The subscribed topics.
     pub topics: BTreeSet<Str>,
 }
 
@@ -47,7 +47,7 @@ const STABLE: i8 = 0;
 #[derive(Clone, Debug, PartialEq)]
 pub struct Current {
     pub epoch: i32,
-    /// The epoch before. A member that missed an answer still uses it.
+    /// The previous epoch. A member that missed a response still uses it.
     pub previous_epoch: i32,
     pub assigned: Partitions,
 }

@@ -1,9 +1,10 @@
 //! Share groups (KIP-932, kafka-semantics L).
 //!
 //! Members send heartbeats; every member is given partitions by the `simple` assignor, several may
-//! have the same. Before a partition can be assigned its state has to begin at a share coordinator:
-//! the group writes that it is *initializing*, has that done outside, and writes that it is
-//! *initialized*. The states of topics that are to be forgotten are *deleting* likewise.
+//! have the same. Before a partition can be assigned its state has to be initialized at a share
+//! coordinator: the group writes that it is *initializing*, has the driver initialize it, and
+//! writes that it is *initialized*. The states of topics that are to be removed are *deleting*
+//! likewise.
 //!
 //! ```text
 //! group epoch         subscriptions, topics or states changed     heartbeat.rs

@@ -15,7 +15,7 @@ use crate::epoch::{Epoch, Partitions, TargetEpoch};
 use crate::part::parts;
 
 parts! {
-    /// The subscription of a member, and where it runs.
+    /// The subscription of a member, and its client metadata.
     Member[Str](Arc<Subscription>) = 10 ShareGroupMemberMetadataValue;
     /// The group's epoch; the group ends with its tombstone.
     Epoch(Epoch) = 11 ShareGroupMetadataValue;

@@ -35,7 +35,7 @@ impl ShareHeartbeat {
         self.member_epoch == LEAVING
     }
 
-    /// The error of a request that is wrong whatever the state of the group.
+    /// The error of a request that is invalid in any group state.
     pub(crate) fn invalid(&self) -> Option<&'static str> {
         let is_blank = |text: &Str| text.trim().is_empty();
         if is_blank(&self.member_id) {
@@ -66,11 +66,11 @@ pub struct ShareBeat {
     pub begins: Option<BeginStates>,
 }
 
-/// States to initialize at share coordinators. [`StatesBegun`] tells the group the result.
+/// States to initialize at share coordinators. [`StatesBegun`] reports the result to the group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BeginStates {
     pub group_id: Str,
-    /// Grows with every initialization.
+    /// Increases with every initialization.
     pub state_epoch: i32,
     /// Topic, partition and start offset; with -1 the partition's leader chooses it.
     pub partitions: Vec<(Uuid, i32, i64)>,
@@ -107,7 +107,7 @@ pub struct AlterStates {
     /// Topics by name, and partitions with their offsets.
     pub topics: Vec<(Str, Vec<(i32, i64)>)>,
     /// The group is a queue. Its share partitions stay loaded without members, and only a new state
-    /// epoch tells them of the reset.
+    /// epoch notifies them of the reset.
     pub is_queue: bool,
 }
 
@@ -129,7 +129,7 @@ pub struct DeleteStates {
     pub topics: Option<Vec<Str>>,
 }
 
-/// States to delete at share coordinators. [`StatesDeleted`] tells the group the result.
+/// States to delete at share coordinators. [`StatesDeleted`] reports the result to the group.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EndStates {
     /// The topics by id and name, and the partitions.
@@ -178,7 +178,7 @@ pub struct DescribedShareMember {
     pub epoch: i32,
     pub client: Client,
     pub topics: Vec<Str>,
-    /// Deleted topics are left out.
+    /// Deleted topics are omitted.
     pub assigned: Vec<(Uuid, Str, Vec<i32>)>,
 }
 

@@ -38,7 +38,7 @@ impl ShareGroup {
         ctx.out.records.extend(parts.into_iter().map(|part| self.record(part)));
     }
 
-    /// Starts the member's session again.
+    /// Restarts the member's session timer.
     fn await_heartbeat(&self, member_id: &Str, ctx: &mut Context<'_>) {
         let timeout_ms = ctx.settings.share.session_timeout_ms;
         let name = "share.session.timeout.ms";
@@ -144,7 +144,7 @@ pub(crate) fn states_begun(state: &State, request: &StatesBegun, ctx: &mut Conte
     ctx.out.answer_committed(Response::StatesBegun(()));
 }
 
-/// Begins the missing states, and creates the group if it does not exist.
+/// Initializes the missing states, and creates the group if it does not exist.
 pub(crate) fn keep_states(state: &State, request: &KeepStates, ctx: &mut Context<'_>) {
     let kept = kept(state, request, ctx);
     ctx.out.answer_committed(Response::KeepStates(kept));

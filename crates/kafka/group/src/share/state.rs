@@ -51,7 +51,7 @@ impl ShareGroup {
         }
     }
 
-    /// Applies a part and returns the one before.
+    /// Applies a part and returns the previous one.
     pub(crate) fn apply(&mut self, part: Part) -> Part {
         match part {
             Part::Epoch(epoch) => {
@@ -123,7 +123,7 @@ impl ShareGroup {
         others.chain(own).cloned().collect()
     }
 
-    /// The next heartbeat has to check the topics.
+    /// Makes the next heartbeat check the topics.
     pub(crate) fn topics_changed(&mut self) {
         self.checked_in_epoch = None;
     }

@@ -88,7 +88,7 @@ impl States {
         }
     }
 
-    /// The states of partitions are initialized.
+    /// Marks the states of these partitions as initialized.
     pub(super) fn begun(&mut self, topics: &Partitions, cluster: &dyn Cluster, now_ms: i64) {
         for (topic_id, partitions) in topics {
             take(&mut self.initializing, topic_id, partitions);
@@ -98,7 +98,7 @@ impl States {
         }
     }
 
-    /// The states of partitions were not initialized. A later heartbeat tries again.
+    /// The states of partitions were not initialized. A later heartbeat retries.
     pub(super) fn failed(&mut self, topics: &Partitions) {
         for (topic_id, partitions) in topics {
             take(&mut self.initializing, topic_id, partitions);

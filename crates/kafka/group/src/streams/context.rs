@@ -12,7 +12,7 @@ pub(crate) struct StreamsContext<'a> {
     pub(crate) now_ms: i64,
 }
 
-/// The change of the timer for giving up tasks.
+/// The change of the task revocation timer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum RevocationTimer {
     #[default]
@@ -28,17 +28,17 @@ pub(crate) enum RevocationTimer {
 pub(crate) enum SessionTimer {
     #[default]
     Restart,
-    /// A static member has left, and has the rest of its session to come back.
+    /// A static member has left, and has the rest of its session to rejoin.
     Keep,
     Stop,
 }
 
-/// The effects of a heartbeat, besides its answer.
+/// The effects of a heartbeat, besides its response.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) parts: Vec<Part>,
     pub(crate) revocation_timer: RevocationTimer,
     pub(crate) session_timer: SessionTimer,
-    /// The time that the group waits for more members.
+    /// The initial rebalance delay.
     pub(crate) initial_delay_ms: Option<i32>,
 }

@@ -1,4 +1,4 @@
-//! The numbers of partitions of internal topics.
+//! The partition counts of internal topics.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -6,10 +6,10 @@ use super::configure::TopicProblem;
 use super::copartition::Copartitioning;
 use super::topology::{Subtopology, Topology, TopologyError};
 
-/// The numbers of partitions of existing topics.
+/// The partition counts of existing topics.
 pub(super) type PartitionsOf<'a> = &'a dyn Fn(&str) -> Option<i32>;
 
-/// Why the numbers of partitions cannot be decided.
+/// Why the partition counts cannot be decided.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Undecided {
     /// The topology is wrong.
@@ -18,7 +18,7 @@ pub(super) enum Undecided {
     Problem(TopicProblem),
 }
 
-/// The numbers of partitions: of existing topics, and those decided for the others.
+/// The partition counts: of existing topics, and those decided for the others.
 pub(super) struct Counts<'a> {
     existing: PartitionsOf<'a>,
     decided: BTreeMap<String, i32>,

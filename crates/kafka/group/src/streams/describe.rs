@@ -28,7 +28,6 @@ pub struct DescribedStreamsGroup {
     pub description: Option<Arc<TopologyDescription>>,
 }
 
-/// A subtopology.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribedSubtopology {
     pub id: Str,
@@ -42,7 +41,6 @@ pub struct DescribedSubtopology {
     pub repartition_source_topics: Vec<TopologyTopic>,
 }
 
-/// A member.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribedStreamsMember {
     pub member_id: Str,
@@ -54,7 +52,7 @@ pub struct DescribedStreamsMember {
 }
 
 impl StreamsGroup {
-    /// Describes the group. `None` if it has no topology, which only a damaged log can cause.
+    /// Describes the group. `None` if it has no topology, which only a corrupt log can cause.
     pub(crate) fn describe(&self) -> Option<DescribedStreamsGroup> {
         let topology = self.topology.as_ref()?;
         let configured = self.configured.as_ref().filter(|configured| configured.is_ready());

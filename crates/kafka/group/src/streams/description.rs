@@ -1,7 +1,8 @@
 //! Topology descriptions (KIP-1331): the processors of an application, for tools to show.
 //!
 //! Apache Kafka hands them to a plugin. Here they are kept in memory and never stored, so a
-//! coordinator that has loaded a group asks a member again (kafka-semantics 175).
+//! coordinator that has loaded a group requests the description from a member again
+//! (kafka-semantics 175).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ use crate::groups::Group;
 use crate::limits::{DESCRIPTION_BYTES_MAX, SHARD_DESCRIPTION_BYTES_MAX};
 use crate::state::State;
 
-/// The time after which a member is asked again if no description has come. It doubles each time,
-/// because some clients never send one.
+/// The time after which the description is requested again if none has arrived. It doubles each
+/// time, because some clients never send one.
 const FIRST_BACKOFF_MS: i64 = 30_000;
 const MAX_BACKOFF_MS: i64 = 3_600_000;
 
@@ -60,10 +61,10 @@ pub enum NodeKind {
     },
 }
 
-/// The description of a group, or when to ask for it.
+/// The description of a group, or when to request it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DescriptionSlot {
-    /// With its size in bytes.
+    /// The description, with its size in bytes.
     kept: Option<(Arc<TopologyDescription>, usize)>,
     asked_ms: i64,
     backoff_ms: i64,
@@ -78,8 +79,9 @@ impl DescriptionSlot {
         self.kept.as_ref().map_or(0, |(_, size)| *size)
     }
 
-    /// Decides whether a heartbeat response asks for the description. A member that joins is always
-    /// asked: it may be a new version of the application with the same topics and topology epoch.
+    /// Decides whether a heartbeat response requests the description. It always does for a joining
+    /// member, which may be a new version of the application with the same topics and topology
+    /// epoch.
     pub(super) fn ask(&mut self, joins: bool, now_ms: i64) -> bool {
         // A time before `asked_ms` means that the clock was set back.
         let backoff = self.asked_ms..self.asked_ms.saturating_add(self.backoff_ms);
@@ -147,7 +149,7 @@ impl TopologyDescription {
 }
 
 impl UpdateDescription {
-    /// The error of a request that is wrong whatever the state of the group.
+    /// The error of a request that is invalid in any group state.
     pub(crate) fn refusal(&self) -> Option<StreamsRefused> {
         let is_pair = |[source, processor]: &[TopologyNode; 2]| {
             matches!(source.kind, NodeKind::Source { .. })

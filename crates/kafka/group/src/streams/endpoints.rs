@@ -11,7 +11,7 @@ use super::request::{EndpointPartitions, TaskList};
 use super::tasks::Tasks;
 use crate::cluster::Cluster;
 
-/// The partitions that a member can answer queries about. `None` if it has no endpoint.
+/// The partitions that a member can serve interactive queries for. `None` if it has no endpoint.
 pub(super) fn endpoint_partitions(
     metadata: &MemberMetadata,
     current: &CurrentAssignment,
@@ -30,7 +30,7 @@ pub(super) fn endpoint_partitions(
     })
 }
 
-/// The partitions that tasks read. Topics that do not exist are left out.
+/// The partitions that tasks read. Topics that do not exist are omitted.
 fn partitions(tasks: &Tasks, configured: &ConfiguredTopology, cluster: &dyn Cluster) -> TaskList {
     let mut list = TaskList::new();
     for (id, tasks) in tasks {

@@ -151,7 +151,7 @@ impl StreamsGroup {
                 beat.effects.parts.push(Part::Topology(Some(Arc::clone(&topology))));
                 Ok(topology)
             }
-            // The log has lost the topology. The member sends it when it joins again.
+            // The log has lost the topology. The member sends it when it rejoins.
             (None, None) => Err(StreamsRefused::FencedMemberEpoch(
                 "The topology of the streams group is not known. The member must abandon all its \
                  tasks and rejoin."
@@ -174,7 +174,7 @@ impl StreamsGroup {
         }
     }
 
-    /// The topology with the sizes of its topics, and their hash.
+    /// The topology with the partition counts of its topics, and their hash.
     fn configure(
         &mut self,
         topology: &Topology,
@@ -206,7 +206,8 @@ impl StreamsGroup {
         self.refresh = Refresh { deadline_ms, group_epoch };
     }
 
-    /// Lets a group that was empty wait for more members. Returns whether it waits.
+    /// Starts the initial rebalance delay of a group that was empty. Returns whether the group is
+    /// delayed.
     fn delay(&self, status: GroupStatus, ctx: StreamsContext<'_>, effects: &mut Effects) -> bool {
         let delay_ms = ctx.settings.initial_rebalance_delay_ms;
         if self.is_empty() && delay_ms > 0 && !status.is_delayed {
@@ -370,7 +371,7 @@ fn update_member(
     (after, rebalances)
 }
 
-/// A member that is one epoch behind may have missed an answer. Others have to join again.
+/// A member that is one epoch behind may have missed a response. Others have to rejoin.
 fn check_epoch(
     request: &StreamsHeartbeat,
     owned: Option<&TaskSets>,

@@ -44,7 +44,7 @@ impl StreamsGroup {
         self.members.get(member_id).is_some().then(|| self.fence(member_id))
     }
 
-    /// Removes a member that did not give up its tasks in time.
+    /// Removes a member that did not revoke its tasks in time.
     pub(super) fn revocation_expired(&self, member_id: &Str) -> Option<Effects> {
         let (member, _) = self.members.get(member_id)?;
         is_revoking(member).then(|| self.fence(member_id))
@@ -63,7 +63,7 @@ impl StreamsGroup {
         self.members.iter().map(clock).collect()
     }
 
-    /// Ends the wait for more members.
+    /// Ends the initial rebalance delay.
     pub(crate) fn initial_delay_over(&mut self, ctx: StreamsContext<'_>) -> Effects {
         let mut effects = Effects::default();
         let (epoch, assigned) = (self.head.epoch, self.target_epoch.epoch);
@@ -93,7 +93,7 @@ impl StreamsGroup {
     }
 }
 
-/// A static member that is away has given up everything, whatever its state says.
+/// A static member that has left temporarily has revoked all tasks, regardless of its state.
 fn is_revoking(member: &Member) -> bool {
     let current = member.current();
     current.state == MemberState::UnrevokedTasks && current.member_epoch != AWAY
@@ -104,7 +104,7 @@ fn keep_tasks(member_id: &Str, current: &CurrentAssignment) -> Effects {
     let mut current = current.clone();
     current.member_epoch = AWAY;
     current.pending_revocation = AssignedTasks::default();
-    // The member that comes back has had its tasks from the start.
+    // The member that rejoins has had its tasks from the start.
     current
         .assigned
         .active

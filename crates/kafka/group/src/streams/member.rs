@@ -22,7 +22,7 @@ pub struct MemberMetadata {
     pub instance_id: Option<Str>,
     pub rack_id: Option<Str>,
     pub client: Client,
-    /// The time to give up tasks.
+    /// The time allowed for revoking tasks.
     pub rebalance_timeout_ms: i32,
     pub topology_epoch: i32,
     /// The process of the member's thread.

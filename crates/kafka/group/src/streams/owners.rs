@@ -8,7 +8,7 @@ use super::member::{Member, MemberMetadata};
 use super::reconcile::Owners;
 use super::tasks::{AssignedTasks, Tasks};
 
-/// The processes that have the tasks of a group. Tasks that are being given up count, too.
+/// The processes that own the tasks of a group. Tasks that are being revoked count, too.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TaskOwners {
     active: BTreeMap<Str, BTreeMap<i32, Str>>,

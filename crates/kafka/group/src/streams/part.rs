@@ -20,7 +20,7 @@ use crate::part::parts;
 parts! {
     /// The group itself; the group ends with its tombstone.
     Group(GroupHead) = 17 StreamsGroupMetadataValue;
-    /// The subscription of a member, and where it runs.
+    /// The subscription of a member, and its client metadata.
     Member[Str](Arc<MemberMetadata>) = 19 StreamsGroupMemberMetadataValue;
     /// The epoch of the target assignment.
     TargetEpoch(TargetEpoch) = 20 StreamsGroupTargetAssignmentMetadataValue;
@@ -28,14 +28,13 @@ parts! {
     Target[Str](Arc<TaskSets>) = 21 StreamsGroupTargetAssignmentMemberValue;
     /// The current assignment of a member.
     Current[Str](Arc<CurrentAssignment>) = 22 StreamsGroupCurrentMemberAssignmentValue;
-    /// The topology.
     Topology(Arc<Topology>) = 23 StreamsGroupTopologyValue;
 }
 
 /// The epochs of a group, and the settings that its assignment follows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupHead {
-    /// Grows with every change.
+    /// Increases with every change.
     pub epoch: i32,
     /// A hash of the group's topics.
     pub metadata_hash: i64,

@@ -14,7 +14,7 @@ pub type TaskList = Vec<(Str, Vec<i32>)>;
 /// Task offsets in a request: subtopology, partition and offset.
 pub type OffsetList = Vec<(Str, i32, i64)>;
 
-/// The epoch of a static member that has left and intends to come back.
+/// The epoch of a static member that has left and intends to rejoin.
 pub(super) const AWAY: i32 = -2;
 
 /// StreamsGroupHeartbeat. Epoch 0 joins, -1 and -2 leave.
@@ -29,7 +29,7 @@ pub struct StreamsHeartbeat {
     /// Set for static members.
     pub instance_id: Option<Str>,
     pub rack_id: Option<Str>,
-    /// The time to give up tasks; -1 if unchanged.
+    /// The time allowed for revoking tasks; -1 if unchanged.
     pub rebalance_timeout_ms: i32,
     pub client: Client,
     /// Only members that join send the topology.
@@ -50,9 +50,9 @@ pub struct StreamsHeartbeat {
     pub task_offsets: Option<OffsetList>,
     /// The end offsets of those changelogs; `None` if unchanged.
     pub task_end_offsets: Option<OffsetList>,
-    /// Version 1 and later know topology descriptions and the status for missing client tags.
+    /// Version 1 and later support topology descriptions and the status for missing client tags.
     pub is_version_1: bool,
-    /// The application asks all members to stop.
+    /// The application requests a shutdown of all members.
     pub shutdown_application: bool,
 }
 
@@ -62,7 +62,7 @@ pub struct DescribeStreamsGroups {
     pub group_ids: Vec<Str>,
 }
 
-/// The answer to a heartbeat.
+/// The response to a heartbeat.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StreamsBeat {
     pub member_id: Str,
@@ -86,7 +86,7 @@ pub struct StreamsBeat {
     pub missing_topics: Vec<InternalTopic>,
 }
 
-/// The partitions that a member can answer queries about.
+/// The partitions that a member can serve interactive queries for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointPartitions {
     pub endpoint: Endpoint,
@@ -103,11 +103,11 @@ pub enum StreamsStatus {
     StaleTopology,
     /// Source topics do not exist.
     MissingSourceTopics,
-    /// Topics that are joined have different numbers of partitions.
+    /// Copartitioned topics have different partition counts.
     IncorrectlyPartitionedTopics,
     /// Internal topics do not exist yet.
     MissingInternalTopics,
-    /// A member asked all to stop.
+    /// A member requested a shutdown of the application.
     ShutdownApplication,
     /// Tasks will be assigned after a delay.
     AssignmentDelayed,
@@ -130,7 +130,7 @@ pub enum StreamsRefused {
     /// There is no such member.
     #[error("Member {member_id} is not a member of group {group_id}.")]
     UnknownMemberId { member_id: Str, group_id: Str },
-    /// The member has to give up all tasks and join again.
+    /// The member has to revoke all tasks and rejoin.
     #[error("{0}")]
     FencedMemberEpoch(String),
     /// The group has its maximum number of members.
@@ -171,7 +171,7 @@ impl StreamsHeartbeat {
         self.member_epoch < 0
     }
 
-    /// The error of a request that is wrong whatever the state of the group.
+    /// The error of a request that is invalid in any group state.
     pub(crate) fn refusal(&self) -> Option<StreamsRefused> {
         let unsupported =
             self.unsupported().map(|text| StreamsRefused::InvalidRequest(text.into()));

@@ -116,7 +116,7 @@ pub(crate) fn update_description(
     ctx.out.answer(Response::UpdateDescription(description::update(state, request)));
 }
 
-/// Ends the wait for more members.
+/// Ends the initial rebalance delay.
 pub(crate) fn expire_initial_delay(state: &mut State, group_id: &Str, ctx: &mut Context<'_>) {
     state.delayed_groups.remove(group_id);
     let Some(Group::Streams(group)) = state.groups.get_mut(group_id) else { return };

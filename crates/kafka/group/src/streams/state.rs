@@ -34,13 +34,13 @@ pub(crate) struct StreamsGroup {
     /// The processes that have tasks.
     pub(super) owners: TaskOwners,
 
-    /// The topology with the sizes of its topics.
+    /// The topology with the partition counts of its topics.
     pub(super) configured: Option<Arc<ConfiguredTopology>>,
     pub(super) refresh: Refresh,
     pub(super) pace: Pace,
-    /// The member that asked all members to stop.
+    /// The member that requested a shutdown of the application.
     pub(super) shutdown_by: Option<Str>,
-    /// Grows when endpoints or their partitions change.
+    /// Increases when endpoints or their partitions change.
     pub(super) endpoint_epoch: i32,
     /// The last report of each member.
     pub(super) task_offsets: BTreeMap<Str, Arc<TaskOffsets>>,
@@ -117,7 +117,7 @@ impl StreamsGroup {
         }
     }
 
-    /// Applies a part and returns the one before.
+    /// Applies a part and returns the previous one.
     pub(crate) fn apply(&mut self, part: Part) -> Part {
         match part {
             Part::Group(value) => {

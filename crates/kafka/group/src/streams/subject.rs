@@ -75,7 +75,7 @@ impl StreamsGroup {
         self.members.iter().find(|(_, _, metadata)| has_it(metadata)).map(|(id, ..)| id)
     }
 
-    /// A static member comes back, and gets the tasks that it left behind.
+    /// A static member rejoins, and gets the tasks that it left behind.
     fn take_over(
         &self,
         owner: &Str,

@@ -97,7 +97,7 @@ impl StreamsGroup {
         self.pace.allows(self.head.epoch, epoch, last, ctx.now_ms)
     }
 
-    /// The sender's target so far, or that of the member that it replaces.
+    /// The sender's previous target, or that of the member that it replaces.
     pub(super) fn target_of(&self, sender: Sender<'_>) -> Option<&Arc<TaskSets>> {
         self.targets.get(sender.before.replaces.as_ref().unwrap_or(sender.member_id))
     }

@@ -1,4 +1,4 @@
-//! How far the local state of a member's tasks is, as the member reports it. It is not stored.
+//! The changelog offsets of a member's local task state, as it reports them. They are not stored.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +15,9 @@ pub type OffsetSums = BTreeMap<(Str, i32), i64>;
 /// is still in its directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TaskOffsets {
-    /// What the local state contains.
+    /// The changelog offsets of the local state.
     pub offsets: OffsetSums,
-    /// Where the changelogs end.
+    /// The end offsets of the changelogs.
     pub end_offsets: OffsetSums,
 }
 

@@ -24,9 +24,9 @@ struct World {
     settings: GroupSettings,
     now_ms: i64,
     is_delayed: bool,
-    /// Every record so far, for loading the group anew.
+    /// Every record so far, for reloading the group.
     log: Vec<Part>,
-    /// What the last event did.
+    /// The effects of the last event.
     effects: Effects,
 }
 
@@ -120,7 +120,7 @@ fn going_on(member: &str, epoch: i32) -> StreamsHeartbeat {
     }
 }
 
-/// Tells its tasks, such as `0_1 1_0 +1_1`.
+/// Sets the owned tasks of a request, such as `0_1 1_0 +1_1`.
 fn owning(mut request: StreamsHeartbeat, tasks: &str) -> StreamsHeartbeat {
     let list = |is_standby: bool| {
         let words = tasks.split_whitespace().filter(|word| word.starts_with('+') == is_standby);
@@ -182,7 +182,7 @@ impl World {
         self.effects = effects;
     }
 
-    /// Answers as text.
+    /// Handles a heartbeat and formats the response.
     fn beat(&mut self, request: StreamsHeartbeat) -> String {
         match self.send(request) {
             Err(refused) => format!("{refused}"),
@@ -250,7 +250,7 @@ fn the_first_member_gets_all_tasks() {
     assert_eq!(world.beat(owning(going_on("a", 2), "0_0 0_1 1_0 1_1")), "epoch 2");
 }
 
-/// Internal topics are asked for until they are there; then tasks are given out.
+/// Internal topics are requested until they exist; then tasks are assigned.
 #[test]
 fn tasks_wait_for_internal_topics() {
     let mut world = World::new(&[("lines", 2)]);
@@ -261,7 +261,7 @@ fn tasks_wait_for_internal_topics() {
     assert_eq!(world.state(), "NotReady");
     assert!(world.beat(going_on("a", 2)).contains("create changelog=2"));
     world.topics.0.extend(ALL);
-    // Nobody said that topics changed.
+    // The group has not been notified of the topic change.
     assert!(world.beat(going_on("a", 2)).contains("MissingInternalTopics"));
     world.topics_changed();
     assert_eq!(world.beat(going_on("a", 2)), "epoch 3: 0_0 0_1 1_0 1_1");
@@ -277,7 +277,7 @@ fn topics_of_users_that_are_not_there_are_told() {
     assert_eq!(world.beat(going_on("a", 2)), "epoch 3; IncorrectlyPartitionedTopics");
 }
 
-/// A topic of the user grows: its tasks are counted anew.
+/// A source topic gets more partitions, so the task count is recomputed.
 #[test]
 fn tasks_end_when_topics_do_not_fit_any_more() {
     let mut world = World::new(&ALL);
@@ -301,7 +301,7 @@ fn a_full_heartbeat_gets_an_assignment_that_its_member_has_missed() {
     assert_eq!(world.beat(full("0_0 1_0")), "epoch 3");
 }
 
-/// A second member: the first gives up half of its tasks before the second gets them.
+/// A second member: the first revokes half of its tasks before the second gets them.
 #[test]
 fn tasks_move_without_being_owned_twice() {
     let mut world = World::new(&ALL);
@@ -326,7 +326,7 @@ fn standbys_follow_the_setting_of_the_group() {
     world.beat(owning(going_on("a", 2), "0_0 1_0"));
     world.beat(going_on("b", 3));
     world.settings.num_standby_replicas = 1;
-    // Tasks without state have none.
+    // Stateless tasks have no standbys.
     assert_eq!(world.beat(going_on("a", 3)), "epoch 4: 0_0 1_0 +1_1");
     assert_eq!(world.beat(going_on("b", 3)), "epoch 4: 0_1 1_1 +1_0");
     assert_eq!(world.beat(going_on("a", 4)), "epoch 4");
@@ -344,12 +344,12 @@ fn lying_epochs_are_fenced() {
     assert!(world.beat(going_on("a", 1)).contains("a smaller member epoch (1)"));
     assert_eq!(world.beat(going_on("b", 2)), "Member b is not a member of group g.");
     assert!(world.beat(going_on("a", -3)).contains("must be greater than or equal to -2"));
-    // It may join anew, and gets what it had.
+    // The member may rejoin, and gets its previous tasks.
     assert_eq!(world.beat(joining("a")), "epoch 2: 0_0 0_1 1_0 1_1");
 }
 
-/// The answer with the new epoch may be lost: the member comes with the one before, and with no
-/// more than it was given.
+/// The response with the new epoch may be lost: the member sends the previous epoch, and only tasks
+/// that it was assigned.
 #[test]
 fn a_lost_answer_does_no_harm() {
     let mut world = World::new(&[("lines", 2)]);
@@ -478,7 +478,7 @@ fn one_member_can_stop_all() {
         "Streams group member b encountered a fatal error and requested a shutdown for the entire \
          application."
     );
-    // It is over when all are gone.
+    // The shutdown ends when all members have left.
     world.beat(going_on("a", -1));
     assert_eq!(world.state(), "Empty");
     assert!(!world.beat(joining("c")).contains("ShutdownApplication"));
@@ -490,7 +490,7 @@ fn silent_members_lose_their_tasks() {
     world.beat(joining("a"));
     world.beat(joining("b"));
     world.beat(owning(going_on("a", 2), "0_0 0_1 1_0 1_1"));
-    // `a` does not give up what it must.
+    // `a` does not revoke its tasks.
     let group = world.group.as_ref().expect("a group");
     assert!(group.revocation_expired(&"b".into()).is_none());
     let effects = group.revocation_expired(&"a".into()).expect("fenced");
@@ -514,7 +514,7 @@ fn a_full_group_takes_nobody() {
     );
 }
 
-/// Who answers queries about what is told when it changed.
+/// The endpoints for interactive queries are sent when they change.
 #[test]
 fn endpoints_are_told_with_their_epoch() {
     let mut world = World::new(&ALL);
@@ -581,7 +581,7 @@ fn description_epochs_of_apache_kafka_are_carried_along() {
     );
 }
 
-/// A coordinator that loads the group goes on where the other was; only what is soft starts anew.
+/// A coordinator that loads the group resumes from its stored state; only soft state is reset.
 #[test]
 fn a_loaded_group_goes_on() {
     let mut world = World::new(&ALL);
@@ -603,7 +603,7 @@ fn a_loaded_group_goes_on() {
     assert_eq!(sizes, [2]);
 }
 
-/// Taking back records in reverse order leaves nothing behind.
+/// Reverting records in reverse order leaves nothing behind.
 #[test]
 fn records_can_be_taken_back() {
     let mut world = World::new(&ALL);
@@ -626,7 +626,7 @@ fn records_can_be_taken_back() {
     assert_eq!(shown.pop().expect("the first"), format!("{group:?}"));
 }
 
-/// What is stored comes back as it was.
+/// Stored values survive a round trip.
 #[test]
 fn stored_values_come_back() {
     let mut world = World::new(&ALL);

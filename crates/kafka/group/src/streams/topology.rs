@@ -10,9 +10,9 @@ use crate::limits::{SUBTOPOLOGIES_MAX, TOPOLOGY_ITEMS_MAX};
 /// The topology of an application.
 #[derive(Clone, Debug)]
 pub struct Topology {
-    /// Grows when the application is changed.
+    /// Increases when the application is changed.
     pub epoch: i32,
-    /// Subtopologies in the order of the request. Their ids are different.
+    /// Subtopologies in the order of the request. Their ids are unique.
     pub subtopologies: Vec<Subtopology>,
 }
 
@@ -21,7 +21,6 @@ pub struct Topology {
 pub struct Subtopology {
     /// An id such as `0`.
     pub id: Str,
-    /// Source topics.
     pub source_topics: Vec<Str>,
     /// Patterns for source topics, which Apache Kafka 4.3 does not support.
     pub source_topic_regex: Vec<Str>,
@@ -54,7 +53,7 @@ pub struct CopartitionGroup {
     pub repartition_source_topics: Vec<i16>,
 }
 
-/// Why a topology is refused (STREAMS_INVALID_TOPOLOGY, kafka-semantics 172). The text is for the
+/// Why a topology is rejected (STREAMS_INVALID_TOPOLOGY, kafka-semantics 172). The text is for the
 /// client.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -69,7 +68,7 @@ impl PartialEq for Topology {
 
 impl Topology {
     /// Checks that the topology is consistent. Apache Kafka finds most of these errors later and
-    /// answers UNKNOWN_SERVER_ERROR.
+    /// returns UNKNOWN_SERVER_ERROR.
     pub fn check(&self) -> Result<(), TopologyError> {
         let refuse = |text: String| Err(TopologyError(text));
         if self.epoch < 0 {

@@ -1,6 +1,6 @@
 //! The target assignment (kafka-semantics 127).
 //!
-//! An assignor gets the members with their topics and their targets so far, and gives every
+//! An assignor gets the members with their topics and their previous targets, and gives every
 //! partition to one member that is subscribed to its topic. The result depends only on this input,
 //! in the order of the members.
 
@@ -21,7 +21,7 @@ pub(super) struct Candidate {
     pub(super) instance_id: Option<Str>,
     /// Existing topics. Members with the same topics share one set.
     pub(super) topics: Arc<BTreeSet<Uuid>>,
-    /// The target assignment so far.
+    /// The previous target assignment.
     pub(super) target: Arc<Partitions>,
 }
 

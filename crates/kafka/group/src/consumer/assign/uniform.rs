@@ -10,11 +10,11 @@ use crate::epoch::Partitions;
 /// A partition of a topic.
 type Partition = (Uuid, i32);
 
-/// The most rounds over all topics that balance members. The bound limits the time for unusual
-/// subscriptions.
+/// The maximum number of rounds over all topics that balance members. The bound limits the time for
+/// unusual subscriptions.
 const ROUNDS_MAX: usize = 32;
 
-/// Assigns to members with the same topics. Their numbers of partitions differ by one at most.
+/// Assigns to members with the same topics. Their partition counts differ by one at most.
 pub(super) fn homogeneous(
     candidates: &[Candidate],
     partitions: &BTreeMap<Uuid, i32>,

@@ -224,8 +224,8 @@ impl Assignor {
         }
     }
 
-    /// Tells which processes may get the next standby of a task: those that do not have the task, and
-    /// among them those that add the most new tag values.
+    /// Returns a predicate for which processes may get the next standby of a task: those that do
+    /// not have the task, and among them those that add the most new tag values.
     fn takers(&self, task: TaskId) -> impl Fn(&Process) -> bool + use<> {
         let processes = self.processes.iter().filter(|_| self.is_rack_aware);
         let (holders, others): (Vec<_>, Vec<_>) = processes.partition(|it| it.has_task(task));

@@ -139,7 +139,7 @@ impl Group {
 fn tasks_are_spread_by_range() {
     let mut group = group("0=3 1=3", "a@a b@b c@c", 0);
     assert_eq!(group.assign(), "a: 0_0 1_0; b: 0_1 1_1; c: 0_2 1_2");
-    // What is balanced stays.
+    // A balanced assignment does not change.
     assert_eq!(group.assign(), "a: 0_0 1_0; b: 0_1 1_1; c: 0_2 1_2");
 }
 
@@ -205,8 +205,8 @@ fn threads_of_one_process_hold_no_copies_for_each_other() {
     group.check();
 }
 
-/// Members come and go at random: nothing is lost, doubled or piled up, and what need not move
-/// does not.
+/// Members join and leave at random: no task is lost or duplicated, the load stays balanced, and no
+/// task moves needlessly.
 #[test]
 fn keeps_every_task_while_members_come_and_go() {
     let mut random = 7u64;
@@ -240,7 +240,7 @@ fn no_members_get_nothing() {
     assert_eq!(group("0=3*", "", 1).assign(), "");
 }
 
-/// After a restart of the whole application, nobody has tasks but all have state on disk.
+/// After a restart of the whole application, no member has tasks but all have state on disk.
 #[test]
 fn tasks_go_to_the_member_with_the_most_state() {
     let mut group = group("0=3*", "a@a b@b c@c", 0);

@@ -1,4 +1,4 @@
-//! A topology with the sizes of its topics: the number of tasks, and missing topics.
+//! A topology with the partition counts of its topics: the number of tasks, and missing topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +9,10 @@ use super::decide::{Counts, PartitionsOf, Undecided};
 use super::topology::{Subtopology, Topology, TopologyError, TopologyTopic};
 use crate::limits::STREAMS_TASKS_MAX;
 
-/// The most names in a status detail. The others are only counted.
+/// The maximum number of names in a status detail. The others are only counted.
 const TOPICS_SHOWN_MAX: usize = 3;
 
-/// A topology with the sizes of its topics.
+/// A topology with the partition counts of its topics.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ConfiguredTopology {
     pub topology_epoch: i32,
@@ -24,12 +24,11 @@ pub(crate) struct ConfiguredTopology {
     pub problem: Option<TopicProblem>,
 }
 
-/// A subtopology with the sizes of its topics.
+/// A subtopology with the partition counts of its topics.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ConfiguredSubtopology {
     /// The number of tasks.
     pub task_count: i32,
-    /// Source topics.
     pub source_topics: BTreeSet<Str>,
     /// Internal topics that the subtopology reads.
     pub repartition_source_topics: Vec<InternalTopic>,
@@ -55,7 +54,7 @@ pub struct InternalTopic {
 pub(crate) enum TopicProblem {
     /// Source topics do not exist.
     MissingSource(String),
-    /// Topics that are joined have different numbers of partitions.
+    /// Copartitioned topics have different partition counts.
     IncorrectlyPartitioned(String),
     /// Internal topics do not exist yet; they are being created.
     MissingInternal(String),

@@ -1,10 +1,10 @@
-//! Topologies against topics that are there (kafka-semantics 171 to 174).
+//! Topologies configured against existing topics (kafka-semantics 171 to 174).
 
 use super::*;
 use crate::streams::topology::CopartitionGroup;
 
-/// A topology from lines such as `0: in, r2(4) | out -> r1 | store ~ in+r2`: what it reads, with
-/// counts for repartition topics; what it writes; its changelogs; what is joined.
+/// A topology from lines such as `0: in, r2(4) | out -> r1 | store ~ in+r2`: source topics, with
+/// partition counts for repartition topics; sink topics; changelogs; copartition groups.
 fn topology(text: &str) -> Topology {
     let subtopologies = text.lines().map(str::trim).filter(|line| !line.is_empty()).map(part);
     Topology { epoch: 0, subtopologies: subtopologies.collect() }
@@ -66,7 +66,7 @@ fn internal(name: &str, partitions: i32) -> TopologyTopic {
     TopologyTopic { name: str(name), partitions, replication_factor: 0, configs: Vec::new() }
 }
 
-/// What a topology comes to with topics such as `in=3 other=2`.
+/// Configures a topology with topics such as `in=3 other=2`.
 fn configured(text: &str, topics: &str) -> String {
     let topics: BTreeMap<&str, i32> = topics
         .split_whitespace()
@@ -104,7 +104,7 @@ fn internal_topics_get_the_size_of_what_they_are_filled_from() {
         configured(WORD_COUNT, "lines=3 counts-changelog=3 counts-repartition=3"),
         "0 has 3; 1 has 3"
     );
-    // The topology gives a count.
+    // The topology specifies a partition count.
     let text = WORD_COUNT.replace("repartition(0)", "repartition(5)");
     assert_eq!(
         configured(&text, "lines=3 counts-changelog=5 counts-repartition=5"),
@@ -132,19 +132,19 @@ fn existing_internal_topics_must_have_the_right_size() {
 
 #[test]
 fn joined_topics_get_the_same_size() {
-    // A table of the user decides.
+    // A source table determines the partition count.
     let join = "
         0: stream | r
         1: table, r(0) | | store ~ table+r";
     assert!(configured(join, "stream=7 table=4").contains("0 has 7; 1 has 4; r=4; store=4"));
-    // Among repartition topics the largest does.
+    // Among repartition topics the largest determines it.
     let join = "
         0: left | l
         1: right | r
         2: l(0), r(0) | | store ~ l+r";
     let shown = configured(join, "left=2 right=5");
     assert!(shown.contains("2 has 5") && shown.contains("l=5") && shown.contains("r=5"), "{shown}");
-    // A count that the topology gives wins over it.
+    // A partition count in the topology takes precedence.
     let fixed = join.replace("r(0)", "r(3)");
     let shown = configured(&fixed, "left=2 right=5");
     assert!(shown.contains("2 has 3") && shown.contains("l=3") && shown.contains("r=3"), "{shown}");

@@ -1,6 +1,6 @@
-//! How a member moves from its current to its target tasks. First it gives up tasks, in its old
-//! epoch. Then it gets the target epoch and all tasks that no other member has (kafka-semantics
-//! 129, 175).
+//! Reconciliation: how a member moves from its current to its target tasks. First it revokes tasks,
+//! in its old epoch. Then it gets the target epoch and all tasks that no other member has
+//! (kafka-semantics 129, 175).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +8,12 @@ use wire::Str;
 
 use super::tasks::{ActiveTasks, AssignedTasks, TaskSets, Tasks};
 
-/// How far a member is on the way to its target.
+/// The reconciliation state of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
     /// The member has its target assignment.
     Stable,
-    /// The member has to give up tasks.
+    /// The member has to revoke tasks.
     UnrevokedTasks,
     /// The member waits for tasks that others have.
     UnreleasedTasks,
@@ -25,11 +25,11 @@ pub enum MemberState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CurrentAssignment {
     pub member_epoch: i32,
-    /// The epoch before.
+    /// The previous epoch.
     pub previous_member_epoch: i32,
     pub state: MemberState,
     pub assigned: AssignedTasks,
-    /// Tasks that the member has to give up.
+    /// Tasks that the member has to revoke.
     pub pending_revocation: AssignedTasks,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Goal<'a> {
     pub(crate) owners: &'a dyn Owners,
 }
 
-/// The member's state is of a newer broker, so the member has to join again.
+/// The member's state was written by a newer broker, so the member has to rejoin.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Fenced;
 
@@ -101,7 +101,7 @@ impl CurrentAssignment {
             MemberState::Stable if self.member_epoch == goal.target_epoch => return Ok(None),
             MemberState::Stable | MemberState::UnreleasedTasks => self.member_epoch,
             MemberState::UnrevokedTasks => {
-                // Tasks are given up when the member reports its tasks without them.
+                // Tasks count as revoked when the member reports its tasks without them.
                 let is_revoked =
                     goal.owned.is_some_and(|owned| !owned.contains_any(&self.pending_revocation));
                 if !is_revoked {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::*;
 
-/// Tasks such as `0_1 0_2 +1_0 ~1_1`: a plus before standbys, a wave before warm-ups.
+/// Tasks such as `0_1 0_2 +1_0 ~1_1`: a plus before standbys, a tilde before warm-ups.
 fn sets(text: &str) -> TaskSets {
     let mut sets = TaskSets::default();
     for word in text.split_whitespace() {
@@ -28,7 +28,7 @@ fn assigned(text: &str, epoch: i32) -> AssignedTasks {
     AssignedTasks { active, standby, warmup }
 }
 
-/// Who has what: tasks and the process.
+/// The process that owns each task.
 #[derive(Default)]
 struct Taken(HashMap<String, Str>);
 
@@ -126,7 +126,7 @@ fn tasks_are_given_up_first_at_the_old_epoch() {
     let behind = member(8, MemberState::Stable, "0_0 0_1 +1_0", "");
     let next = step(&behind, "0_0 0_2", None, Taken::default());
     assert_eq!(show(next.clone()), "UnrevokedTasks 8<-8: 0_0@8 - 0_1@8 +1_0");
-    // It does not say what it has, or still has it.
+    // The member does not report its tasks, or still owns the revoked one.
     let next = next.expect("a step");
     assert_eq!(show(step(&next, "0_0 0_2", None, Taken::default())), "nothing");
     assert_eq!(show(step(&next, "0_0 0_2", Some("0_0 +1_0"), Taken::default())), "nothing");
@@ -154,7 +154,7 @@ fn active_tasks_of_others_are_waited_for() {
     );
 }
 
-/// A process never has two copies of a task, but copies in other processes are in nobody's way.
+/// A process never has two replicas of a task, but replicas in other processes do not block it.
 #[test]
 fn copies_wait_only_for_the_own_process() {
     let behind = member(8, MemberState::Stable, "", "");
@@ -188,7 +188,7 @@ fn a_standby_becomes_active_in_place() {
     let mut taken = Taken::by("me", "+0_0");
     taken.0.extend(Taken::by("other", "0_0").0);
     assert_eq!(show(step(&behind, "0_0", None, taken)), "UnreleasedTasks 9<-8: +0_0 -");
-    // and while the member gives up other tasks.
+    // and while the member revokes other tasks.
     let behind = member(8, MemberState::Stable, "0_1 +0_0", "");
     assert_eq!(
         show(step(&behind, "0_0", None, Taken::by("me", "0_1 +0_0"))),
