@@ -2,7 +2,7 @@
 
 use wire::ApiKey;
 
-/// Tells whether a request only reads, every server gives the same response, and none waits for
+/// Returns whether a request only reads, every server gives the same response, and none waits for
 /// records. It can be sent to several servers at once.
 pub(crate) fn is_lookup(api: ApiKey) -> bool {
     matches!(
@@ -23,9 +23,9 @@ pub(crate) fn is_lookup(api: ApiKey) -> bool {
     )
 }
 
-/// Tells whether a request is an administrative change. A second attempt can fail because the first
-/// has succeeded, or undo a change that came between them. The requests of producers and group
-/// members are not among them: sequence numbers and epochs protect these.
+/// Returns whether a request is an administrative change. A second attempt can fail because the
+/// first has succeeded, or undo a change that came between them. The requests of producers and
+/// group members are not among them: sequence numbers and epochs protect these.
 pub(crate) fn is_change(api: ApiKey) -> bool {
     matches!(
         api,

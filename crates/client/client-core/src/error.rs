@@ -10,7 +10,7 @@ use crate::foreign::Speaks;
 /// The reason why a call failed. Clones of an error inform several callers about the same failure.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// No bootstrap server answers. Each has its own error.
+    /// No bootstrap server responds. Each has its own error.
     #[error("no bootstrap server is reachable: {}", joined(.0))]
     NoBootstrapServer(Vec<Error>),
     /// The address of a server is invalid.
@@ -32,16 +32,16 @@ pub enum Error {
         speaks: Speaks,
     },
     /// A broker cannot be reached at its advertised address (`advertised.listeners`), although the
-    /// server that returned this address answers.
+    /// server that returned this address responds.
     #[error("{source}")]
     Advertised { broker: i32, source: Box<Error> },
     /// The connection to a server failed, or the server closed it.
     #[error("connection to {address}: {source}")]
     Connection { address: String, source: Arc<io::Error> },
-    /// The server did not answer in time.
+    /// The server did not respond in time.
     #[error("no response from {address} within {timeout_ms} ms")]
     TimedOut { address: String, timeout_ms: u64 },
-    /// A broker did not respond, and other brokers say that it was replaced.
+    /// A broker did not respond, and other brokers report that it was replaced.
     #[error(
         "no response from broker {broker} at {address}, and {failover}{}",
         if *is_in_doubt { "; the request may or may not have taken effect" } else { "" }
@@ -76,9 +76,9 @@ pub enum Error {
         "The message is {size} bytes when serialized which is larger than {allowed}, which is the value of the {setting} configuration."
     )]
     RecordTooLarge {
-        /// In bytes.
+        /// The serialized size in bytes.
         size: usize,
-        /// In bytes.
+        /// The limit in bytes.
         allowed: usize,
         /// The setting with the limit.
         setting: &'static str,
@@ -127,7 +127,7 @@ pub enum Error {
     Transaction(String),
     #[error("the client is closed")]
     Closed,
-    /// The server refuses the request.
+    /// The server rejects the request.
     #[error("{}", if message.is_empty() { code.text() } else { message })]
     Refused {
         code: ErrorCode,
@@ -156,12 +156,12 @@ impl Error {
         Self::Refused { code, message }
     }
 
-    /// Tells whether the request was abandoned, and may have taken effect all the same.
+    /// Returns whether the request was abandoned, and may have taken effect all the same.
     pub fn is_in_doubt(&self) -> bool {
         matches!(self, Self::Abandoned { is_in_doubt: true, .. })
     }
 
-    /// Tells whether nothing listens at the address: its process has ended, or was never there.
+    /// Returns whether the connection was refused: the server's process has exited, or never ran.
     pub fn nothing_listens(&self) -> bool {
         match self {
             Self::Connection { source, .. } => source.kind() == io::ErrorKind::ConnectionRefused,
@@ -170,16 +170,16 @@ impl Error {
         }
     }
 
-    /// Tells whether the server does not let the client in. No other server will.
+    /// Returns whether the server rejected the authentication. Every other server would, too.
     pub fn is_denial(&self) -> bool {
         let denials = [ErrorCode::SaslAuthenticationFailed, ErrorCode::IllegalSaslState];
         matches!(self, Self::Refused { code, .. } if denials.contains(code))
     }
 
-    /// Tells whether the settings of one side have to change before a connection can be made.
+    /// Returns whether the settings of one side have to change before a connection can be made.
     pub fn needs_change(&self) -> bool {
         match self {
-            // What TLS says has no kind of its own.
+            // TLS errors have no `ErrorKind` of their own.
             Self::Connection { source, .. } => {
                 matches!(source.kind(), io::ErrorKind::Other | io::ErrorKind::InvalidInput)
             }
@@ -188,15 +188,15 @@ impl Error {
         }
     }
 
-    /// Tells whether a long-running task should keep trying. Brokers that cannot be reached may
+    /// Returns whether a long-running task should keep trying. Brokers that cannot be reached may
     /// return, and a leader that is gone is replaced.
     pub fn may_pass(&self) -> bool {
         let is_gone = matches!(self, Self::Refused { code: ErrorCode::BrokerNotAvailable, .. });
         is_gone || self.is_retriable() || matches!(self, Self::NoBootstrapServer(_))
     }
 
-    /// Tells whether another producer or group member has taken over, or the coordinator has aborted
-    /// the transaction. The work since the last commit must be given up.
+    /// Returns whether another producer or group member has taken over, or the coordinator has
+    /// aborted the transaction. The work since the last commit must be discarded.
     pub fn is_fenced(&self) -> bool {
         let codes = [
             ErrorCode::ProducerFenced,
@@ -213,7 +213,7 @@ impl Error {
         matches!(self, Self::Refused { code, .. } if codes.contains(code))
     }
 
-    /// Tells whether the same call may succeed later.
+    /// Returns whether the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
         match self {
             Self::Connection { .. }

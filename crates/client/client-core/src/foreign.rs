@@ -45,21 +45,21 @@ impl Speaks {
 /// The time limit for a response.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A request that every web server answers.
+/// A request that every web server responds to.
 const HTTP_REQUEST: &[u8] = b"HEAD / HTTP/1.0\r\n\r\n";
 
-/// A TLS 1.2 ClientHello with one cipher suite. A TLS server answers with its own hello or with an
+/// A TLS 1.2 ClientHello with one cipher suite. A TLS server responds with its own hello or with an
 /// alert.
 const CLIENT_HELLO: &[u8] = &[
     0x16, 3, 1, 0, 45, // a record of the handshake, 45 bytes
     1, 0, 0, 41, 3, 3, // a ClientHello of 41 bytes, TLS 1.2
     0x6f, 0x74, 0x74, 0x6c, 0x61, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, // 32 random bytes, which
-    0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, // need not be random to be refused
+    0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, // need not be random to be rejected
     0, 0, 2, 0xc0, 0x2f, 1, 0, // no session, one suite, no compression
 ];
 
-/// Tries other protocols on a server that does not answer to Kafka's. Returns `None` if it answers
-/// to none of them either.
+/// Tries other protocols on a server that does not respond to Kafka's. Returns `None` if it
+/// responds to none of them either.
 pub fn probe<'a>(env: &'a Env, host: &'a str, port: u16) -> BoxFuture<'a, Option<Speaks>> {
     Box::pin(async move {
         for question in [CLIENT_HELLO, HTTP_REQUEST] {
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
     use crate::{Connection, Error};
 
-    /// Returns the results for a server that always gives this answer.
+    /// Returns the results for a server that always sends this response.
     fn told_of(answer: &'static [u8]) -> (Error, Option<Speaks>) {
         let sim = Sim::new(1);
         let (server, user) = (sim.node("server"), sim.node("user"));

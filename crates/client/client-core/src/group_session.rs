@@ -1,8 +1,8 @@
 //! The heartbeat loop of groups whose coordinator assigns: consumer groups (KIP-848) and streams
 //! groups (KIP-1071).
 //!
-//! Every heartbeat carries the member's whole state, so a lost request or response needs no care.
-//! A member that has lost its place keeps its old epoch until its owner calls
+//! Every heartbeat carries the member's whole state, so a lost request or response needs no special
+//! handling. A member that was fenced keeps its old epoch until its owner calls
 //! [`GroupSession::rejoin`], so it cannot commit offsets for work that another member has now.
 
 use std::sync::Arc;
@@ -37,14 +37,14 @@ pub(crate) trait Protocol: Send + 'static {
     /// Returns the next heartbeat. The member leaves if its epoch is negative.
     fn request(&self, member: &GroupMetadata) -> Self::Request;
 
-    /// Stores what a response says.
+    /// Applies a heartbeat response.
     fn apply(&mut self, response: <Self::Request as ApiRequest>::Response) -> Result<Beat, Error>;
 
     /// Forgets the target assignment and what the member owns.
     fn forget(&mut self);
 }
 
-/// What all heartbeat responses say.
+/// The fields that all heartbeat responses have.
 pub(crate) struct Beat {
     pub(crate) epoch: i32,
     pub(crate) interval_ms: i32,
@@ -71,7 +71,7 @@ struct Shared<P> {
     is_in_broker: bool,
     poll_interval_max: Duration,
     state: Mutex<State<P>>,
-    /// Makes the next heartbeat leave at once.
+    /// Triggers an immediate heartbeat.
     wake: Notify,
     news: Notify,
     grantor: Grantor,
@@ -143,7 +143,7 @@ impl<P: Protocol> GroupSession<P> {
         self.shared.state()
     }
 
-    /// Shows that the owner is at work, and returns the state unless the group refuses the member.
+    /// Records that the owner is alive, and returns the state unless the group rejects the member.
     pub(crate) fn poll(&self) -> Result<MutexGuard<'_, State<P>>, Error> {
         let mut state = self.state();
         state.polled = self.cluster().env().now();
@@ -153,7 +153,7 @@ impl<P: Protocol> GroupSession<P> {
         }
     }
 
-    /// Waits until there is news or a failure. An owner that waits here is at work.
+    /// Waits until there is a change or a failure. An owner that waits here counts as alive.
     pub(crate) async fn changed(&self) {
         let pause = (self.shared.poll_interval_max / 2).max(PAUSE_MIN);
         while self.poll().is_ok_and(|state| !state.has_news) {
@@ -161,7 +161,7 @@ impl<P: Protocol> GroupSession<P> {
         }
     }
 
-    /// Changes what the member reports. If `change` returns true, a heartbeat leaves at once.
+    /// Changes what the member reports. If `change` returns true, a heartbeat is sent immediately.
     pub(crate) fn report(&self, change: impl FnOnce(&mut P) -> bool) {
         let mut state = self.state();
         if change(&mut state.protocol) {
@@ -170,7 +170,7 @@ impl<P: Protocol> GroupSession<P> {
         }
     }
 
-    /// Joins again after the member was lost. The owner has given up all its work.
+    /// Rejoins after the member was lost. The owner has dropped its assignment.
     pub(crate) fn rejoin(&self) {
         let mut state = self.state();
         if std::mem::take(&mut state.is_lost) {
@@ -230,7 +230,7 @@ impl<P: Protocol> Shared<P> {
             let idle = env.now().saturating_duration_since(self.state().polled);
             if idle > self.poll_interval_max {
                 self.lose(&format!("no poll for {} ms (max.poll.interval.ms)", idle.as_millis()));
-                // Without an answer, the session expires.
+                // Without a response, the session expires.
                 let _ = self.leave().await;
                 continue;
             }
@@ -326,7 +326,7 @@ impl<P: Protocol> Shared<P> {
     }
 }
 
-/// Tells whether the group has gone on without the member.
+/// Returns whether the group has removed the member.
 pub(crate) fn is_loss(error: &Error) -> bool {
     let codes =
         [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::GroupIdNotFound];

@@ -9,7 +9,7 @@ use crate::properties::{Property, PropertyError};
 const RANGE_ASSIGNOR: &str = "org.apache.kafka.clients.consumer.RangeAssignor";
 
 impl ClientConfig {
-    /// Tells whether this is a property of the Java clients that is safe to ignore, and logs it.
+    /// Returns whether this is a property of the Java clients that is safe to ignore, and logs it.
     ///
     /// # Errors
     /// The value is invalid, or is not safe to ignore.

@@ -1,7 +1,7 @@
-//! Lets a node's services act as the owner of a job, whose password nobody stores.
+//! Lets a node's services act as the owner of a job, whose password is not stored.
 //!
-//! The client logs in as the node, and then names the user in DescribeCluster. From then on the
-//! broker treats the connection as that user's.
+//! The client authenticates as the node, and then names the user in DescribeCluster. From then on
+//! the broker treats the connection as that user's.
 
 use std::net::IpAddr;
 
@@ -17,11 +17,11 @@ use wire::{ErrorCode, Str, TaggedFields};
 use crate::connection::Connection;
 use crate::error::{Error, check};
 
-/// In HTTP Basic authentication, the name of who logs in and the user that it acts as
-/// are joined by this, which no SASL mechanism allows in a name.
+/// Separates the authenticated user from the impersonated one in HTTP Basic authentication. No SASL
+/// mechanism allows it in a name.
 const SEPARATOR: char = '\0';
 
-/// The login with which `own` acts as a user at the node's HTTP services.
+/// The credentials with which `own` impersonates a user at the node's HTTP services.
 pub fn impersonating(own: &Authorization, user: &Owner) -> Option<Authorization> {
     let Authorization::Basic(Credentials { name, password }) = own else { return None };
     let mut name = format!("{name}{SEPARATOR}{}", user.name);
@@ -32,7 +32,7 @@ pub fn impersonating(own: &Authorization, user: &Owner) -> Option<Authorization>
     Some(Credentials { name, password: password.clone() }.into())
 }
 
-/// Splits a name into who logs in, and whom it acts as.
+/// Splits a name into the authenticated user and the impersonated one.
 pub(crate) fn split(name: &str) -> (&str, Option<Owner>) {
     let Some((own, user)) = name.split_once(SEPARATOR) else { return (name, None) };
     let (user, identity) = user.split_once(SEPARATOR).unwrap_or((user, ""));
@@ -45,7 +45,7 @@ fn tagged(tag: u32, value: Bytes) -> TaggedFields {
     tags
 }
 
-/// Returns whether the broker has repeated the tags, as it does if it knows them.
+/// Returns whether the broker has echoed the tags, as it does if it knows them.
 pub(crate) async fn send(connection: &Connection, tags: TaggedFields) -> Result<bool, Error> {
     let request = DescribeClusterRequest { unknown_tagged_fields: tags, ..Default::default() };
     let response = connection.call(&request).await?;
@@ -54,7 +54,7 @@ pub(crate) async fn send(connection: &Connection, tags: TaggedFields) -> Result<
     Ok(request.unknown_tagged_fields.as_slice().iter().all(|tag| repeated.contains(tag)))
 }
 
-/// Turns a new connection into one of `user`.
+/// Impersonates `user` on a new connection.
 pub(crate) async fn begin(
     connection: &Connection,
     user: &Owner,

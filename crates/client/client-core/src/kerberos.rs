@@ -1,24 +1,24 @@
-//! The client's side of a login by Kerberos.
+//! The client side of Kerberos (GSSAPI) authentication.
 
 use ::kerberos::{Identity, Initiator, KerberosError};
 use authentication::LoginModule;
 use env::Env;
 
-/// Whom a client logs in as, and to which service.
+/// The client's Kerberos identity, and the service that it authenticates to.
 #[derive(Debug)]
 pub(crate) struct KerberosLogin {
     client: Identity,
     service: String,
 }
 
-/// What was said, and what follows.
+/// The state of the handshake, and the next message to send.
 type Step = Result<(Initiator, Option<Vec<u8>>), KerberosError>;
 
 impl KerberosLogin {
     /// Reads the line of `Krb5LoginModule`; `service` is `sasl.kerberos.service.name`.
     ///
     /// # Errors
-    /// What is missing.
+    /// A required setting is missing.
     pub(crate) fn new(module: &LoginModule, service: Option<String>) -> Result<Self, String> {
         let own = module.option("serviceName").map(str::to_owned);
         let service = own.or(service).filter(|service| !service.is_empty());
@@ -26,12 +26,12 @@ impl KerberosLogin {
         Ok(Self { client: Identity::new(module), service })
     }
 
-    /// Begins a login to a server at `host:port`; returns the first message as well.
+    /// Starts to authenticate to a server at `host:port`; returns the first message as well.
     pub(crate) async fn begin(&self, env: &Env, address: &str) -> Step {
         let (client, service) = (self.client.clone(), self.service.clone());
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_matches(['[', ']']).to_owned();
-        // The library asks a server for tickets.
+        // The library blocks while it requests tickets from the KDC.
         let beginning = env.blocking(move || {
             let mut initiator = Initiator::new(&client, &service, &host)?;
             let message = initiator.answer(&[])?;
@@ -40,7 +40,7 @@ impl KerberosLogin {
         beginning.await
     }
 
-    /// Takes a message of the server.
+    /// Continues the handshake with a message from the server.
     pub(crate) async fn go_on(env: &Env, mut initiator: Initiator, message: Vec<u8>) -> Step {
         let answering = env.blocking(move || {
             let message = initiator.answer(&message)?;

@@ -19,15 +19,15 @@ pub(crate) const LEASE_MIN: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Term {
-    /// How often the member has lost its place.
+    /// How often the member has lost its membership.
     number: u64,
     until: Option<Instant>,
 }
 
-/// The member's side.
+/// The member's side of a lease.
 pub(crate) struct Grantor(watch::Sender<Term>);
 
-/// The producer's side. It ends for good when the member loses its place.
+/// The producer's side of a lease. It ends permanently when the member loses its membership.
 pub(crate) struct Lease {
     number: u64,
     terms: watch::Receiver<Term>,
@@ -51,7 +51,8 @@ impl Grantor {
         }
     }
 
-    /// Notes that a heartbeat from `sent` has succeeded, and that the next follows within `interval`.
+    /// Records that a heartbeat from `sent` has succeeded, and that the next follows within
+    /// `interval`.
     pub(crate) fn renew(&self, sent: Instant, interval: Duration) {
         let number = self.0.borrow().number;
         self.0.send_replace(Term { number, until: Some(sent + LEASE_MIN.max(interval * 2)) });

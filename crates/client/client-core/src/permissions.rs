@@ -1,4 +1,4 @@
-//! What a user may do with topics, subjects, connectors and service accounts.
+//! A user's permissions on topics, subjects, connectors and service accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,7 +74,7 @@ impl Cluster {
             ..MetadataRequest::default()
         };
         let told = self.call(&request).await?.topics.into_iter();
-        // The lowest number stands for "not told".
+        // The minimum value means that the operations were omitted.
         Ok(told
             .filter_map(|it| Some((it.name?.to_string(), it.topic_authorized_operations.max(0))))
             .collect())

@@ -14,21 +14,23 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// For one of many jobs. With rendezvous hashing, a broker that joins or leaves moves only its own.
+    /// Places one of many jobs. With rendezvous hashing, a broker that joins or leaves moves only
+    /// its own.
     pub fn by_key(mut brokers: Vec<i32>, key: &str) -> Self {
         let weight = |id: i32| partition_of_key(format!("{id}/{key}").as_bytes(), 1 << 31);
         brokers.sort_by_cached_key(|id| std::cmp::Reverse((weight(*id), *id)));
         Self::in_order(brokers)
     }
 
-    /// For a job whose state is in a partition. It has no owner while the partition has no leader.
+    /// Places a job whose state is in a partition. It has no owner while the partition has no
+    /// leader.
     pub fn with_leader(mut brokers: Vec<i32>, leader: Option<i32>) -> Self {
         brokers.retain(|id| Some(*id) != leader);
         brokers.sort_unstable();
         Self { owner: leader, successors: brokers }
     }
 
-    /// For a single job without a topic.
+    /// Places a single job without a topic.
     pub fn lowest_id(mut brokers: Vec<i32>) -> Self {
         brokers.sort_unstable();
         Self::in_order(brokers)

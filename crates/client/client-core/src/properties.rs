@@ -106,7 +106,7 @@ impl Property<'_> {
 }
 
 impl ClientConfig {
-    /// Tells whether [`from_properties`](Self::from_properties) reads a property.
+    /// Returns whether [`from_properties`](Self::from_properties) reads a property.
     pub fn is_property(name: &str) -> bool {
         CONNECTION_PROPERTIES.contains(&name)
     }

@@ -1,6 +1,7 @@
 //! Gives the brokers the address of a service's client, so that ACLs for hosts apply to it.
 //!
-//! The service logs in as its node and names the address. Then the user logs in on the same connection.
+//! The service authenticates as its node and names the address. Then the user authenticates on the
+//! same connection.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -37,10 +38,10 @@ pub struct RelayRoute {
     pub listener: Str,
 }
 
-/// What precedes the user's login on each connection.
+/// What precedes the user's authentication on each connection.
 #[derive(Debug)]
 pub(crate) struct Relayed {
-    /// The node's.
+    /// The node's security settings.
     pub(crate) login: Security,
     pub(crate) request: Relay,
     node: Arc<dyn RelayingNode>,
@@ -54,7 +55,7 @@ impl ClientConfig {
         self.security.relay.as_ref().map_or(&self.bootstrap_servers, |it| &it.servers)
     }
 
-    /// The same for a broker in this client's metadata.
+    /// The address to show to the user for a broker in this client's metadata.
     pub fn public_broker(&self, broker: MetadataResponseBroker) -> MetadataResponseBroker {
         match self.security.relay.as_ref().and_then(|it| it.node.endpoint(broker.node_id)) {
             Some((host, port)) => MetadataResponseBroker { host, port: port.into(), ..broker },
@@ -88,7 +89,7 @@ impl RelayRoute {
         ClientConfig { security, bootstrap_servers: self.node.bootstrap_servers.clone(), ..user }
     }
 
-    /// Tries whether a broker relays. Apache Kafka and older releases do not.
+    /// Probes whether a broker relays. Apache Kafka and older releases do not.
     ///
     /// # Errors
     /// The broker cannot be reached.

@@ -1,4 +1,4 @@
-//! How a client protects its connections, and who it says it is.
+//! TLS encryption and SASL authentication of a client's connections.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -26,27 +26,27 @@ use crate::tokens::Tokens;
 /// The random bytes in a nonce.
 const NONCE_BYTES: usize = 18;
 
-/// What is done with each new connection. By default nothing: it is plaintext, and nobody logs in.
+/// The security settings of each new connection. The default is plaintext without authentication.
 #[derive(Clone, Debug, Default)]
 pub struct Security {
     tls: Option<Arc<Connector>>,
     proof: Option<Arc<SaslCredentials>>,
-    /// With the address that ACLs see, unless that is the connection's.
+    /// The impersonated user, with the address that ACLs see, unless that is the connection's.
     impersonated: Option<Arc<(Owner, Option<IpAddr>)>>,
     pub(crate) relay: Option<Arc<Relayed>>,
 }
 
-/// What a client proves its name with.
+/// The credentials with which a client authenticates.
 #[derive(Debug)]
 enum SaslCredentials {
     Password(Arc<Login>),
     Tokens(Tokens),
-    /// A token that somebody else gets and renews.
+    /// A token that the caller obtains and renews.
     Bearer(BearerToken),
     Kerberos(KerberosLogin),
 }
 
-/// The settings of a login. Their names are those of Apache Kafka.
+/// The SASL settings. Their names are those of Apache Kafka.
 pub struct Sasl<'a> {
     /// `sasl.mechanism`
     pub mechanism: &'a str,
@@ -67,19 +67,19 @@ pub enum SecurityError {
     /// The mechanism is not built in.
     #[error("sasl.mechanism: {0}")]
     Mechanism(#[from] UnknownMechanism),
-    /// Nothing says who the client is.
+    /// No credentials are configured.
     #[error("{0} is not set; SASL authentication needs the user name and password from it")]
     NoLogin(String),
-    /// The line with the name and the password cannot be read.
+    /// The JAAS configuration cannot be parsed.
     #[error("{setting}: {source}")]
     Jaas { setting: String, source: JaasError },
-    /// The client cannot log in by Kerberos.
+    /// The client cannot authenticate with Kerberos.
     #[error("{setting}: {why}")]
     Kerberos { setting: String, why: String },
-    /// Tokens cannot come from there.
+    /// The token endpoint URL cannot be used.
     #[error("sasl.oauthbearer.token.endpoint.url={0} is not a valid http, https or file URL")]
     TokenUrl(String),
-    /// A class does what nothing here does.
+    /// A setting names a Java class without a built-in equivalent.
     #[error(
         "{setting}={class} is not supported: Java classes cannot be loaded, and this one has no \
          built-in equivalent"
@@ -104,7 +104,7 @@ impl Security {
         Self::with_login(protocol, tls::Settings::new(owned), &sasl)
     }
 
-    /// With the mechanism of a setting, and the line of the setting `setting`.
+    /// Creates the settings from a SASL mechanism and the JAAS line of `setting`.
     ///
     /// # Errors
     /// [`SecurityError`].
@@ -118,7 +118,7 @@ impl Security {
         Self::with_login(protocol, tls, &Sasl { mechanism, setting, line, get: &|_| None })
     }
 
-    /// As [`new`](Self::new), with further settings of the login.
+    /// As [`new`](Self::new), with further SASL settings.
     ///
     /// # Errors
     /// [`SecurityError`].
@@ -141,7 +141,7 @@ impl Security {
         Ok(Self { tls, proof: Some(Arc::new(SaslCredentials::new(sasl)?)), ..Self::default() })
     }
 
-    /// With OAUTHBEARER and a user's token. `protocol` is one with SASL.
+    /// Creates the settings for OAUTHBEARER and a user's token. `protocol` must use SASL.
     pub(crate) fn with_token(protocol: &str, tls: tls::Settings, token: BearerToken) -> Self {
         let has_tls = !protocol.eq_ignore_ascii_case("SASL_PLAINTEXT");
         let tls = has_tls.then(|| Arc::new(Connector::new(tls)));
@@ -168,8 +168,8 @@ impl Security {
         self.relay.is_some()
     }
 
-    /// The same with what `get` knows of the properties of a client. Whether connections are
-    /// encrypted, and whether somebody logs in, stays as it is.
+    /// Overrides these settings with the client properties from `get`. Whether connections are
+    /// encrypted and authenticated does not change.
     ///
     /// # Errors
     /// [`SecurityError`].
@@ -188,7 +188,7 @@ impl Security {
         Ok(Self { tls, proof, ..self.clone() })
     }
 
-    /// Connects, with TLS if the settings say so.
+    /// Connects, with TLS if it is configured.
     pub(crate) async fn open(
         &self,
         env: &Env,
@@ -201,8 +201,8 @@ impl Security {
         }
     }
 
-    /// Logs in on a new connection, if there is a login. Returns how long the session lasts, if the
-    /// server ends it.
+    /// Authenticates a new connection, if SASL is configured. Returns how long the session lasts,
+    /// if the server ends it.
     pub(crate) async fn begin(
         &self,
         env: &Env,
@@ -282,7 +282,7 @@ impl SaslCredentials {
     }
 }
 
-/// Logs in by Kerberos.
+/// Authenticates with Kerberos.
 async fn by_kerberos(
     env: &Env,
     connection: &Connection,
@@ -300,7 +300,7 @@ async fn by_kerberos(
     }
 }
 
-/// Tells the server by which mechanism the client will log in.
+/// Selects the mechanism with SaslHandshake.
 async fn choose(connection: &Connection, mechanism: Mechanism) -> Result<(), Error> {
     let mechanism = mechanism.name();
     let handshake = SaslHandshakeRequest { mechanism: Str::from_static(mechanism) };
@@ -316,7 +316,7 @@ async fn choose(connection: &Connection, mechanism: Mechanism) -> Result<(), Err
     check(response.error_code, None)
 }
 
-/// Sends a message of the mechanism.
+/// Sends a message of the mechanism with SaslAuthenticate.
 async fn say(connection: &Connection, message: Vec<u8>) -> Result<SaslAuthenticateResponse, Error> {
     let request = SaslAuthenticateRequest {
         auth_bytes: message.into(),

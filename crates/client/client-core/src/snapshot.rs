@@ -56,7 +56,7 @@ impl Cluster {
 }
 
 impl ClusterSnapshot {
-    /// In ascending order.
+    /// Returns the broker ids in ascending order.
     pub fn broker_ids(&self) -> Vec<i32> {
         self.brokers.keys().copied().collect()
     }

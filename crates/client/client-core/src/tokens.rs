@@ -15,16 +15,16 @@ use web::oauth::{ClientCredentials, NoToken};
 
 use crate::security::SecurityError;
 
-/// The part of a token's life in which it is used; then a new one takes its place.
+/// The fraction of a token's lifetime after which it is refreshed.
 const USED: f64 = 0.8;
-/// How long an identity provider may take, unless the settings say so.
+/// The default timeout for requests to an identity provider.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const HANDLER: &str = "sasl.login.callback.handler.class";
 const RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
 
-/// Gives out tokens. `Debug` prints no secret.
+/// Provides tokens. `Debug` prints no secret.
 pub(crate) struct Tokens {
     source: Source,
     extensions: BTreeMap<String, String>,
@@ -47,7 +47,7 @@ struct Provider {
 
 struct Token {
     login: Arc<Login>,
-    /// When another one is fetched, in ms since the Unix epoch.
+    /// When the token is refreshed, in ms since the Unix epoch.
     renewed_ms: i64,
     expires_ms: i64,
 }
@@ -59,7 +59,7 @@ impl fmt::Debug for Tokens {
 }
 
 impl Tokens {
-    /// Reads the settings; `get` knows those of a client by their names.
+    /// Reads the settings; `get` looks up a client property by name.
     pub(crate) fn new(
         setting: &str,
         module: &LoginModule,
@@ -128,7 +128,7 @@ impl Tokens {
         };
         let text = match (text, newest.as_ref()) {
             (Ok(text), _) => text,
-            // The old one does until the provider answers again.
+            // The old token is used until the provider is available again.
             (Err(_), Some(token)) if now < token.expires_ms => return Ok(Arc::clone(&token.login)),
             (Err(error), _) => return Err(error),
         };
@@ -193,8 +193,8 @@ impl Provider {
         })
     }
 
-    /// Asks for a token, again while another try may help and `sasl.login.retry.backoff.max.ms`
-    /// have not passed.
+    /// Requests a token, and retries while the error is retriable and
+    /// `sasl.login.retry.backoff.max.ms` has not passed.
     async fn fetch(&self, env: &Env) -> Result<String, NoToken> {
         let end = env.now() + self.backoff_max;
         let mut backoff = Backoff::new(self.backoff.max(Duration::from_millis(1)), Duration::MAX);

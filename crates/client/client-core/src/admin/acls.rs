@@ -45,7 +45,7 @@ impl Admin {
     /// Returns the ACLs of the resources that match the filter; all ACLs without a filter.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_acls<'a>(
         &'a self,
         filter: Option<&'a ResourcePattern>,
@@ -87,7 +87,7 @@ impl Admin {
     /// Adds ACLs for resources.
     ///
     /// # Errors
-    /// The server refuses the request or one of the ACLs.
+    /// The server rejects the request or one of the ACLs.
     pub fn create_acls<'a>(
         &'a self,
         pattern: &'a ResourcePattern,
@@ -100,7 +100,7 @@ impl Admin {
     /// Adds ACLs for different resources in one request.
     ///
     /// # Errors
-    /// The server refuses the request or one of the ACLs.
+    /// The server rejects the request or one of the ACLs.
     pub fn create_all_acls<'a>(
         &'a self,
         acls: &'a [(ResourcePattern, AclRule)],
@@ -129,7 +129,7 @@ impl Admin {
     /// Deletes these ACLs of the resources; all of them if `rules` is empty.
     ///
     /// # Errors
-    /// The server refuses the request or a part of it.
+    /// The server rejects the request or a part of it.
     pub fn delete_acls<'a>(
         &'a self,
         filter: &'a ResourcePattern,
@@ -144,7 +144,7 @@ impl Admin {
     /// Deletes ACLs of different resources in one request.
     ///
     /// # Errors
-    /// The server refuses the request or a part of it.
+    /// The server rejects the request or a part of it.
     pub fn delete_all_acls(&self, acls: &[(ResourcePattern, AclRule)]) -> CallFuture<'_, ()> {
         self.delete_matching(
             acls.iter().map(|(pattern, rule)| deletion(pattern, Some(rule))).collect(),

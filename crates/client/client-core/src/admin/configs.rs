@@ -66,8 +66,8 @@ const ENCRYPTION_KEY: &str = "encryption.key";
 type DescribedConfigs = Result<Vec<ConfigEntry>, Error>;
 
 impl Admin {
-    /// Connects to the server that must answer: a broker itself describes and changes its own
-    /// configurations.
+    /// Connects to the server that must handle the request: a broker itself describes and changes
+    /// its own configurations.
     async fn connection_for(&self, kind: i8, name: &Str) -> Result<Connection, Error> {
         match name.parse::<i32>() {
             Ok(id) if kind == BROKER || kind == BROKER_LOGGER => {
@@ -134,7 +134,7 @@ impl Admin {
     /// Returns the configurations of one resource with the sources of their values.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_config_synonyms<'a>(
         &'a self,
         kind: i8,
@@ -151,7 +151,7 @@ impl Admin {
     /// Changes configurations of one resource and keeps its others.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn alter_configs<'a>(
         &'a self,
         resource_type: i8,
@@ -168,7 +168,7 @@ impl Admin {
     /// does not forward the change, it goes to the active controller, which clients may not reach.
     ///
     /// # Errors
-    /// The controller cannot be reached, or refuses the request.
+    /// The controller cannot be reached, or rejects the request.
     pub fn alter_configs_of_absent_broker(
         &self,
         broker: i32,
@@ -204,7 +204,7 @@ impl Admin {
     /// all types.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn list_config_resources<'a>(
         &'a self,
         kinds: &'a [i8],

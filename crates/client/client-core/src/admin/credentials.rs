@@ -23,7 +23,7 @@ impl Admin {
             server_key,
             ..
         } = credential.clone();
-        // A controller that ignores the keys stores a password that nobody knows.
+        // A controller that ignores the keys stores a random password.
         let mut unknown = vec![0; stored_key.len()];
         self.cluster.env().random().fill(&mut unknown);
         let unknown_tagged_fields =

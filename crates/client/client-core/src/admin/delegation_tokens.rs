@@ -19,9 +19,9 @@ pub type Principal = (Str, Str);
 /// A token. All times are in ms since the Unix epoch.
 #[derive(Debug, Clone)]
 pub struct DelegationToken {
-    /// The id, which is also the user name for the login.
+    /// The id, which is also the user name for authentication.
     pub id: Str,
-    /// The secret, which is also the password for the login.
+    /// The secret, which is also the password for authentication.
     pub hmac: Bytes,
     /// The principal that the token authenticates.
     pub owner: Principal,
@@ -40,7 +40,7 @@ impl Admin {
     /// Creates a token for the caller, or for `owner`.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn create_delegation_token(
         &self,
         owner: Option<Principal>,
@@ -82,7 +82,7 @@ impl Admin {
     /// Renews a token. Returns its new expiry time.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn renew_delegation_token(&self, hmac: Bytes, period_ms: i64) -> CallFuture<'_, i64> {
         Box::pin(async move {
             let request = RenewDelegationTokenRequest {
@@ -99,7 +99,7 @@ impl Admin {
     /// Sets when a token expires; at once if `period_ms` is negative.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn expire_delegation_token(&self, hmac: Bytes, period_ms: i64) -> CallFuture<'_, i64> {
         Box::pin(async move {
             let request = ExpireDelegationTokenRequest {
@@ -116,7 +116,7 @@ impl Admin {
     /// Returns the tokens of some owners, or all that the caller may see.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_delegation_tokens<'a>(
         &'a self,
         owners: &'a [Principal],

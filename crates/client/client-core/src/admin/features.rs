@@ -18,8 +18,8 @@ pub struct FeatureChange {
 }
 
 impl Admin {
-    /// Returns the features that a node supports, and the finalized levels. Asks any node if `node`
-    /// is `None`.
+    /// Returns the features that a node supports, and the finalized levels. Queries any node if
+    /// `node` is `None`.
     ///
     /// # Errors
     /// The node cannot be reached.

@@ -81,7 +81,7 @@ impl Admin {
     /// Returns the groups of a cluster, each with its coordinator. Empty filters match all groups.
     ///
     /// # Errors
-    /// A broker refuses the request or cannot be reached.
+    /// A broker rejects the request or cannot be reached.
     pub fn list_groups<'a>(
         &'a self,
         states: &'a [Str],
@@ -139,7 +139,7 @@ impl Admin {
     /// Describes a classic group.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn describe_classic_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ClassicGroup> {
         Box::pin(async move {
             let request = |_| DescribeGroupsRequest {
@@ -158,7 +158,7 @@ impl Admin {
     /// Describes a group of the consumer protocol (KIP-848).
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn describe_consumer_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ConsumerGroup> {
         Box::pin(async move {
             let request = |_| ConsumerGroupDescribeRequest {
@@ -177,7 +177,7 @@ impl Admin {
     /// Deletes a group.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn delete_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, ()> {
         Box::pin(async move {
             let request = |_| DeleteGroupsRequest {
@@ -195,7 +195,7 @@ impl Admin {
     /// Returns the committed offsets of a group for these partitions, or for all.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn group_offsets<'a>(
         &'a self,
         group: &'a Str,
@@ -242,7 +242,7 @@ impl Admin {
     /// Sets committed offsets of a group without members. Returns the result for each partition.
     ///
     /// # Errors
-    /// The coordinator refuses the whole request.
+    /// The coordinator rejects the whole request.
     pub fn alter_group_offsets<'a>(
         &'a self,
         group: &'a Str,
@@ -286,7 +286,7 @@ impl Admin {
     /// Deletes committed offsets of a group. Returns the result for each partition.
     ///
     /// # Errors
-    /// The coordinator refuses the whole request.
+    /// The coordinator rejects the whole request.
     pub fn delete_group_offsets<'a>(
         &'a self,
         group: &'a Str,

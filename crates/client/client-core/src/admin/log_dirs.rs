@@ -19,7 +19,7 @@ impl Admin {
     /// if there are none in the request.
     ///
     /// # Errors
-    /// The broker refuses the request or cannot be reached.
+    /// The broker rejects the request or cannot be reached.
     pub fn describe_log_dirs(
         &self,
         broker: i32,
@@ -42,7 +42,7 @@ impl Admin {
         })
     }
 
-    /// Asks a broker to move its replicas to other log directories.
+    /// Requests that a broker move its replicas to other log directories.
     ///
     /// # Errors
     /// The broker cannot be reached. An error of a single replica is in its result.

@@ -19,7 +19,7 @@ impl Admin {
     /// these.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_cluster(
         &self,
         include_fenced_brokers: bool,
@@ -40,7 +40,7 @@ impl Admin {
     /// Removes the registration of a broker that will not return.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn unregister_broker(&self, broker_id: i32) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let request =

@@ -23,7 +23,7 @@ pub struct OffsetResult {
     pub leader_epoch: i32,
 }
 
-/// Between attempts to delete records that a backup holds.
+/// The backoff between attempts to delete records that a backup holds.
 const HELD_BACKOFF: std::time::Duration = std::time::Duration::from_secs(1);
 
 impl Admin {

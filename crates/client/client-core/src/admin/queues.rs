@@ -32,7 +32,8 @@ pub struct QueueStats {
     pub dead_letters_pending: Option<i64>,
     /// The timestamp of the first unfinished record.
     pub oldest_timestamp: Option<i64>,
-    /// The leader drops the records that it gives up. Older releases do not report it.
+    /// The leader drops the records that it would otherwise dead-letter. Older releases do not
+    /// report it.
     pub lacks_dead_letter_topic: bool,
     /// The leader has not loaded the partition, so the depth can be too high.
     pub is_estimate: bool,
@@ -40,10 +41,10 @@ pub struct QueueStats {
 
 impl Admin {
     /// Returns the statistics of a share group in the partitions of `topics`. Missing topics, and
-    /// partitions in which the group has no position yet, are left out.
+    /// partitions in which the group has no position yet, are omitted.
     ///
     /// # Errors
-    /// A partition has no leader, or its leader refuses the request.
+    /// A partition has no leader, or its leader rejects the request.
     pub fn queue_stats<'a>(
         &'a self,
         group: &'a Str,

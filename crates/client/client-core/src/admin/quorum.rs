@@ -23,7 +23,7 @@ impl Admin {
     /// Returns the state of the quorum.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_quorum(&self) -> CallFuture<'_, Quorum> {
         Box::pin(async move {
             let request = DescribeQuorumRequest {
@@ -48,7 +48,7 @@ impl Admin {
     /// Makes an observer a voter. `listeners` are name, host and port.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn add_voter<'a>(
         &'a self,
         voter_id: i32,
@@ -63,7 +63,7 @@ impl Admin {
                 ..Listener::default()
             };
             let request = AddRaftVoterRequest {
-                // `None` matches any cluster; an empty id would be refused.
+                // `None` matches any cluster; an empty id would be rejected.
                 cluster_id: None,
                 timeout_ms: CHANGE_TIMEOUT_MS,
                 voter_id,
@@ -79,7 +79,7 @@ impl Admin {
     /// Removes a controller from the voters.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn remove_voter(&self, voter_id: i32, voter_directory_id: Uuid) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let request = RemoveRaftVoterRequest {

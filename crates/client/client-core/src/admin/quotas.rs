@@ -42,10 +42,10 @@ pub struct QuotaOp {
 
 impl Admin {
     /// Returns the quotas of the entities that match all of `components`. With `strict`, entities
-    /// with additional types are left out.
+    /// with additional types are omitted.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_quotas<'a>(
         &'a self,
         components: &'a [(&'a str, QuotaMatch)],
@@ -92,7 +92,7 @@ impl Admin {
     /// Changes quotas of one entity.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn alter_quotas(&self, entity: QuotaEntity, ops: Vec<QuotaOp>) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let data = |(entity_type, entity_name)| EntityData {

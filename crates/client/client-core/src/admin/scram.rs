@@ -34,10 +34,10 @@ type Credentials = Vec<(i8, i32)>;
 
 impl Admin {
     /// Returns the mechanisms of the users' credentials with their iterations. Without names,
-    /// returns all users. Leaves out users without credentials.
+    /// returns all users. Omits users without credentials.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn describe_scram<'a>(
         &'a self,
         users: Option<&'a [Str]>,
@@ -71,7 +71,7 @@ impl Admin {
     /// Changes credentials of one user.
     ///
     /// # Errors
-    /// The server refuses the request.
+    /// The server rejects the request.
     pub fn alter_scram<'a>(
         &'a self,
         user: &'a Str,

@@ -35,7 +35,7 @@ impl Admin {
     /// Describes a share group with its members.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn describe_share_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, DescribedGroup> {
         Box::pin(async move {
             let request = |_| ShareGroupDescribeRequest {
@@ -55,7 +55,7 @@ impl Admin {
     /// `None` if there is no start offset yet.
     ///
     /// # Errors
-    /// The coordinator refuses the request, or does not know the offset of a partition.
+    /// The coordinator rejects the request, or does not know the offset of a partition.
     pub fn share_group_offsets<'a>(
         &'a self,
         group: &'a Str,
@@ -95,7 +95,7 @@ impl Admin {
     /// Sets the start offsets of a share group without members.
     ///
     /// # Errors
-    /// The coordinator refuses the request or a partition.
+    /// The coordinator rejects the request or a partition.
     pub fn alter_share_group_offsets<'a>(
         &'a self,
         group: &'a Str,
@@ -137,7 +137,7 @@ impl Admin {
     /// topic.
     ///
     /// # Errors
-    /// The coordinator refuses the whole request.
+    /// The coordinator rejects the whole request.
     pub fn delete_share_group_offsets<'a>(
         &'a self,
         group: &'a Str,

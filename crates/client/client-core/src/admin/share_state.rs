@@ -18,7 +18,7 @@ use super::Admin;
 use crate::{CallFuture, Connection, Error, TopicPartition, check};
 
 const SHARE_KEY: i8 = 2;
-/// It fences no leader of the partition.
+/// An epoch that fences no leader of the partition.
 const NO_LEADER_EPOCH: i32 = -1;
 /// Acknowledged and archived.
 const FINISHED: [i8; 2] = [2, 4];
@@ -195,7 +195,7 @@ async fn read_progress(
     ))
 }
 
-/// A checkpoint replaces the ranges of its own write, so it has one for itself.
+/// A checkpoint replaces the ranges of its own write, so it gets a separate write.
 fn writes(state: &PartitionResult, deliveries: &Deliveries) -> Vec<writing::PartitionData> {
     let &PartitionResult { partition, state_epoch, start_offset, .. } = state;
     let counted = deliveries.progress.map_or(0, |it| it - start_offset);

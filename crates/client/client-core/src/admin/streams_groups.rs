@@ -13,12 +13,12 @@ impl Admin {
     /// Describes a streams group: its topology, its members and their tasks.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn describe_streams_group<'a>(&'a self, group: &'a Str) -> CallFuture<'a, DescribedGroup> {
         self.streams_group(group, false)
     }
 
-    /// Also asks for the description of the topology (KIP-1331). Brokers before Kafka 4.4 leave its
+    /// Also requests the description of the topology (KIP-1331). Brokers before Kafka 4.4 leave its
     /// status at [`NOT_REQUESTED`](wire::topology_description::NOT_REQUESTED).
     ///
     /// # Errors

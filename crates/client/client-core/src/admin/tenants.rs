@@ -15,9 +15,9 @@ pub struct TenantDescription {
     pub name: String,
     /// `active`, `suspended` or `deleted`.
     pub state: String,
-    /// Its other settings.
+    /// The tenant's other settings.
     pub settings: BTreeMap<String, String>,
-    /// Its topics that the client may describe, and their partitions.
+    /// The tenant's topics that the client may describe, and their partitions.
     pub topics: usize,
     pub partitions: usize,
 }

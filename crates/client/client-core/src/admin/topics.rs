@@ -121,7 +121,7 @@ impl Admin {
     /// Raises the number of partitions to `count`. `assignment` has the replicas of the new ones.
     ///
     /// # Errors
-    /// The broker refuses the request.
+    /// The broker rejects the request.
     pub fn create_partitions<'a>(
         &'a self,
         topic: &'a Str,
@@ -151,11 +151,11 @@ impl Admin {
         })
     }
 
-    /// Describes topics by name, with at most `limit` partitions per request. Leaves out topics
-    /// that do not exist any more.
+    /// Describes topics by name, with at most `limit` partitions per request. Omits topics that do
+    /// not exist any more.
     ///
     /// # Errors
-    /// The broker refuses one of them.
+    /// The broker rejects one of them.
     pub fn describe_topics<'a>(
         &'a self,
         names: &'a [Str],
@@ -247,7 +247,7 @@ impl Admin {
     /// Returns the running reassignments.
     ///
     /// # Errors
-    /// The broker refuses the request.
+    /// The broker rejects the request.
     pub fn list_reassignments(&self) -> CallFuture<'_, Reassignments> {
         Box::pin(async move {
             let request = ListPartitionReassignmentsRequest {

@@ -43,7 +43,7 @@ impl Admin {
     /// Returns the transactions, grouped by the broker that coordinates them.
     ///
     /// # Errors
-    /// A broker refuses the request or cannot be reached.
+    /// A broker rejects the request or cannot be reached.
     pub fn list_transactions<'a>(
         &'a self,
         filter: &'a TransactionFilter,
@@ -73,7 +73,7 @@ impl Admin {
     /// Returns the state of a transactional id, and the broker that coordinates it.
     ///
     /// # Errors
-    /// The id does not exist, or the coordinator refuses the request.
+    /// The id does not exist, or the coordinator rejects the request.
     pub fn describe_transaction<'a>(&'a self, id: &'a Str) -> CallFuture<'a, (i32, Described)> {
         Box::pin(async move {
             let request = DescribeTransactionsRequest {
@@ -93,7 +93,7 @@ impl Admin {
         })
     }
 
-    /// Returns the producers that have state in these partitions. Asks the leaders, or a given
+    /// Returns the producers that have state in these partitions. Queries the leaders, or a given
     /// broker that has replicas of them.
     ///
     /// # Errors
@@ -162,7 +162,7 @@ impl Admin {
     /// Aborts a producer's open transaction in one partition, without its coordinator.
     ///
     /// # Errors
-    /// The leader refuses the request.
+    /// The leader rejects the request.
     pub fn abort_producer<'a>(&'a self, aborted: &'a AbortedProducer) -> CallFuture<'a, ()> {
         Box::pin(async move {
             let marker = WritableTxnMarker {
@@ -197,7 +197,7 @@ impl Admin {
     /// Fences the producer that uses a transactional id. This aborts its open transaction.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn fence_producer<'a>(&'a self, id: &'a Str) -> CallFuture<'a, ()> {
         Box::pin(async move {
             let timeout = self.cluster.config().request_timeout.as_millis();

@@ -65,13 +65,14 @@ impl ClientConfig {
         self.acting_as(&Owner::new(user, ""))
     }
 
-    /// The same for the owner of a job, which may be outside tenants if it has an identity.
+    /// The same client acting as the owner of a job, which may be outside tenants if it has an
+    /// identity.
     #[must_use]
     pub fn acting_as(&self, owner: &Owner) -> Self {
         Self { security: self.security.clone().acting_as(Some(owner.clone())), ..self.clone() }
     }
 
-    /// The same for a user with an identity, to whom the ACLs for `address` apply.
+    /// The same client acting as a user with an identity, to whom the ACLs for `address` apply.
     #[must_use]
     pub fn acting_from(&self, user: &Owner, address: std::net::IpAddr) -> Self {
         Self { security: self.security.clone().acting_from(user.clone(), address), ..self.clone() }

@@ -35,7 +35,7 @@ use crate::retry_log::RetryLog;
 
 /// The endpoint type of controllers in DescribeCluster.
 const CONTROLLERS: i8 = 2;
-/// The pause before a retry.
+/// The backoff before a retry.
 pub(crate) const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// A server that has responded within this time is taken to be alive. No failover is as fast.
 const RECENT: Duration = Duration::from_millis(500);
@@ -58,7 +58,7 @@ struct Inner {
     sender: OnceLock<Sender>,
 }
 
-/// Who the brokers take this client for. Apache Kafka's say neither.
+/// This client's identity, as the brokers report it. Apache Kafka reports neither field.
 #[derive(Debug, Default)]
 struct Sender {
     tenant: Option<Str>,
@@ -97,9 +97,9 @@ impl Cluster {
         }))
     }
 
-    /// Returns a client with the same settings and its own connections. A connection answers in
-    /// order, so requests that must not wait for each other need separate clients. They share
-    /// what they know of the brokers.
+    /// Returns a client with the same settings and its own connections. A connection delivers
+    /// responses in order, so requests that must not wait for each other need separate clients.
+    /// They share what they know of the brokers.
     #[must_use]
     pub fn separate(&self) -> Self {
         Self(Arc::new(Inner {
@@ -129,7 +129,7 @@ impl Cluster {
         }
     }
 
-    /// Tells whether the cluster is known to have more than one broker.
+    /// Returns whether the cluster is known to have more than one broker.
     pub(crate) fn has_several_brokers(&self) -> bool {
         self.0.servers.broker_count().is_some_and(|count| count > 1)
     }
@@ -142,7 +142,7 @@ impl Cluster {
         &self.0.config
     }
 
-    /// The tenant of the user that this client logs in as. The brokers are asked once.
+    /// The tenant of the user that this client authenticates as. The brokers are queried once.
     ///
     /// # Errors
     /// No broker responds.
@@ -173,7 +173,8 @@ impl Cluster {
     }
 
     /// The name of the user's principal, once [`Cluster::tenant`] has returned. It can differ from
-    /// the name that the user logs in with: LDAP spells it, and a tenant adds its prefix.
+    /// the name that the user authenticates with: LDAP determines its spelling, and a tenant adds
+    /// its prefix.
     pub(crate) fn known_principal(&self) -> Option<&Str> {
         self.0.sender.get()?.principal.as_ref()
     }
@@ -336,7 +337,7 @@ impl Cluster {
         Box::pin(async move { self.advertised(id, self.address(id).await?, role).await })
     }
 
-    /// Opens a connection to a broker that nobody else uses.
+    /// Opens a dedicated connection to a broker.
     pub(crate) async fn dial_broker(&self, id: i32, role: Role) -> Result<Connection, Error> {
         let (host, port) = self.address(id).await?;
         let watch = self.0.watchdog.watch(id, (host.clone(), port), role);

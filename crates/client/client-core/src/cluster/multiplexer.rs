@@ -23,9 +23,9 @@ pub(super) struct Multiplexer {
 /// Locked while a connection is opened.
 #[derive(Debug, Default)]
 struct Slot {
-    /// It closes with its last session.
+    /// The connection closes with its last session.
     open: Weak<Multiplexed>,
-    /// When the last attempt failed, and why. Those who waited for it fail with it.
+    /// When the last attempt failed, and why. Callers that waited for it fail with it.
     failure: Option<(Instant, Error)>,
 }
 

@@ -1,4 +1,4 @@
-//! The servers of a cluster, and hedged requests to them: a request that any server can answer also
+//! The servers of a cluster, and hedged requests to them: a request that any server can serve also
 //! goes to the next one if the first is silent.
 
 use std::collections::BTreeMap;
@@ -14,10 +14,11 @@ use crate::connection::{Connection, Dialing, within};
 use crate::error::Error;
 use crate::{BoxFuture, CallFuture};
 
-/// How long the first server is asked alone. The delay doubles with each further server.
+/// The delay before a request is hedged to a second server. The delay doubles with each further
+/// server.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
 const HEDGE_DELAY_MAX: Duration = Duration::from_secs(1);
-/// How long a server that has failed a request is asked last.
+/// How long a server that has failed a request is tried last.
 const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
 /// Host and port.
@@ -33,10 +34,10 @@ pub(super) struct Pool(Mutex<PoolState>);
 #[derive(Debug, Default)]
 struct PoolState {
     connections: BTreeMap<Address, Connection>,
-    /// The server that answered last. It is asked first, so that a client sees its own changes.
+    /// The server that responded last. It is tried first, so that a client sees its own changes.
     preferred: Option<Address>,
-    /// How often a connection to any server was looked for. Each time another one comes first: the
-    /// last one may have closed its connection because it is cut off from the cluster.
+    /// The number of searches for any server. Each starts at a different one: the last one may have
+    /// closed its connection because it is cut off from the cluster.
     searches: usize,
 }
 
@@ -89,20 +90,21 @@ impl Pool {
 /// The connections on which a hedged request is sent.
 #[derive(Clone, Copy)]
 pub(super) enum Via<'a> {
-    /// Those of a pool.
+    /// The connections of a pool.
     Pool(&'a Pool),
-    /// Those of a pool, unless the request would wait there behind another kind of request.
+    /// The connections of a pool, unless the request would wait there behind another kind of
+    /// request.
     PoolIfFree(&'a Pool),
 }
 
-/// What a client and its [separate](super::Cluster::separate) clients know together.
+/// The state that a client and its [separate](super::Cluster::separate) clients share.
 #[derive(Debug)]
 pub(super) struct Servers {
     pub(super) dialing: Dialing,
     bootstrap: Vec<Address>,
     /// `None` before the first Metadata response.
     brokers: Mutex<Option<BTreeMap<i32, Address>>>,
-    /// Until when each of these servers is asked last.
+    /// Until when each of these servers is tried last.
     avoided: Mutex<BTreeMap<Address, Instant>>,
     /// Connections for lookups only, on which no long poll waits.
     pub(super) lookups: Pool,
@@ -119,8 +121,8 @@ impl Servers {
         Self { dialing, bootstrap, brokers, avoided, lookups }
     }
 
-    /// Asks a server last for a while. One that is cut off from the cluster still answers lookups,
-    /// with the leaders that it last heard of.
+    /// Deprioritizes a server temporarily. One that is cut off from the cluster still serves
+    /// lookups, with stale leaders.
     pub(super) fn avoid(&self, server: &Address) {
         self.avoided().insert(server.clone(), self.dialing.env.now() + AVOIDED_FOR);
     }
@@ -164,7 +166,7 @@ impl Servers {
         pool.get(server).is_some() || self.lookups.get(server).is_some()
     }
 
-    /// Returns all servers in the order in which the owner of `pool` asks them.
+    /// Returns all servers in the order in which the owner of `pool` tries them.
     pub(super) fn in_order(&self, pool: &Pool) -> Vec<Address> {
         let mut servers = self.bootstrap.clone();
         let brokers = self.brokers();
@@ -205,8 +207,8 @@ impl Servers {
         pool.connect(&self.dialing, server).await
     }
 
-    /// Asks the servers in order, the next one whenever the last has failed or is still silent, and
-    /// returns the first response.
+    /// Tries the servers in order, the next one whenever the last has failed or is still silent,
+    /// and returns the first response.
     ///
     /// # Errors
     /// [`Error::NoBootstrapServer`], or the first error of a server that was reached.

@@ -1,9 +1,10 @@
 //! Ends the wait for a broker that the cluster has replaced.
 //!
-//! A host can hang with its sockets open, so silence tells nothing: the broker may only be slow.
-//! While a response is overdue, the watchdog asks other brokers whether that one is still in the
-//! cluster, and still the leader or coordinator that the request is for. A request is abandoned only
-//! on their word. The watchdog has no task and sends nothing while responses come in time.
+//! A host can hang with its sockets open, so silence proves nothing: the broker may only be slow.
+//! While a response is overdue, the watchdog checks with other brokers whether that one is still in
+//! the cluster, and still the leader or coordinator that the request is for. A request is abandoned
+//! only if they confirm the failover. The watchdog has no task and sends nothing while responses
+//! come in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,16 +32,16 @@ const OVERDUE_INTERVAL: Duration = Duration::from_millis(250);
 const INTERVAL: Duration = Duration::from_secs(1);
 /// After this time a check starts again, with all servers.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
-/// Without a second opinion in this time, the first one counts.
+/// If no second broker responds within this time, the first broker's view is used.
 const SECOND_OPINION_TIMEOUT: Duration = Duration::from_millis(500);
-/// The most topics and coordinators in one check.
+/// The maximum number of topics and coordinators in one check.
 const TOPICS_MAX: usize = 256;
 const COORDINATORS_MAX: usize = 16;
 
 /// Why a request goes to a certain broker.
 #[derive(Debug, Clone)]
 pub(crate) enum Role {
-    /// It is for this very broker.
+    /// The request is for this specific broker.
     Broker,
     /// The broker leads these partitions. The request is of use while it leads one of them.
     Leader(Vec<TopicPartition>),
@@ -126,8 +127,8 @@ struct Wait {
     failover: oneshot::Sender<Failover>,
 }
 
-/// One for a client and its [separate](super::Cluster::separate) clients, so that all their requests
-/// share each check.
+/// One watchdog serves a client and its [separate](super::Cluster::separate) clients, so that all
+/// their requests share each check.
 #[derive(Debug)]
 pub(super) struct Watchdog {
     servers: Arc<Servers>,
@@ -155,7 +156,7 @@ impl Watchdog {
 
     fn add(self: &Arc<Self>, wait: Wait) {
         let is_overdue = wait.overdue <= self.env().now();
-        // Nobody can replace the only broker, so its long polls are not checked.
+        // A single broker cannot fail over, so its long polls are not checked.
         if !is_overdue && self.servers.broker_count().is_none_or(|count| count <= 1) {
             return;
         }
@@ -204,7 +205,7 @@ impl Watchdog {
         }
     }
 
-    /// Ends the waits for brokers that were replaced. Returns whether any broker has answered.
+    /// Ends the waits for brokers that were replaced. Returns whether any broker has responded.
     async fn check(&self, waits: &mut Vec<Wait>, with_roles: bool) -> bool {
         let now = self.env().now();
         let overdue = waits.iter().filter(|wait| wait.overdue <= now).map(|wait| &*wait.target);
@@ -258,7 +259,7 @@ impl Watchdog {
     }
 }
 
-/// Says why requests still wait. `logs` has the brokers with an overdue response.
+/// Logs why requests still wait. `logs` has the brokers with an overdue response.
 fn log_overdue(
     logs: &mut BTreeMap<i32, RetryLog>,
     waits: &[Wait],

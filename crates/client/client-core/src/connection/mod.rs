@@ -34,12 +34,12 @@ use crate::security::Security;
 
 /// The maximum number of requests that wait to be written.
 const IN_FLIGHT_MAX: usize = 64;
-/// A connection whose lookups have had no response for this time is replaced if nobody uses it.
+/// A connection whose lookups have had no response for this time is replaced if it is unused.
 const LOOKUP_SILENCE_MAX: Duration = Duration::from_secs(2);
-/// The part of a session in which new requests begin.
+/// The fraction of a SASL session's lifetime in which new requests begin.
 const SESSION_USED: f64 = 0.8;
 /// The first request, when the supported versions are not known yet. Every server since 0.10
-/// answers it in some version.
+/// responds to it in some version.
 const API_VERSIONS_FIRST: i16 = 4;
 
 /// A connection. Clones share it.
@@ -58,21 +58,21 @@ pub struct Dialing {
     /// The thread on which the connection lives. It must be the caller's. Without one it lives on
     /// the control runtime.
     pub thread: Option<Executor>,
-    /// How the client logs in.
+    /// The TLS and SASL settings.
     pub security: Security,
     /// `client.id`.
     pub client_id: Str,
-    /// How long it may take to connect, and how long an answer may take.
+    /// The timeout for connecting, and for each response.
     pub timeout: Duration,
     /// The connection fails, now or later, once the other host cannot be reached for so long.
     pub silence_max: Option<Duration>,
 }
 
 impl Dialing {
-    /// Connects and asks the server for its supported versions.
+    /// Connects and requests the server's supported API versions.
     ///
     /// # Errors
-    /// The server cannot be reached, does not use Kafka's protocol, or does not let the client in.
+    /// The server cannot be reached, does not use Kafka's protocol, or rejects the authentication.
     pub fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
         Box::pin(async move {
             let Self { env, thread, security, client_id, timeout, silence_max } = self;
@@ -121,7 +121,7 @@ impl Dialing {
                 keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
             let connection = Connection { shared: Arc::new(shared), watch: None };
             if let Some(lifetime) = security.begin(env, &connection).await? {
-                // The requests of the last moments still get their answers.
+                // The margin lets the last requests get their responses before the session expires.
                 let _ = connection.shared.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
             }
             Ok(connection)
@@ -139,7 +139,7 @@ struct Shared {
     api_versions: ApiVersionsResponse,
     timeout: Duration,
     transport: Arc<Transport>,
-    /// When another connection has to take its place, because the server ends the session.
+    /// When the connection must be replaced, because the server ends the session.
     ends: OnceLock<Instant>,
     /// The id of the broker, if the client has closed the connection because that was fenced.
     abandoned: OnceLock<i32>,
@@ -156,7 +156,7 @@ impl Drop for AbortOnDrop {
 }
 
 impl Connection {
-    /// Connects and asks the server for its supported versions.
+    /// Connects and requests the server's supported API versions.
     ///
     /// # Errors
     /// The server cannot be reached, or does not use Kafka's protocol.
@@ -190,23 +190,23 @@ impl Connection {
         &self.shared.api_versions
     }
 
-    /// Tells whether both are the same connection.
+    /// Returns whether both are the same connection.
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
-    /// Tells whether the connection can still be used.
+    /// Returns whether the connection can still be used.
     pub fn is_open(&self) -> bool {
         let has_ended = || self.shared.ends.get().is_some_and(|end| self.shared.env.now() >= *end);
         !self.shared.requests.is_closed() && self.shared.abandoned.get().is_none() && !has_ended()
     }
 
-    /// Tells whether a lookup would not wait behind a long poll or a write.
+    /// Returns whether a lookup would not wait behind a long poll or a write.
     pub(crate) fn is_free(&self) -> bool {
         self.shared.transport.has_only_lookups()
     }
 
-    /// Tells whether this is the last clone, and the server has long owed a response to a caller
+    /// Returns whether this is the last clone, and the server has long owed a response to a caller
     /// that has given up. After packet loss, TCP can take minutes to resume such a connection.
     pub(crate) fn is_stuck(&self) -> bool {
         let Shared { env, transport, timeout, .. } = &*self.shared;
@@ -275,7 +275,7 @@ impl Connection {
         decode(R::API, version, self.round_trip(request, timeout).await?)
     }
 
-    /// Sends a request of whatever API in a given version, and waits for its answer.
+    /// Sends a request of any API in a given version, and waits for its response.
     ///
     /// # Errors
     /// As [`call`](Self::call).
@@ -401,7 +401,7 @@ impl Shared {
         loop {
             let encoded = self.encode(ApiKey::ApiVersions, &request, version)?;
             let body = self.round_trip(encoded, self.timeout, None).await?;
-            // If a server does not support the version, it answers in version 0 (KIP-511).
+            // If a server does not support the version, it responds in version 0 (KIP-511).
             let unknown = ErrorCode::UnsupportedVersion.code().to_be_bytes();
             let answered = if body.get(4..6) == Some(&unknown) { 0 } else { version };
             let response: ApiVersionsResponse = decode(ApiKey::ApiVersions, answered, body)?;
@@ -457,7 +457,7 @@ impl Shared {
     ) -> Result<Bytes, Error> {
         let body = self.wait(body, times, watch, is_change(api)).await?;
         body.map_err(|_| {
-            // An isolated broker closes the connections of those whom it cannot serve.
+            // An isolated broker closes the connections of clients that it cannot serve.
             watch.into_iter().for_each(Watch::avoid);
             self.closed(is_change(api))
         })
@@ -493,7 +493,7 @@ impl Shared {
         Err(Error::TimedOut { address: self.address.clone(), timeout_ms })
     }
 
-    /// Gives up a request; and the connection with all its requests if the broker is fenced.
+    /// Abandons a request, and the connection with all its requests if the broker is fenced.
     fn abandon(&self, broker: i32, failover: Failover, is_in_doubt: bool) -> Error {
         if failover == Failover::Fenced && self.abandoned.set(broker).is_ok() {
             self.task.0.abort();

@@ -9,7 +9,7 @@ use wire::extension::tag::MULTIPLEX;
 use super::{AbortOnDrop, Connection, versions_request, within};
 use crate::error::Error;
 
-/// With each ping the broker also checks that the login is still valid.
+/// With each ping the broker also checks that the authentication is still valid.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// The version of ApiVersions that is sent: the first with tagged fields.
 const VERSION: i16 = 3;
@@ -42,7 +42,7 @@ async fn ping(connection: &Connection) -> Result<bool, Error> {
     Ok(response.unknown_tagged_fields.has(MULTIPLEX))
 }
 
-/// Closes the connection once its broker is fenced or silent, or its login expires.
+/// Closes the connection once its broker is fenced or silent, or its authentication expires.
 async fn keep_alive(connection: Connection) {
     let Connection { shared, watch } = &connection;
     while connection.is_open() {

@@ -32,7 +32,7 @@ pub(crate) struct Outgoing {
     pub(super) answer: Option<oneshot::Sender<Bytes>>,
 }
 
-/// What the task shows to the users of its connection.
+/// The state that the task shares with the users of its connection.
 #[derive(Debug)]
 pub(super) struct Transport {
     in_flight: Mutex<InFlight>,

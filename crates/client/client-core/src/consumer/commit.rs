@@ -11,11 +11,11 @@ use crate::CallFuture;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// Returns the offsets of a group, after pending transactions have ended. Leaves out partitions
-/// without one.
+/// Returns the offsets of a group, after pending transactions have ended. Omits partitions without
+/// one.
 ///
 /// # Errors
-/// The coordinator refuses the request, or does not answer within `default.api.timeout.ms`.
+/// The coordinator rejects the request, or does not respond within `default.api.timeout.ms`.
 pub fn committed_offsets<'a>(
     cluster: &'a Cluster,
     group_id: &'a Str,
@@ -67,10 +67,10 @@ impl Consumer {
         positions.collect()
     }
 
-    /// Returns the group's offsets. Leaves out partitions without one.
+    /// Returns the group's offsets. Omits partitions without one.
     ///
     /// # Errors
-    /// The consumer has no group, or the coordinator refuses the request.
+    /// The consumer has no group, or the coordinator rejects the request.
     pub fn committed<'a>(
         &'a self,
         partitions: &'a [TopicPartition],
@@ -84,7 +84,7 @@ impl Consumer {
     /// Commits the positions of all partitions.
     ///
     /// # Errors
-    /// The consumer has no group, or the coordinator refuses the request. A retriable error means
+    /// The consumer has no group, or the coordinator rejects the request. A retriable error means
     /// that the group rebalances.
     pub fn commit(&mut self) -> CallFuture<'_, ()> {
         self.commit_exactly(self.positions())
@@ -101,7 +101,7 @@ impl Consumer {
         self.commit_with_metadata(offsets, BTreeMap::new())
     }
 
-    /// Commits these offsets, and with some of them a text.
+    /// Commits these offsets, some of them with a metadata string.
     ///
     /// # Errors
     /// The same as [`commit`](Self::commit).

@@ -37,7 +37,7 @@ impl Isolation {
 /// `group.protocol`: how the members of a group get their partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ConsumerProtocol {
-    /// A member assigns ranges, and all members give up all partitions in a rebalance.
+    /// A member assigns ranges, and all members revoke all partitions in a rebalance.
     #[default]
     Classic,
     /// The coordinator assigns, and only partitions that move are revoked (KIP-848).

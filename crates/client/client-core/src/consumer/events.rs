@@ -11,7 +11,7 @@ use crate::error::Error;
 pub enum ConsumerEvent {
     /// Empty after the timeout.
     Records(Vec<ConsumedRecord>),
-    /// The next poll gives back these partitions. Until then their offsets can be committed.
+    /// The next poll revokes these partitions. Until then their offsets can be committed.
     Revoking(Vec<TopicPartition>),
     Rebalanced(Rebalance),
 }

@@ -18,7 +18,7 @@ use crate::error::Error;
 
 /// The last version with topic names instead of ids.
 const BY_NAME: i16 = 12;
-/// A request that the leader answers sooner than this is not worth a new connection.
+/// A request that the leader completes sooner than this is not worth a new connection.
 const RECONNECT_COST: Duration = Duration::from_millis(50);
 /// The responses that can wait for a poll. More wait in their tasks.
 const REPLIES_MAX: usize = 64;
@@ -55,7 +55,7 @@ struct Reply {
 struct OpenFetch {
     number: u64,
     asked: LeaderFetch,
-    /// Until when the leader may hold it for lack of records.
+    /// Until when the leader may hold the fetch for lack of records.
     parked_until: Instant,
     task: Task<()>,
 }
@@ -92,8 +92,8 @@ impl Fetches {
         Self { cluster, is_long_lived, leaders, requests: 0, sender, replies }
     }
 
-    /// Tells whether a leader can take a request: it has none, or the consumer may give that one up
-    /// because the leader would hold it for long.
+    /// Returns whether a leader can take a request: it has none, or the consumer may abandon that
+    /// one because the leader would hold it for long.
     pub(super) fn is_available(&self, leader: i32, now: Instant) -> bool {
         let open = self.leaders.get(&leader).and_then(|it| it.open.as_ref());
         open.is_none_or(|open| self.is_long_lived && open.parked_until > now + RECONNECT_COST)
@@ -164,7 +164,7 @@ impl Fetches {
         self.answered(reply)
     }
 
-    /// Returns `None` if the request was given up.
+    /// Returns `None` if the request was abandoned.
     fn answered(&mut self, reply: Reply) -> Option<Answer> {
         let leader = self.leaders.get_mut(&reply.leader)?;
         let mut open = leader.open.take_if(|open| open.number == reply.number)?;

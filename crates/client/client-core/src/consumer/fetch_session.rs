@@ -7,7 +7,7 @@ const NO_SESSION: i32 = -1;
 /// The epoch of a full request that ends the session with its id, if any, and starts a new one.
 const NEW_SESSION: i32 = 0;
 
-/// What a request says about its partitions.
+/// The partition changes in a fetch request.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct FetchDelta {
     pub(super) session_id: i32,
@@ -26,16 +26,16 @@ impl FetchDelta {
 #[derive(Debug, Default)]
 pub(super) struct FetchSession {
     id: i32,
-    /// Of the next request.
+    /// The epoch of the next request.
     epoch: i32,
-    /// What the leader knows.
+    /// The partitions in the leader's session cache.
     partitions: LeaderFetch,
 }
 
 impl FetchSession {
     /// Returns the next request.
     pub(super) fn next(&mut self, wanted: &LeaderFetch) -> FetchDelta {
-        // A leader says nothing about a partition without news, and knows a topic by its id.
+        // A leader omits unchanged partitions, and identifies a topic by its id.
         let is_outdated = wanted.iter().any(|(at, now)| {
             let known = self.partitions.get(at);
             known.is_some_and(|known| now.needs_answer || known.topic_id != now.topic_id)
@@ -52,7 +52,7 @@ impl FetchSession {
         FetchDelta { session_id: self.id, session_epoch: self.epoch, changed, forgotten }
     }
 
-    /// Moves on after a response. Its id is 0 if the leader keeps no session.
+    /// Advances the session after a response. Its id is 0 if the leader keeps no session.
     pub(super) fn answered(&mut self, id: i32) {
         self.id = id;
         match id {

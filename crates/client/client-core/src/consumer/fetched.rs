@@ -24,7 +24,7 @@ pub(super) struct Fetched {
     /// The producers whose records are skipped up to their next marker.
     aborting: HashSet<i64>,
     ready: VecDeque<Record>,
-    /// Of the last batch that was read.
+    /// The timestamp type of the last batch that was read.
     timestamp_type: Option<TimestampType>,
     leader_epoch: i32,
     /// True until a batch is found.
@@ -61,7 +61,7 @@ impl Fetched {
         self.leader_epoch
     }
 
-    /// Tells whether all records have been returned.
+    /// Returns whether all records have been returned.
     pub(super) fn is_exhausted(&self) -> bool {
         self.ready.is_empty() && self.bytes.is_empty()
     }

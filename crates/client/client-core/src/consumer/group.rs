@@ -1,4 +1,4 @@
-//! What the members of a consumer group tell each other: their topics, and their partitions.
+//! The consumer protocol of classic groups: subscriptions and assignments.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,8 @@ const RANGE: Str = Str::from_static("range");
 pub(super) struct Joined {
     pub(super) membership: Membership,
     pub(super) partitions: Vec<TopicPartition>,
-    /// What the assignment is based on. The member joins again when its metadata differs.
+    /// The partition counts that the assignment is based on. The member rejoins when its metadata
+    /// differs.
     pub(super) counts: PartitionCounts,
 }
 

@@ -1,4 +1,4 @@
-//! A consumer's join with the classic protocol, which goes on between polls.
+//! A consumer's join with the classic protocol, which continues between polls.
 
 use env::{Env, Task};
 use tokio::sync::oneshot;
@@ -63,7 +63,7 @@ impl Joining {
         }
     }
 
-    /// Tells the task to leave. If it has already joined, the caller gets the member instead.
+    /// Signals the task to leave. If it has already joined, the caller gets the member instead.
     fn cancel(&mut self) -> Option<Membership> {
         self.result.close();
         Some(self.result.try_recv().ok()?.ok()?.membership)

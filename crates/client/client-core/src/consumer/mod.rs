@@ -45,13 +45,13 @@ use partition::PartitionState;
 use rebalance::GroupState;
 use topics::Topics;
 
-/// Tells whether the subscription includes a topic with this name.
+/// Returns whether the subscription includes a topic with this name.
 type Pattern = Box<dyn Fn(&str) -> bool + Send + Sync>;
 
 /// A change of the partitions that a member of a group reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Rebalance {
-    /// The member gave back these partitions; with the classic protocol, all that it had.
+    /// The member revoked these partitions; with the classic protocol, all that it had.
     Revoked(Vec<TopicPartition>),
     /// The group took these partitions away from the member.
     Lost(Vec<TopicPartition>),
@@ -105,7 +105,7 @@ impl Subscription {
         }
     }
 
-    /// Tells whether the group assigns the partitions.
+    /// Returns whether the group assigns the partitions.
     fn is_shared(&self) -> bool {
         matches!(self, Self::Topics(_) | Self::Matching(_))
     }
@@ -257,7 +257,7 @@ impl Consumer {
     /// Waits for records, for at most `timeout`. Returns at most `max.poll.records` of them.
     ///
     /// # Errors
-    /// Only permanent errors: invalid records, no start offset, or the group refuses the member.
+    /// Only permanent errors: invalid records, no start offset, or the group rejects the member.
     /// The consumer keeps its positions and can be polled again.
     pub fn poll(&mut self, timeout: Duration) -> CallFuture<'_, Vec<ConsumedRecord>> {
         Box::pin(async move { self.poll_until(timeout, Until::Records, Self::take_ready).await })
@@ -368,7 +368,7 @@ impl Consumer {
         self.topics.get(topic).map(|topic| topic.id)
     }
 
-    /// Stops or continues reading. A paused member stays in its group as long as it is polled.
+    /// Pauses or resumes consumption. A paused member stays in its group as long as it is polled.
     pub fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;
     }
@@ -402,8 +402,8 @@ impl Consumer {
         self.assigned.get(partition)?.lag()
     }
 
-    /// Tells whether the next poll gives back partitions because the group rebalances. Offsets
-    /// can still be committed before.
+    /// Returns whether the next poll revokes partitions because the group rebalances. Offsets can
+    /// still be committed before.
     pub fn is_rebalancing(&self) -> bool {
         self.subscription.is_shared() && self.group_state.is_changing(&self.topics.counts())
     }
@@ -413,26 +413,26 @@ impl Consumer {
         self.assigned.get(partition).and_then(|state| state.position)
     }
 
-    /// Continues at `offset` in an assigned partition.
+    /// Seeks to `offset` in an assigned partition.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         if let Some(state) = self.assigned.get_mut(partition) {
             state.restart(Some(offset), None);
         }
     }
 
-    /// Continues at the start or the end of an assigned partition.
+    /// Seeks to the start or the end of an assigned partition.
     pub fn seek_partition_to(&mut self, partition: &TopicPartition, reset: OffsetReset) {
         if let Some(state) = self.assigned.get_mut(partition) {
             state.restart(None, Some(reset));
         }
     }
 
-    /// Reads no more of an assigned partition.
+    /// Stops consuming an assigned partition.
     pub fn release(&mut self, partition: &TopicPartition) {
         self.assigned.remove(partition);
     }
 
-    /// Continues at the start or the end of all assigned partitions.
+    /// Seeks to the start or the end of all assigned partitions.
     pub fn seek_to(&mut self, reset: OffsetReset) {
         for state in self.assigned.values_mut() {
             state.restart(None, Some(reset));

@@ -39,7 +39,8 @@ impl CommittedOffset {
 /// Offsets by partition.
 pub type CommittedOffsets = BTreeMap<TopicPartition, CommittedOffset>;
 
-/// Who commits offsets. The coordinator uses it to fence members that the group has replaced.
+/// The identity of the member that commits offsets. The coordinator uses it to fence members that
+/// the group has replaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMetadata {
     pub group_id: Str,
@@ -109,7 +110,7 @@ pub(crate) async fn list_offsets(
     Ok(found.collect())
 }
 
-/// Returns the committed offsets of a group. Leaves out partitions without one.
+/// Returns the committed offsets of a group. Omits partitions without one.
 pub(crate) async fn committed(
     cluster: &Cluster,
     group_id: &Str,

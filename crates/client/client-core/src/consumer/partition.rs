@@ -10,7 +10,7 @@ use crate::error::Error;
 
 #[derive(Debug, Default)]
 pub(super) struct PartitionState {
-    /// True once the caller has been told that the next poll revokes the partition.
+    /// True once the caller has been notified that the next poll revokes the partition.
     pub(super) is_revoking: bool,
     /// The offset of the next record to return; `None` until it is known.
     pub(super) position: Option<i64>,
@@ -23,13 +23,13 @@ pub(super) struct PartitionState {
     pub(super) validated: Option<i32>,
     /// The end of what the consumer may read, by the last response.
     pub(super) end_offset: Option<i64>,
-    /// The epoch of the leader that sent it.
+    /// The epoch of the leader that sent `end_offset`.
     pub(super) end_epoch: i32,
     pub(super) paused_since: Option<Instant>,
 }
 
 impl PartitionState {
-    /// Continues at an offset, or where a reset leads. The pause and the end offset stay.
+    /// Seeks to an offset, or resets the position. The pause and the end offset stay.
     pub(super) fn restart(&mut self, position: Option<i64>, reset: Option<OffsetReset>) {
         (self.position, self.reset) = (position, reset);
         (self.fetched, self.epoch, self.validated) = (None, None, None);
@@ -39,7 +39,7 @@ impl PartitionState {
         Some((self.end_offset? - self.position?).max(0))
     }
 
-    /// Tells whether the log of the leader with this epoch may have been truncated before the
+    /// Returns whether the log of the leader with this epoch may have been truncated before the
     /// position.
     pub(super) fn needs_validation(&self, leader_epoch: i32) -> bool {
         self.epoch.is_some_and(|epoch| self.validated.unwrap_or(epoch) < leader_epoch)

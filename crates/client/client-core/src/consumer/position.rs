@@ -22,7 +22,7 @@ const PAUSED_WAIT_MIN: Duration = Duration::from_millis(2);
 #[derive(Default)]
 struct FetchPlan {
     partitions: LeaderFetch,
-    /// True if one of these partitions gets an answer at once.
+    /// True if one of these partitions gets a response at once.
     is_behind: bool,
     /// True if another partition of the leader has records to return, and is fetched after that.
     is_draining: bool,
@@ -172,7 +172,7 @@ impl Consumer {
         self.fetch_not_before = when + Duration::from_millis(1);
     }
 
-    /// Returns when leaders can be asked again; `None` if they can be asked now.
+    /// Returns when the fetch backoff ends; `None` if fetches can be sent now.
     pub(super) fn retry_at(&self, now: Instant) -> Option<Instant> {
         Some(self.fetch_not_before).filter(|when| *when > now)
     }

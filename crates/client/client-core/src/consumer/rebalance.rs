@@ -52,7 +52,7 @@ impl GroupState {
         }
     }
 
-    /// Makes a member with the classic protocol join again, even with the same topics.
+    /// Makes a member with the classic protocol rejoin, even with the same topics.
     pub(super) fn forget_subscription(&mut self) {
         match self {
             Self::Member { counts, .. } => counts.clear(),
@@ -61,7 +61,7 @@ impl GroupState {
         }
     }
 
-    /// Tells whether a member has to join again.
+    /// Returns whether a member has to rejoin.
     pub(super) fn is_changing(&self, topics: &PartitionCounts) -> bool {
         match self {
             Self::Member { membership, counts } => {
@@ -101,7 +101,7 @@ impl Consumer {
     /// [`announce`](Self::announce).
     pub(super) async fn keep_membership(&mut self, announces: bool) -> Result<(), Error> {
         if !self.subscription.is_shared() {
-            // The session of a former subscription would keep partitions that nobody reads.
+            // The session of a former subscription would keep partitions that no member reads.
             if matches!(self.group_state, GroupState::Reconciling(_)) {
                 self.group_state = GroupState::Outside;
             }
@@ -138,7 +138,7 @@ impl Consumer {
             if announces && self.announce(&given_back) {
                 return Ok(());
             }
-            // The member gives back its partitions, so it commits what it has read.
+            // The member revokes its partitions, so it commits what it has read.
             self.commit_or_warn().await;
         }
         self.assigned.clear();

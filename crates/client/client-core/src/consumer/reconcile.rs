@@ -1,5 +1,5 @@
 //! Membership with the consumer protocol (KIP-848): the coordinator sends a target assignment, and
-//! the consumer gives up and takes only the partitions that differ.
+//! the consumer revokes and adds only the partitions that differ.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::group_session::{Beat, GroupSession, JOINING, Protocol};
 
 type Partitions = BTreeSet<(Uuid, i32)>;
 
-/// What a member and the coordinator have told each other.
+/// The state that a member and the coordinator have exchanged in heartbeats.
 #[derive(Default)]
 pub(super) struct ConsumerHeartbeats {
     rebalance_timeout_ms: i32,
@@ -27,7 +27,7 @@ pub(super) struct ConsumerHeartbeats {
 }
 
 impl ConsumerHeartbeats {
-    /// Tells whether the member has partitions to give up.
+    /// Returns whether the member has partitions to revoke.
     pub(super) fn is_revoking(&self) -> bool {
         !self.owned.is_subset(&self.target)
     }

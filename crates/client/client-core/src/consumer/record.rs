@@ -10,8 +10,8 @@ use super::offsets::TopicPartition;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionRecords {
     pub partition: TopicPartition,
-    /// They share the memory of the response. Empty if the position only passed transaction markers
-    /// or aborted records.
+    /// The records share the memory of the response. Empty if the position only passed transaction
+    /// markers or aborted records.
     pub records: Vec<Record>,
     /// The position after these records.
     pub next_offset: i64,

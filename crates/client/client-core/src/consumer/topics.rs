@@ -1,4 +1,4 @@
-//! The consumer's knowledge of topics.
+//! The consumer's topic metadata cache.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,7 +29,8 @@ pub(super) struct Topics {
     known: BTreeMap<Str, Topic>,
     /// The last id of each topic, also while it is missing.
     ids: BTreeMap<Str, Uuid>,
-    /// Those whose id has changed since the last call of [`take_recreated`](Self::take_recreated).
+    /// The topics whose id has changed since the last call of
+    /// [`take_recreated`](Self::take_recreated).
     recreated: BTreeSet<Str>,
     due: Option<Instant>,
     /// How often in a row a topic or a leader was missing.
@@ -37,7 +38,7 @@ pub(super) struct Topics {
     retries: RetryLog,
 }
 
-/// The longest pause while something is missing, as `retry.backoff.max.ms` of Java's clients.
+/// The longest backoff while something is missing, as `retry.backoff.max.ms` of Java's clients.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Topics {

@@ -19,7 +19,7 @@ use crate::{CallFuture, Cluster};
 const CONSUMER: i32 = -1;
 
 impl Consumer {
-    /// Asks each new leader where the epoch of the last consumed record ends in its log.
+    /// Requests from each new leader the end offset of the last consumed record's epoch.
     pub(super) async fn validate_positions(&mut self) -> Result<(), Error> {
         if self.retry_at(self.cluster.env().now()).is_some() {
             return Ok(());
@@ -86,8 +86,8 @@ impl Consumer {
     }
 }
 
-/// Asks a partition's leader for its last epoch up to `epoch`, and where that ends. Both are -1 if its
-/// log has only earlier epochs.
+/// Queries a partition's leader for its last epoch up to `epoch`, and that epoch's end offset. Both
+/// are -1 if its log has only earlier epochs.
 ///
 /// # Errors
 /// The partition has no leader, or the client may not describe its topic.

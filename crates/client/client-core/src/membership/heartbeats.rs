@@ -1,4 +1,4 @@
-//! Heartbeats tell the coordinator that a member lives, and the member what its group does.
+//! Heartbeats keep a member's session alive, and notify the member of rebalances.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,12 +19,12 @@ use crate::error::Error;
 pub enum GroupChange {
     /// The member stays as it is.
     Steady,
-    /// The group rebalances, so the member must join again.
+    /// The group rebalances, so the member must rejoin.
     Rejoin,
-    /// No heartbeat was answered for the time of a session: the group may have gone on without this
-    /// member. The next answer tells.
+    /// No heartbeat got a response for a session timeout, so the group may have removed this
+    /// member. The next response decides.
     Unconfirmed,
-    /// The coordinator has removed the member, or the member was not at work for too long.
+    /// The coordinator has removed the member, or the member has not polled for too long.
     Lost,
     /// Another member uses the same instance id.
     Fenced,
@@ -160,7 +160,7 @@ impl HeartbeatTask {
         }
     }
 
-    /// Tells whether the member has not polled for too long.
+    /// Returns whether the member has not polled for too long.
     fn is_idle(&self, now: Instant) -> bool {
         let Some(limit) = self.poll_interval_max else { return false };
         let away =

@@ -1,5 +1,5 @@
-//! The rounds in which a group agrees: every member joins, the leader assigns, every member gets
-//! its part.
+//! JoinGroup and SyncGroup: every member joins, the leader assigns, and every member gets its
+//! assignment.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,15 +15,16 @@ use super::{Assignment, GroupProtocol, JoinedMember, JoinedMembers, Membership};
 use crate::error::{Error, check};
 use crate::retry_log::RetryLog;
 
-/// The coordinator answers a join when all members have joined. The client waits this much longer.
+/// The coordinator responds to JoinGroup when all members have joined. The client waits this much
+/// longer.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
 
 impl Membership {
-    /// Joins the group, or joins it again. If this member is the leader, it also decides. Retries
-    /// after temporary errors.
+    /// Joins or rejoins the group. If this member is the leader, it also computes the assignment.
+    /// Retries after temporary errors.
     ///
     /// # Errors
-    /// Only permanent ones: the group refuses the member.
+    /// Only permanent ones: the group rejects the member.
     pub async fn join(&mut self, protocol: &impl GroupProtocol) -> Result<Assignment, Error> {
         loop {
             if let Some(assignment) = self.join_unless_lost(protocol).await? {
@@ -36,12 +37,12 @@ impl Membership {
     /// The caller gives up its assignment, and the next call joins as a new member.
     ///
     /// # Errors
-    /// Only permanent ones: the group refuses the member.
+    /// Only permanent ones: the group rejects the member.
     pub async fn join_unless_lost(
         &mut self,
         protocol: &impl GroupProtocol,
     ) -> Result<Option<Assignment>, Error> {
-        // The coordinator knows that a member lives while it waits for an answer.
+        // The coordinator keeps a member's session alive while its request is pending.
         if self.heartbeats.take().is_some_and(|it| it.state() == GroupChange::Lost) {
             self.member_id = Str::new();
             return Ok(None);
@@ -107,7 +108,8 @@ impl Membership {
         Ok(Some(Assignment { protocol: protocol_name, bytes: synced.assignment }))
     }
 
-    /// Tells whether the coordinator knows this member, or else lets it begin anew.
+    /// Returns whether the coordinator knows this member. If not, resets it to join as a new
+    /// member.
     fn is_accepted(&mut self, error_code: i16) -> Result<bool, Error> {
         match ErrorCode::from_code(error_code) {
             Some(ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration) => {
@@ -146,7 +148,7 @@ impl Membership {
     }
 }
 
-/// Lets the leader decide for all members.
+/// Computes the assignments of all members, on the leader.
 async fn assignments(
     protocol: &impl GroupProtocol,
     joined: JoinGroupResponse,

@@ -1,8 +1,8 @@
 //! Membership in a group with the classic protocol: join, sync, heartbeat, leave.
 //!
-//! The coordinator knows who the members are, and elects one as their leader. What the members
-//! agree on is their own affair: consumers share partitions, registries of schemas choose who
-//! writes, the workers of Connect share connectors and tasks.
+//! The coordinator tracks the members, and elects one as their leader. The assignment is opaque to
+//! it: consumers share partitions, schema registries elect a writer, Connect workers share
+//! connectors and tasks.
 
 mod heartbeats;
 mod join;
@@ -37,7 +37,7 @@ pub struct GroupConfig {
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// `rebalance.timeout.ms`: how long the coordinator waits for members to join again.
+    /// `rebalance.timeout.ms`: how long the coordinator waits for members to rejoin.
     pub rebalance_timeout: Duration,
     /// `max.poll.interval.ms`: the member leaves if [`Membership::polled`] is not called for this
     /// time. None if it need not be called.
@@ -46,20 +46,20 @@ pub struct GroupConfig {
     pub retry_backoff: Duration,
 }
 
-/// What the members of a kind of group tell each other.
+/// The embedded protocol of a group type: member metadata and assignments.
 pub trait GroupProtocol: Send + Sync {
-    /// The names of the protocols that this member speaks, the preferred one first, each with what
-    /// the member says about itself. Called before every attempt to join.
+    /// The names of the protocols that this member supports, the preferred one first, each with the
+    /// member's metadata. Called before every attempt to join.
     ///
     /// # Errors
     /// The member cannot be described.
     fn offers(&self) -> Result<Vec<(Str, Bytes)>, Error>;
 
-    /// Decides for all members, by their ids, which is the task of the group's leader. A member
-    /// that is left out gets an empty assignment.
+    /// Computes the assignments by member id, on the group's leader. A member that is omitted gets
+    /// an empty assignment.
     ///
     /// # Errors
-    /// Retriable ones make the member join again.
+    /// Retriable ones make the member rejoin.
     fn assign(
         &self,
         members: JoinedMembers,
@@ -70,7 +70,7 @@ pub trait GroupProtocol: Send + Sync {
 #[derive(Debug, Clone)]
 pub struct JoinedMembers {
     pub generation_id: i32,
-    /// The protocol that all members speak.
+    /// The protocol that all members support.
     pub protocol: Str,
     /// The id of the leader, which is the member that assigns.
     pub leader: Str,
@@ -82,24 +82,24 @@ pub struct JoinedMembers {
 pub struct JoinedMember {
     pub id: Str,
     pub instance_id: Option<Str>,
-    /// What the member says about itself in the chosen protocol.
+    /// The member's metadata for the chosen protocol.
     pub metadata: Bytes,
 }
 
-/// What the group has agreed on.
+/// The result of a rebalance.
 #[derive(Debug, Clone)]
 pub struct Assignment {
-    /// The protocol that all members speak.
+    /// The protocol that all members support.
     pub protocol: Str,
-    /// What the leader has decided for this member. Empty if it left the member out.
+    /// This member's assignment. Empty if the leader omitted the member.
     pub bytes: Bytes,
 }
 
-/// A member of a group, or one that may become it. To drop it stops the heartbeats, but does not
-/// leave the group.
+/// A member of a group, or a client that may join it. Dropping it stops the heartbeats, but does
+/// not leave the group.
 ///
-/// A join waits for the other members, and a connection answers in order: requests that must not
-/// wait need another [`Cluster`].
+/// A join waits for the other members, and a connection delivers responses in order: requests that
+/// must not wait need another [`Cluster`].
 #[derive(Debug)]
 pub struct Membership {
     cluster: Cluster,
@@ -135,7 +135,7 @@ impl Membership {
         self.generation_id
     }
 
-    /// What the last heartbeat said.
+    /// The state according to the last heartbeat.
     pub fn state(&self) -> GroupChange {
         self.heartbeats.as_ref().map_or(GroupChange::Steady, Heartbeats::state)
     }
@@ -148,7 +148,7 @@ impl Membership {
         }
     }
 
-    /// Tells that the member is at work; see [`GroupConfig::poll_interval_max`].
+    /// Records a poll; see [`GroupConfig::poll_interval_max`].
     pub fn polled(&self, now: Instant) {
         if let Some(heartbeats) = &self.heartbeats {
             heartbeats.polled(now);
@@ -181,7 +181,7 @@ impl Membership {
         self.leave(reason).await
     }
 
-    /// Leaves the group while the caller goes on.
+    /// Leaves the group without blocking the caller.
     pub fn leave_in_background(&mut self, reason: &'static str) {
         self.heartbeats = None;
         let member_id = std::mem::take(&mut self.member_id);
@@ -199,7 +199,7 @@ impl Membership {
     }
 }
 
-/// Takes a member out of its group; it may be another one than the caller.
+/// Removes a member from its group. It need not be the caller.
 ///
 /// # Errors
 /// The coordinator cannot be reached, or does not know the member.

@@ -55,7 +55,7 @@ pub struct ProducerConfig {
     pub delivery_timeout: Duration,
     /// `retries`: the maximum number of retries for a batch.
     pub retries_max: u32,
-    /// `retry.backoff.ms`: the pause between attempts.
+    /// `retry.backoff.ms`: the backoff between attempts.
     pub retry_backoff: Duration,
     /// `enable.idempotence`: each record is stored once and in order, even after retries.
     pub idempotent: bool,

@@ -16,8 +16,8 @@ pub(crate) struct Identity {
     pub(crate) epoch: i16,
 }
 
-/// The producer id that all partitions of a producer share. If a batch is given up, its sequence is
-/// broken, and the next batch starts a new one with a new id.
+/// The producer id that all partitions of a producer share. If a batch fails permanently, its
+/// sequence is broken, and the next batch starts a new one with a new id.
 #[derive(Debug, Default)]
 pub(crate) struct Identities {
     current: Mutex<Option<Identity>>,
@@ -43,7 +43,7 @@ impl Identities {
             producer_epoch: records::NO_PRODUCER_EPOCH,
             ..InitProducerIdRequest::default()
         };
-        // An id that is allocated twice is only never used.
+        // Hedging is safe: a surplus id is never used.
         let response = cluster.call_hedged(&request).await?;
         check(response.error_code, None)?;
         let identity = Identity { id: response.producer_id, epoch: response.producer_epoch };

@@ -229,8 +229,9 @@ fn has_code(error: &Error, expected: ErrorCode) -> bool {
 }
 
 impl InFlightBatch {
-    /// Tries until the batch is delivered, the error is permanent, or the time is over. Returns the
-    /// offset of the first record, -1 if unknown. Without an error, the batch is not in the log.
+    /// Tries until the batch is delivered, the error is permanent, or the delivery times out.
+    /// Returns the offset of the first record, -1 if unknown. Without an error, the batch is not in
+    /// the log.
     async fn persist(
         &mut self,
         (queue, shared): (&PartitionQueue, &Shared),
@@ -242,8 +243,9 @@ impl InFlightBatch {
         let (mut tries, mut log, mut may_be_stored) = (0, RetryLog::default(), false);
         loop {
             may_be_stored |= failure.as_ref().is_some_and(Error::may_pass);
-            // The previous batch was missing, so the broker refused this one. But a restarted broker also
-            // refuses a stored batch (kafka-semantics 35), which a new sequence would duplicate.
+            // The previous batch was missing, so the broker rejected this one. But a restarted
+            // broker also rejects a stored batch (kafka-semantics 35), which a new sequence would
+            // duplicate.
             let may_overtake =
                 is_behind && config.idempotent && !(may_be_stored && sequence.has_left(self.stamp));
             let has_overtaken = |error: &Error| {
@@ -294,7 +296,7 @@ impl InFlightBatch {
         }
     }
 
-    /// Moves the batch to a new sequence if a batch before it was given up.
+    /// Moves the batch to a new sequence if a batch before it failed permanently.
     async fn follow(&mut self, shared: &Shared, sequence: &mut Sequence) -> Result<(), Error> {
         if shared.config.idempotent && sequence.has_left(self.stamp) {
             self.stamp = sequence.stamp(shared).await?;

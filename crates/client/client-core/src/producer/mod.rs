@@ -66,14 +66,14 @@ struct Shared {
     written: AtomicUsize,
     /// Notified when a batch gets its result.
     settled: Notify,
-    /// Why the first batch was given up.
+    /// Why the first batch failed permanently.
     failure: Mutex<Option<Error>>,
     /// Why a batch was last retried.
     retried: Mutex<Option<Error>>,
 }
 
 impl Shared {
-    /// Counts a batch as delivered or given up, and frees its memory.
+    /// Counts a batch as delivered or failed, and frees its memory.
     fn settled(&self, memory: Memory) {
         self.written.fetch_sub(memory.written, Ordering::AcqRel);
         drop(memory);

@@ -1,7 +1,7 @@
 //! Packs the batches that are due at the same time into one Produce request for each leader.
 //!
-//! The task of a partition hands in one batch at a time and waits until it is sent, so a request has
-//! at most one batch of a partition, and their order stays.
+//! The task of a partition submits one batch at a time and waits until it is sent, so a request has
+//! at most one batch of a partition, and their order is preserved.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Outbox {
         self.0.lock()
     }
 
-    /// Sends a batch, together with those that other partitions hand in meanwhile.
+    /// Sends a batch, together with those that other partitions submit meanwhile.
     pub(super) async fn send(
         &self,
         shared: &Shared,

@@ -103,7 +103,7 @@ impl PartitionQueue {
         queue.batch_size = queue.batch_size.min(size);
     }
 
-    /// Names the partition in an error, for callers that have no record to tell it.
+    /// Names the partition in an error, for callers that have no record to identify it.
     pub(super) fn locate(&self, error: &Error) -> Error {
         let at = format!("{}-{}", self.topic, self.partition);
         match error.clone() {
@@ -186,7 +186,7 @@ impl PartitionQueue {
         added
     }
 
-    /// Notes a delivered batch. `base_offset` is -1 if the leader did not tell it.
+    /// Records a delivered batch. `base_offset` is -1 if the leader did not return it.
     pub(super) fn acknowledged(&self, base_offset: i64, count: i32) {
         if base_offset >= 0 {
             self.last_offset.store(base_offset + i64::from(count) - 1, Ordering::Release);

@@ -11,7 +11,7 @@ use super::topics::Topic;
 /// The hash that maps a key to a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Partitioner {
-    /// That of the Java client.
+    /// The hash of the Java client.
     #[default]
     Murmur2,
     /// The default of librdkafka.

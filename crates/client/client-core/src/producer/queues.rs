@@ -54,7 +54,7 @@ impl Queues {
         self.is_closed.load(Ordering::Acquire)
     }
 
-    /// Ends all tasks and gives up the waiting batches.
+    /// Ends all tasks and fails the waiting batches.
     pub(super) fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
         std::mem::take(&mut *self.lock()).values().for_each(|(_, task)| task.abort());

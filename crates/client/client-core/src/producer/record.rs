@@ -81,10 +81,10 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// Waits until the record is delivered or given up.
+    /// Waits until the record is delivered or has failed.
     ///
     /// # Errors
-    /// The reason why the record was given up; [`Error::Closed`] if the producer was dropped
+    /// The reason why the record failed permanently; [`Error::Closed`] if the producer was dropped
     /// before.
     pub async fn settled(self) -> Result<Delivered, Arc<Error>> {
         self.settled_at().await.1

@@ -36,9 +36,9 @@ impl Sequence {
         Ok(ProducerStamp { id: identity.id, epoch: identity.epoch, base_sequence: self.next })
     }
 
-    /// Tells whether a batch may be sent before the previous one has its response. A partition
-    /// accepts any sequence number from a producer that it does not know, so the second batch
-    /// could overtake a first one that is rejected.
+    /// Returns whether a batch may be sent before the previous one has its response. A partition
+    /// accepts any sequence number from a producer that it does not know, so the second batch could
+    /// overtake a first one that is rejected.
     pub(super) fn may_pipeline(&self, shared: &Shared) -> bool {
         !shared.config.idempotent
             || self.identity.is_some_and(|own| !self.broken && Some(own.id) == self.known_id)
@@ -48,13 +48,13 @@ impl Sequence {
         self.known_id = Some(stamp.id);
     }
 
-    /// Moves on after a batch with `count` records.
+    /// Advances the sequence after a batch with `count` records.
     pub(super) fn advance(&mut self, count: i32) {
         self.next = increment_sequence(self.next, count);
     }
 
-    /// Ends the sequence after a batch was given up. The next batches need another producer id; a
-    /// transaction must be aborted.
+    /// Ends the sequence after a batch failed permanently. The next batches need another producer
+    /// id; a transaction must be aborted.
     pub(super) fn break_off(&mut self, shared: &Shared, error: &Error) {
         self.broken = true;
         if let Some(transaction) = &shared.transaction {
@@ -62,7 +62,7 @@ impl Sequence {
         }
     }
 
-    /// Tells whether a stamp belongs to a sequence that has ended.
+    /// Returns whether a stamp belongs to a sequence that has ended.
     pub(super) fn has_left(&self, stamp: ProducerStamp) -> bool {
         let current = Some(Identity { id: stamp.id, epoch: stamp.epoch });
         self.broken || self.identity != current

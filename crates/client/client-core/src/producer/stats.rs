@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub struct ProducerStats {
     /// The number of delivered records.
     pub records: u64,
-    /// The number of records that were given up.
+    /// The number of records that failed permanently.
     pub records_failed: u64,
     /// The number of delivered batches.
     pub batches: u64,

@@ -1,4 +1,4 @@
-//! The producer's knowledge of topics: their partitions and leaders.
+//! The producer's topic metadata cache: partitions and leaders.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl Topic {
         Self { name, id, leaders, is_led, heard }
     }
 
-    /// Tells whether a partition can get records now. If no partition can, this is true for all.
+    /// Returns whether a partition can get records now. If no partition can, this is true for all.
     pub(crate) fn is_available(&self, partition: i32) -> bool {
         let leader = usize::try_from(partition).ok().and_then(|at| self.leaders.get(at));
         leader.is_some_and(|leader| *leader >= 0 || !self.is_led)

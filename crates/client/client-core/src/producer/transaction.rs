@@ -22,7 +22,7 @@ const END_BEFORE: i16 = 4;
 /// The highest version of AddPartitionsToTxn for clients.
 const ADD_OF_CLIENTS: i16 = 3;
 
-/// Tells whether a Produce request adds its partition to the transaction (KIP-890).
+/// Returns whether a Produce request adds its partition to the transaction (KIP-890).
 pub(super) fn by_producing(connection: &Connection) -> bool {
     let speaks = connection.version(ApiKey::Produce, i16::MAX);
     connection.finalized(FEATURE) >= 2 && speaks.is_ok_and(|version| version > PRODUCE_BEFORE)
@@ -65,7 +65,7 @@ impl Transaction {
         }
     }
 
-    /// Asks for a new epoch. With the `current` one, a fenced producer is refused (KIP-360).
+    /// Requests a new epoch. With the `current` one, a fenced producer is rejected (KIP-360).
     async fn new_identity(
         &self,
         shared: &Shared,
@@ -88,7 +88,7 @@ impl Transaction {
         shared.cluster.retrying(ask).await
     }
 
-    /// Records that a batch of the transaction was given up.
+    /// Records that a batch of the transaction failed permanently.
     pub(super) fn fail(&self, error: &Error) {
         self.state().failed.get_or_insert_with(|| error.to_string());
     }
@@ -146,7 +146,7 @@ impl Producer {
     /// its open transaction.
     ///
     /// # Errors
-    /// The producer has no transactional id, or the coordinator refuses the request.
+    /// The producer has no transactional id, or the coordinator rejects the request.
     pub fn init_transactions(&self) -> CallFuture<'_, ()> {
         Box::pin(async move {
             let (transaction, shared) = (self.transaction()?, &self.shared);
@@ -182,7 +182,7 @@ impl Producer {
     /// Delivers all records of the transaction, then commits it.
     ///
     /// # Errors
-    /// A record was not delivered, or the coordinator refuses the commit.
+    /// A record was not delivered, or the coordinator rejects the commit.
     pub fn commit_transaction(&self) -> CallFuture<'_, ()> {
         Box::pin(async move {
             self.flush().await;
@@ -198,7 +198,7 @@ impl Producer {
     /// Aborts the transaction. Consumers with `read_committed` do not get its records.
     ///
     /// # Errors
-    /// The coordinator refuses the request.
+    /// The coordinator rejects the request.
     pub fn abort_transaction(&self) -> CallFuture<'_, ()> {
         Box::pin(async move {
             self.flush().await;
@@ -235,8 +235,8 @@ impl Producer {
                 next = Some(Identity { id: response.producer_id, epoch });
             }
         }
-        // A batch that was given up leaves a gap in its sequence, which only a new epoch ends.
-        // Before KIP-890, the end of a transaction brings none.
+        // A batch that failed permanently leaves a gap in its sequence, which only a new epoch
+        // ends. Before KIP-890, the end of a transaction brings none.
         if !is_empty && next == identity && transaction.state().failed.is_some() {
             next = Some(transaction.new_identity(&self.shared, identity).await?);
         }

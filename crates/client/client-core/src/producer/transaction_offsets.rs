@@ -20,7 +20,7 @@ impl Producer {
     /// Adds offsets to the open transaction. They are committed if and when it is.
     ///
     /// # Errors
-    /// No transaction is open, or a coordinator refuses the request; see [`Error::is_fenced`]. The
+    /// No transaction is open, or a coordinator rejects the request; see [`Error::is_fenced`]. The
     /// transaction can then only be aborted.
     pub fn send_offsets_to_transaction<'a>(
         &'a self,

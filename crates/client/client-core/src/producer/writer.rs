@@ -1,4 +1,4 @@
-//! The synchronous way into a producer, for callers that write many records and wait for all of
+//! The synchronous interface of a producer, for callers that write many records and wait for all of
 //! them together.
 
 use std::pin::pin;
@@ -30,8 +30,8 @@ impl TopicWriter {
         self.queues.len()
     }
 
-    /// Tells the writer its topic's `max.message.bytes`. If the producer does not compress, no batch
-    /// then needs to be split, and [`write`](Self::write) rejects what the broker would.
+    /// Sets the topic's `max.message.bytes`. If the producer does not compress, no batch then needs
+    /// to be split, and [`write`](Self::write) rejects what the broker would.
     #[must_use]
     pub fn with_message_bytes_max(self, message_bytes_max: usize) -> Self {
         match self.shared.config.codec.compression {
@@ -124,16 +124,17 @@ impl Producer {
         }
     }
 
-    /// Does the same as [`flush`](Self::flush), and tells whether all records were delivered.
+    /// Does the same as [`flush`](Self::flush), and returns whether all records were delivered.
     ///
     /// # Errors
-    /// Why the first batch was given up. It is returned until the transaction, if any, has ended.
+    /// Why the first batch failed permanently. It is returned until the transaction, if any, has
+    /// ended.
     pub async fn flush_checked(&self) -> Result<(), Error> {
         self.flush().await;
         self.failure()
     }
 
-    /// Returns why the first batch since the last call was given up.
+    /// Returns why the first batch since the last call failed permanently.
     pub fn take_failure(&self) -> Option<Error> {
         self.shared.failure().take()
     }

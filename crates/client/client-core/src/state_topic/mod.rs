@@ -200,7 +200,7 @@ impl Replay {
         self.consumer.position(&self.partition).unwrap_or_default()
     }
 
-    /// Continues at an offset.
+    /// Seeks to an offset.
     pub fn seek(&mut self, offset: i64) {
         self.consumer.seek(&self.partition, offset);
     }

@@ -1,5 +1,5 @@
 //! Membership in a streams group (KIP-1071): the member sends its topology and the tasks that it
-//! runs, and the coordinator answers with the tasks that it should run.
+//! runs, and the coordinator responds with the tasks that it should run.
 
 mod protocol;
 
@@ -26,11 +26,11 @@ use protocol::StreamsProtocol;
 pub struct StreamsMemberConfig {
     /// `application.id`.
     pub group_id: Str,
-    /// Kept when the member joins again. Empty for a random one.
+    /// Kept when the member rejoins. Empty for a random one.
     pub member_id: Str,
     /// The same for all members that share a state directory.
     pub process_id: Str,
-    /// `max.poll.interval.ms`: the limit for giving up tasks, and for the time between two polls.
+    /// `max.poll.interval.ms`: the limit for revoking tasks, and for the time between two polls.
     pub rebalance_timeout: Duration,
     /// `application.server`.
     pub endpoint: Option<Endpoint>,
@@ -64,7 +64,7 @@ pub struct InternalTopic {
     pub configs: Vec<(Str, Str)>,
 }
 
-/// The address at which an instance answers interactive queries.
+/// The address at which an instance serves interactive queries.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     pub host: Str,
@@ -100,15 +100,15 @@ pub enum StreamsStatus {
     Unknown(i8),
 }
 
-/// What the coordinator last told a member.
+/// The last assignment that a member received from the coordinator.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsAssignment {
     /// The tasks that the member should run.
     pub target: StreamsTasks,
-    /// Each with the coordinator's explanation.
+    /// The group's statuses, each with the coordinator's explanation.
     pub statuses: Vec<(StreamsStatus, String)>,
     pub endpoints: Vec<EndpointPartitions>,
-    /// The group has gone on without this member: drop all tasks without a commit, then call
+    /// The group has removed this member: drop all tasks without a commit, then call
     /// [`StreamsMember::rejoin`].
     pub is_lost: bool,
 }
@@ -127,7 +127,8 @@ impl StreamsMember {
     }
 
     /// Creates a producer with its own connections for the member's tasks. In a broker, one without
-    /// transactions writes only while heartbeats succeed, and fails once the member has lost its place.
+    /// transactions writes only while heartbeats succeed, and fails once the member has lost its
+    /// membership.
     pub fn producer(&self, cluster: &Cluster, config: ProducerConfig) -> Producer {
         let lease = self.0.lease().filter(|_| config.transactional_id.is_none());
         let cluster = match lease {
@@ -143,7 +144,7 @@ impl StreamsMember {
     /// this nor [`changed`](Self::changed) within the rebalance timeout leaves the group.
     ///
     /// # Errors
-    /// The group refuses the member for good: an invalid topology, a missing ACL, or a broker
+    /// The group rejects the member permanently: an invalid topology, a missing ACL, or a broker
     /// without streams groups.
     pub fn poll(&self) -> Result<Option<StreamsAssignment>, Error> {
         let mut state = self.0.poll()?;
@@ -167,12 +168,12 @@ impl StreamsMember {
         self.0.report(|protocol| std::mem::replace(&mut protocol.owned, tasks) != protocol.owned);
     }
 
-    /// Joins again after [`StreamsAssignment::is_lost`]. Until then, commits are refused.
+    /// Rejoins after [`StreamsAssignment::is_lost`]. Until then, commits are rejected.
     pub fn rejoin(&self) {
         self.0.rejoin();
     }
 
-    /// Asks all members of the group to stop.
+    /// Requests a shutdown of all members of the group.
     pub fn request_shutdown(&self) {
         self.0.report(|protocol| !std::mem::replace(&mut protocol.requests_shutdown, true));
     }
@@ -181,11 +182,11 @@ impl StreamsMember {
         self.0.member()
     }
 
-    /// Returns the group's offsets, after pending transactions have ended. Leaves out partitions
-    /// without one.
+    /// Returns the group's offsets, after pending transactions have ended. Omits partitions without
+    /// one.
     ///
     /// # Errors
-    /// The coordinator refuses the request, or does not answer within `default.api.timeout.ms`.
+    /// The coordinator rejects the request, or does not respond within `default.api.timeout.ms`.
     pub fn committed<'a>(
         &'a self,
         partitions: &'a [TopicPartition],
@@ -230,10 +231,10 @@ impl StreamsMember {
     }
 }
 
-/// Takes a member out of a streams group, if it is in it: one of a process that was killed, say.
+/// Removes a member, such as that of a killed process, from a streams group if it is in it.
 ///
 /// # Errors
-/// The coordinator refuses the request or cannot be reached.
+/// The coordinator rejects the request or cannot be reached.
 pub fn remove_streams_member<'a>(
     cluster: &'a Cluster,
     group_id: &'a Str,

@@ -90,7 +90,7 @@ fn least_needed<T>(known: &HashMap<Key, User<T>>) -> Option<Key> {
     ranked.min().map(|(_, _, key)| key.clone())
 }
 
-/// Gives a new token what the earlier tokens of its grant work with, and forgets the unused ones.
+/// Gives a new token the state of the earlier tokens of its grant, and evicts the unused ones.
 fn take_over<T: Clone>(
     known: &mut HashMap<Key, User<T>>,
     new: &mut Grant,

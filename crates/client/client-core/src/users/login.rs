@@ -1,4 +1,4 @@
-//! Logs a user in to the brokers, with a password or a token.
+//! Authenticates a user to the brokers, with a password or a token.
 
 use authentication::Claims;
 use web::header::HeaderValue;
@@ -39,7 +39,7 @@ impl<T> Users<T> {
         Err(LoginError::Refused)
     }
 
-    /// The brokers verify the token. What it says is only used once they have.
+    /// The brokers verify the token. Its claims are only used once they have.
     pub(super) async fn try_token(
         &self,
         token: BearerToken,
@@ -47,7 +47,7 @@ impl<T> Users<T> {
     ) -> Result<Accepted<'_>, LoginError> {
         let UserLogins { protocol, tls, subject_claim, .. } = &self.logins;
         let read = || {
-            // Brokers without a JWKS accept unsigned tokens, which anybody can make.
+            // Brokers without a JWKS accept unsigned tokens, which anyone can forge.
             let claims = Claims::unverified(&token.text()).ok().filter(Claims::is_signed)?;
             let name = claims
                 .text(subject_claim.as_ref()?)
@@ -66,7 +66,8 @@ impl<T> Users<T> {
         Ok(Accepted { cluster, login, mechanism: "OAUTHBEARER", grant: Some(grant) })
     }
 
-    /// Every login passes here. `name` counts if the brokers do not name the user, as Apache Kafka's.
+    /// Every authentication passes here. `name` is used if the brokers do not report the principal,
+    /// as with Apache Kafka.
     async fn connect(
         &self,
         security: Security,
@@ -112,7 +113,7 @@ impl<T> Users<T> {
     }
 }
 
-/// The login of a user as clients have it in `sasl.jaas.config`.
+/// Formats a user's credentials for `sasl.jaas.config`.
 fn login_line(mechanism: &str, name: &str, password: &str) -> String {
     let module = match mechanism {
         "PLAIN" => "org.apache.kafka.common.security.plain.PlainLoginModule",

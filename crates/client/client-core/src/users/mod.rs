@@ -1,5 +1,5 @@
-//! A cluster as each of its users sees it: programs that serve people let each of them log in to
-//! the brokers, so that everybody has their own permissions.
+//! Per-user clients of a cluster: a service authenticates each of its users to the brokers, so that
+//! each has their own permissions.
 
 mod cache;
 mod login;
@@ -21,7 +21,7 @@ use crate::cluster::{ClientConfig, Cluster};
 use crate::error::Error;
 use crate::relay::RelayingNode;
 
-/// Logins at a time: wrong passwords cost time, too.
+/// The maximum number of concurrent authentications: wrong passwords cost time, too.
 const LOGINS_MAX: usize = 16;
 /// After this time the brokers check a password again, so that a changed password or a deleted user
 /// loses access.
@@ -29,7 +29,7 @@ const LOGIN_AGE_MAX: Duration = Duration::from_secs(5);
 /// How often a request that is still running looks at the age of its login.
 const REVOCATION_POLL: Duration = Duration::from_secs(1);
 
-/// How users log in to brokers.
+/// How users authenticate to brokers.
 #[derive(Clone, Debug)]
 pub struct UserLogins {
     /// `SASL_PLAINTEXT` or `SASL_SSL`.
@@ -50,7 +50,7 @@ pub struct UserLogin {
     pub name: String,
     /// See [`Owner::identity`].
     pub identity: String,
-    /// Who knows the user, such as `local` or `token`, if the brokers say so.
+    /// The user's identity source, such as `local` or `token`, if the brokers report it.
     pub source: Option<Str>,
     /// For requests to other services on the user's behalf. A token follows its renewals.
     pub authorization: Authorization,
@@ -63,7 +63,7 @@ impl UserLogin {
     }
 }
 
-/// Why a user is not let in.
+/// Why a user's authentication failed.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginError {
     /// The brokers do not know the name, or the password or token is wrong.
@@ -71,7 +71,7 @@ pub enum LoginError {
     Refused,
     #[error("too many concurrent users")]
     TooMany,
-    /// It is forged, or from a node that this one does not know yet.
+    /// The voucher is forged, or from a node that this one does not know yet.
     #[error("the header {} is not from a node of this cluster", web::VOUCHER)]
     Voucher,
     /// The program keeps state or acts with permissions that are not those of the user's tenant.
@@ -80,22 +80,22 @@ pub enum LoginError {
         None => "this service is only available to the users of its tenant".to_owned(),
     })]
     Tenant(Option<Str>),
-    /// No broker can say it.
+    /// No broker could verify the credentials.
     #[error("no broker is available to authenticate the user: {0}")]
     Brokers(#[from] Error),
 }
 
-/// Makes what a user works with.
+/// Creates the per-user state.
 type Make<T> = Box<dyn Fn(&Cluster, &UserLogin) -> T + Send + Sync>;
 
-/// The users who have logged in, and what each works with.
+/// The authenticated users, each with its state.
 pub struct Users<T> {
     env: Env,
     config: ClientConfig,
     logins: UserLogins,
     make: Make<T>,
     share: fn(&mut T, &T),
-    /// The map's hash has a secret, so its time tells nothing of the keys.
+    /// The map's hash is keyed, so its timing reveals nothing about the keys.
     known: Mutex<HashMap<Key, User<T>>>,
     room: Semaphore,
     admitted: Admitted,
@@ -103,9 +103,9 @@ pub struct Users<T> {
 
 /// Whose users a program serves.
 enum Admitted {
-    /// Those without a tenant.
+    /// Users without a tenant.
     OfCluster,
-    /// Those of the same tenant as this client, or like it without one.
+    /// The users of this client's tenant; those without a tenant if it has none.
     Like(Cluster),
     All,
 }
@@ -128,12 +128,12 @@ impl Key {
     }
 }
 
-/// What a token is for. Tokens that only renew each other share what their user works with.
+/// What a token is for. Tokens that only renew each other share their user's state.
 struct Grant {
     claims: String,
-    /// Of this token.
+    /// The expiry time of this token.
     expires_ms: i64,
-    /// The one of them that new connections use.
+    /// The token of the grant that new connections use.
     newest: BearerToken,
 }
 
@@ -181,7 +181,7 @@ impl<T> User<T> {
 }
 
 impl<T: Clone> Users<T> {
-    /// Lets users in to the cluster of `config`; `make` gets the cluster as the user sees it.
+    /// Authenticates users to the cluster of `config`; `make` gets the cluster as the user sees it.
     pub fn new(
         env: &Env,
         config: ClientConfig,
@@ -200,14 +200,14 @@ impl<T: Clone> Users<T> {
         }
     }
 
-    /// Also lets in the users of tenants, who are rejected by default. `make` finds the tenant in
+    /// Also admits the users of tenants, who are rejected by default. `make` finds the tenant in
     /// [`Cluster::known_tenant`], and must share nothing between tenants.
     #[must_use]
     pub fn with_tenants(self) -> Self {
         Self { admitted: Admitted::All, ..self }
     }
 
-    /// Lets in only users who see the same names as the program's own client.
+    /// Admits only users who see the same names as the program's own client.
     #[must_use]
     pub fn of_same_tenant(self, own: &Cluster) -> Self {
         Self { admitted: Admitted::Like(own.clone()), ..self }
@@ -219,8 +219,8 @@ impl<T: Clone> Users<T> {
         Self { share, ..self }
     }
 
-    /// Reads the login of a protocol that has only a name and a password. Where tokens are accepted,
-    /// the password may be one, and the name is then ignored.
+    /// Reads the credentials of a protocol that has only a name and a password. Where tokens are
+    /// accepted, the password may be one, and the name is then ignored.
     pub fn authorization(&self, given: Credentials, client: IpAddr) -> Authorization {
         let is_token = self.takes_tokens() && Claims::unverified(&given.password).is_ok();
         let token = BearerToken::new(&given.password).filter(|_| is_token);
@@ -228,7 +228,7 @@ impl<T: Clone> Users<T> {
         token.map_or(Authorization::Basic(given), Authorization::Bearer).vouched(voucher)
     }
 
-    /// Returns a user's name, and what the user works with.
+    /// Authenticates a user, and returns the user's name and state.
     ///
     /// # Errors
     /// [`LoginError`].
@@ -295,7 +295,7 @@ impl<T: Clone> Users<T> {
         matches!(checked, Ok(Err(LoginError::Refused)))
     }
 
-    /// Whether users can log in with bearer tokens.
+    /// Whether users can authenticate with bearer tokens.
     pub fn takes_tokens(&self) -> bool {
         self.logins.subject_claim.is_some()
     }

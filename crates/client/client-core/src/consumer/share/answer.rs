@@ -266,7 +266,7 @@ impl Acquired {
         Self { ranges, now, next, missing: Vec::new() }
     }
 
-    /// Moves on to an offset. Returns the delivery count of its record if it was acquired.
+    /// Advances to an offset. Returns the delivery count of its record if it was acquired.
     fn reach(&mut self, offset: i64) -> Option<i16> {
         loop {
             let (first, last, count) = {
@@ -296,7 +296,7 @@ impl Acquired {
         self.next = self.now.as_ref().map_or(self.next, |range| range.first_offset);
     }
 
-    /// Moves on to the end of the last range.
+    /// Advances to the end of the last range.
     fn finish(&mut self) {
         while let Some(now) = &self.now {
             self.miss_until(now.last_offset.saturating_add(1));

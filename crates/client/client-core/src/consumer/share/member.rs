@@ -16,7 +16,7 @@ use crate::retry_log::RetryLog;
 /// The epochs of a member that joins, and of one that leaves.
 const JOINING: i32 = 0;
 const LEAVING: i32 = -1;
-/// The first pause after a heartbeat without assigned partitions. It doubles up to the group's
+/// The first backoff after a heartbeat without assigned partitions. It doubles up to the group's
 /// interval. A new group gets its partitions shortly after its first member.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
@@ -27,7 +27,7 @@ pub(super) type Assigned = BTreeMap<Uuid, Vec<i32>>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Share {
     pub(super) assigned: Assigned,
-    /// The reason why the group refuses the member.
+    /// The reason why the group rejects the member.
     pub(super) refused: Option<(i16, Option<Str>)>,
 }
 

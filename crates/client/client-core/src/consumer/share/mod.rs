@@ -39,7 +39,7 @@ pub struct Acknowledged {
     pub partition: TopicPartition,
     /// In ascending order.
     pub offsets: Vec<i64>,
-    /// An error if the leader refused the acknowledgements.
+    /// An error if the leader rejected the acknowledgements.
     pub result: Result<(), Error>,
 }
 
@@ -55,7 +55,7 @@ pub struct ShareConsumer {
     topics: Topics,
     member: Option<Member>,
     sessions: BTreeMap<i32, Session>,
-    /// By leader.
+    /// The retry log of each leader.
     retries: BTreeMap<i32, RetryLog>,
     /// The acquired records that were not returned yet.
     ready: VecDeque<ConsumedRecord>,
@@ -108,7 +108,7 @@ impl ShareConsumer {
     /// [`take_acknowledged`](Self::take_acknowledged).
     ///
     /// # Errors
-    /// Only permanent errors: the group refuses the member, or records are invalid.
+    /// Only permanent errors: the group rejects the member, or records are invalid.
     pub fn poll(&mut self, timeout: Duration) -> CallFuture<'_, Vec<ConsumedRecord>> {
         Box::pin(async move {
             self.accept_given();
@@ -288,7 +288,7 @@ impl ShareConsumer {
             if self.sessions.get(&leader).is_none_or(|session| !session.connection.is_open()) {
                 let lost = self.take_waiting(leader);
                 self.note_lost(lost);
-                // A former leader may be silent, and there is nothing to ask it.
+                // A former leader may be unresponsive, and there is nothing to fetch from it.
                 if wanted.is_empty() {
                     self.sessions.remove(&leader);
                     continue;

@@ -54,12 +54,13 @@ impl Session {
         Self { connection, epoch: OPENING, partitions: Partitions::new(), is_waiting: false }
     }
 
-    /// Tells whether the leader has opened the session. Only then it accepts acknowledgements.
+    /// Returns whether the leader has opened the session. Only then does it accept
+    /// acknowledgements.
     pub(super) fn is_open(&self) -> bool {
         self.epoch != OPENING && self.connection.is_open()
     }
 
-    /// Tells whether the last fetch had all these partitions.
+    /// Returns whether the last fetch had all these partitions.
     pub(super) fn has(&self, partitions: &Partitions) -> bool {
         partitions.is_subset(&self.partitions)
     }

@@ -59,7 +59,7 @@ pub(super) struct Demand<'a> {
 
 pub(super) enum Reply {
     Fetched(ShareFetchResponse, Wait),
-    /// With the offsets whose locks the request has renewed.
+    /// A ShareAcknowledge response, with the offsets whose locks the request has renewed.
     Acknowledged(ShareAcknowledgeResponse, Offsets),
 }
 
@@ -86,11 +86,11 @@ pub(super) struct Link {
     pub(super) locked: Offsets,
     /// Acknowledgements that are not sent yet.
     pub(super) waiting: Waiting,
-    /// When they are due.
+    /// When the unsent acknowledgements are due.
     pub(super) send_at: Option<Instant>,
-    /// The waiting ones that are repeated if the session is lost.
+    /// The unsent acknowledgements that are retried if the session is lost.
     pub(super) repeatable: Vec<Acknowledgement>,
-    /// The same for the last requests, which may lack their response.
+    /// The retriable acknowledgements of the last requests, which may lack their response.
     sent: VecDeque<Vec<Acknowledgement>>,
     pub(super) renew_at: Option<Instant>,
     /// After an error the next fetch waits until this time.
@@ -218,7 +218,7 @@ impl Link {
         mut demand: Demand<'_>,
         has_acknowledgements: bool,
     ) -> Result<(), Error> {
-        // The result of acknowledgements must not wait for ever.
+        // The result of acknowledgements must not wait forever.
         let needs_timeout = has_acknowledgements || !self.is_multiplexed() || !self.is_queue;
         let mut fetches = 1;
         match demand.wait {
@@ -354,7 +354,7 @@ impl Link {
         }
     }
 
-    /// Those that are sent, and at the end of the session also the waiting ones.
+    /// Takes the sent acknowledgements, and at the end of the session also the unsent ones.
     pub(super) fn take_unconfirmed(&mut self, has_ended: bool) -> Vec<Acknowledgement> {
         if has_ended {
             self.take_waiting();

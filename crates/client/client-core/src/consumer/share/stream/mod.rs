@@ -189,7 +189,7 @@ impl ShareHandle {
         }
     }
 
-    /// Sends all acknowledgements. The future ends when they are answered, or have failed.
+    /// Sends all acknowledgements. The future ends when they are confirmed, or have failed.
     pub fn flush(&self) -> BoxFuture<'static, ()> {
         let (done, wait) = oneshot::channel();
         self.0.tell_task(|mail| mail.flushes.push(done));

@@ -79,7 +79,7 @@ impl StreamTask {
         if has_waited && acquired == 0 {
             self.refresh_soon();
         }
-        // It cannot report one between two fetches.
+        // A leader cannot report a change between two fetches.
         self.is_current = false;
         let has_failed = self.links.get(&leader).is_none_or(|it| it.paused_until.is_some());
         if let Some(single) =
@@ -170,7 +170,7 @@ impl StreamTask {
             self.settle(leader, (name.clone(), record.id(), kind), now);
             false
         });
-        // A record that comes again has lost its lock.
+        // A redelivered record has lost its lock.
         let holders: Vec<i32> = self.links.keys().copied().collect();
         for holder in holders {
             let locked = self.links.get(&holder).and_then(|link| link.locked.get(&at));
@@ -212,7 +212,7 @@ impl StreamTask {
         self.refresh_soon();
     }
 
-    /// Forgets records of a leader, and tells the caller about those that it holds.
+    /// Forgets records of a leader, and notifies the caller about those that it holds.
     fn lose(&mut self, leader: i32, lost: Offsets) {
         for (partition, offsets) in lost {
             let link = self.links.get_mut(&leader);

@@ -53,7 +53,7 @@ pub(super) struct StreamTask {
     pub(super) dropped: Vec<Link>,
     /// Leaders whose last connection has failed.
     pub(super) failed: BTreeSet<i32>,
-    /// By leader.
+    /// The retry log of each leader.
     pub(super) retries: BTreeMap<i32, RetryLog>,
     pub(super) acknowledge_retries: RetryLog,
     /// When the next retry is due, or the last one was.
@@ -135,7 +135,7 @@ impl StreamTask {
         });
     }
 
-    /// Leaves the group if all leaders serve the stream without that.
+    /// Leaves the group if all leaders serve the stream without membership.
     pub(super) fn leave_if_possible(&mut self) {
         let serves =
             |leader| self.links.get(leader).is_some_and(|it| it.is_multiplexed() && it.is_queue);
@@ -213,7 +213,8 @@ impl StreamTask {
         self.cluster.env().now()
     }
 
-    /// When metadata is requested next. Its age is no reason while all leaders report changes.
+    /// When metadata is requested next. Its age triggers no refresh while all leaders report
+    /// changes.
     fn refresh_at(&self) -> Option<Instant> {
         self.topics.due().filter(|_| !self.is_current || self.member.is_some())
     }

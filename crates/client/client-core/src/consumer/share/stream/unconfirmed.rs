@@ -1,4 +1,5 @@
-//! Acknowledgements that a lost session may not have stored. They are repeated if their records return.
+//! Acknowledgements that a lost session may not have stored. They are resent if their records are
+//! redelivered.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use super::super::AcknowledgeType;
 use super::Acknowledgement;
 use crate::consumer::record::{ConsumedRecord, RecordId};
 
-/// A record that has not returned by then is finished, or is with another member.
+/// A record that has not been redelivered by then is finished, or is with another member.
 const AGE_MAX: Duration = Duration::from_secs(60);
 const RECORDS_MAX: usize = 200_000;
 
