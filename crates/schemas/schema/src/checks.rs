@@ -1,10 +1,10 @@
-//! How strictly a schema is read.
+//! How strictly a schema is validated.
 
-/// Who brings a schema.
+/// The origin of a schema, which determines how strictly it is validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Checks {
-    /// Somebody registers it: everything about it is checked.
+    /// The schema is being registered, and is fully validated.
     New,
-    /// A registry has stored it, perhaps one that checked less: it only has to be readable.
+    /// The schema is already stored, perhaps by a more lenient registry, and only has to parse.
     Stored,
 }

@@ -5,7 +5,7 @@ use num_bigint::{BigInt, Sign};
 use crate::json::Number;
 use crate::typed::Datum;
 
-/// Digits, and the size of the scale. Conversion takes quadratic time.
+/// The limit on the number of digits, and on the scale. Conversion takes quadratic time.
 const MAX_DIGITS: usize = 2_500;
 
 /// `unscaled` × 10^-`scale`.
@@ -16,13 +16,13 @@ pub(crate) struct Decimal {
 }
 
 impl Decimal {
-    /// From big-endian two's-complement bytes. `None` if it is too large.
+    /// Converts from big-endian two's-complement bytes. `None` if it is too large.
     pub(crate) fn from_bytes(bytes: &[u8], scale: i64) -> Option<Self> {
         let fits = bytes.len() <= MAX_DIGITS * 2 / 5 && scale.unsigned_abs() <= MAX_DIGITS as u64;
         fits.then(|| Decimal { unscaled: BigInt::from_signed_bytes_be(bytes), scale })
     }
 
-    /// From a number, or a string that contains one.
+    /// Converts from a number, or a string that contains one.
     pub(crate) fn from_datum(datum: &Datum) -> Option<Self> {
         match datum {
             Datum::Number(Number::Int(value)) => {

@@ -1,8 +1,8 @@
-//! What is wrong with a schema or a record, and where.
+//! Errors in a schema or a record, with their locations.
 
 use std::fmt;
 
-/// Why a schema or a record is refused.
+/// Why a schema or a record is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The text or the bytes break a rule of their format.
@@ -15,21 +15,20 @@ pub enum Error {
     /// A bound of [`crate::limits`] is exceeded.
     #[error("too large: {what}, at most {limit}")]
     TooLarge {
-        /// What there is too much of.
+        /// The quantity that exceeds the limit.
         what: &'static str,
-        /// The bound.
         limit: usize,
     },
 }
 
-/// One thing that is wrong, and its place.
+/// A validation error and its location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The reference whose schema is meant; none for the schema itself and for records.
+    /// The reference whose schema has the error; none for the schema itself and for records.
     pub reference: Option<String>,
-    /// Line and column in the text, both from 1; none where the place is a path only.
+    /// Line and column in the text, both 1-based; none where the location is a path only.
     pub position: Option<(u32, u32)>,
-    /// The path from the top to the place, such as `fields[2].type`; empty at the top.
+    /// The path from the root to the error, such as `fields[2].type`; empty at the root.
     pub path: String,
     /// What is wrong, as a sentence without a full stop.
     pub what: String,
@@ -56,14 +55,14 @@ impl fmt::Display for Problem {
 }
 
 impl Error {
-    /// A problem at a place of a text.
+    /// A problem at an offset in a text.
     pub(crate) fn in_text(text: &str, offset: usize, path: &str, what: impl Into<String>) -> Self {
         let position = Some(position(text, offset));
         let (path, what) = (path.to_owned(), what.into());
         Error::Invalid(Box::new(Problem { reference: None, position, path, what }))
     }
 
-    /// A problem at a place of a record.
+    /// A problem at a path in a record.
     pub(crate) fn in_record(path: &Path, what: impl Into<String>) -> Self {
         let (path, what) = (path.to_string(), what.into());
         Error::Invalid(Box::new(Problem { reference: None, position: None, path, what }))
@@ -80,17 +79,17 @@ impl Error {
     }
 }
 
-/// Line and column of an offset in a text, both from 1, the column in characters.
+/// Line and column of an offset in a text, both 1-based, the column in characters.
 fn position(text: &str, offset: usize) -> (u32, u32) {
     let before = &text.as_bytes()[..offset.min(text.len())];
     let line = before.iter().filter(|&&byte| byte == b'\n').count() + 1;
     let start = before.iter().rposition(|&byte| byte == b'\n').map_or(0, |at| at + 1);
-    // Bytes that continue a character are not columns of their own.
+    // UTF-8 continuation bytes do not count as columns.
     let column = before[start..].iter().filter(|&&byte| byte & 0xC0 != 0x80).count() + 1;
     (u32::try_from(line).unwrap_or(u32::MAX), u32::try_from(column).unwrap_or(u32::MAX))
 }
 
-/// Where a function that walks over a schema or a record is.
+/// The current location in a traversal of a schema or a record.
 #[derive(Debug, Default)]
 pub(crate) struct Path {
     steps: Vec<Step>,

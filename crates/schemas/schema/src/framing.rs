@@ -1,7 +1,8 @@
-//! Confluent's wire format: how a key or a value names its schema.
+//! Confluent's wire format: how a key or a value identifies its schema.
 //!
-//! The name is a magic byte 0 with a 4-byte ID, or a magic byte 1 with a 16-byte GUID; for Protobuf
-//! the message indexes follow. It precedes the payload, or is the value of a record header.
+//! The identifier is a magic byte 0 with a 4-byte ID, or a magic byte 1 with a 16-byte GUID; for
+//! Protobuf the message indexes follow. It precedes the payload, or is the value of a record
+//! header.
 
 use std::fmt;
 
@@ -24,7 +25,8 @@ impl Part {
         }
     }
 
-    /// The record header that names the schema. If it occurs several times, the last one counts.
+    /// The record header that identifies the schema. If it occurs several times, the last one
+    /// counts.
     pub fn header(self) -> &'static str {
         match self {
             Part::Key => "__key_schema_id",
@@ -38,7 +40,7 @@ impl Part {
     }
 }
 
-/// The name of a schema in a record.
+/// The identifier of a schema in a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SchemaId {
     /// Unique within one context of a registry.
@@ -56,7 +58,7 @@ impl fmt::Display for SchemaId {
     }
 }
 
-/// A key or a value that names its schema.
+/// A key or a value that identifies its schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub id: SchemaId,
@@ -66,7 +68,7 @@ pub struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    /// Reads the name from `header`, the value of [`Part::header`], or else from the start of
+    /// Reads the identifier from `header`, the value of [`Part::header`], or else from the start of
     /// `bytes`. `None` if it is not there.
     pub fn read(bytes: &'a [u8], header: Option<&'a [u8]>) -> Option<Self> {
         let (id, rest) = match header.unwrap_or(bytes).split_first()? {

@@ -1,4 +1,4 @@
-//! The hash by which a registry knows a schema wherever it is registered.
+//! The hash that identifies a schema wherever it is registered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,18 +8,18 @@ use md5::{Digest, Md5};
 /// A schema that another one refers to, as it is registered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Reference {
-    /// How the schema calls it: a full name, the path of an import, or a URI.
+    /// The name in the referencing schema: a full name, the path of an import, or a URI.
     pub name: String,
-    /// The subject under which it is registered.
+    /// The subject under which the schema is registered.
     pub subject: String,
-    /// Its version there.
+    /// The version under that subject.
     pub version: i32,
 }
 
-/// What users say of a schema.
+/// User-defined metadata of a schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
-    /// Tags by the path of what they are for.
+    /// Tags by the path of the tagged element.
     pub tags: Option<BTreeMap<String, BTreeSet<String>>>,
     /// Properties by name.
     pub properties: Option<BTreeMap<String, String>>,
@@ -30,13 +30,13 @@ pub struct Metadata {
 /// The rules of a data contract.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleSet {
-    /// Rules that change records from one version into another.
+    /// Rules that migrate records from one version to another.
     pub migration_rules: Vec<Rule>,
     /// Rules for records that are written or read.
     pub domain_rules: Vec<Rule>,
     /// Rules for the bytes of records.
     pub encoding_rules: Vec<Rule>,
-    /// When the rules begin to hold, in the registry's word for it.
+    /// When the rules are enabled, as the registry spells it.
     pub enable_at: Option<String>,
 }
 

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-/// One reason, in the words of Confluent's registry.
+/// One incompatibility, worded as by Confluent's registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Incompatibility {
     /// The rule that is broken, such as `TYPE_MISMATCH`.
     pub rule: &'static str,
-    /// The place as a JSON pointer for Avro, else as names and numbers after `#/`.
+    /// The location as a JSON pointer for Avro, else as names and numbers after `#/`.
     pub path: String,
     /// What is wrong. `{reader}` and `{writer}` stand for the two schemas.
     pub description: String,
@@ -15,7 +15,7 @@ pub struct Incompatibility {
     pub detail: Option<String>,
 }
 
-/// Which of the two schemas is the one that somebody wants to register.
+/// Which of the two schemas is being registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NewSchema {
     /// BACKWARD: the new schema reads what the old one wrote.
@@ -25,7 +25,7 @@ pub enum NewSchema {
 }
 
 impl Incompatibility {
-    /// The reason as the registry's answers have it.
+    /// The message as it appears in the registry's responses.
     pub fn message(&self, new: NewSchema) -> String {
         Message { reason: self, new }.to_string()
     }

@@ -1,9 +1,8 @@
-//! Schemas of records as Confluent's Schema Registry takes them: read, canonical form, identity,
-//! compatibility, and records as JSON or as Rust values.
+//! Schemas of records as Confluent's Schema Registry handles them: parsing, canonical form,
+//! identity, compatibility, and records as JSON or as Rust values.
 //!
-//! Nothing here knows a file, a socket or a clock. Whoever registers or looks up schemas brings
-//! their texts and those of the schemas they refer to. Any input gives an answer or an [`Error`]
-//! within the bounds of [`limits`].
+//! This crate does no I/O and reads no clock. The caller supplies the texts of a schema and of its
+//! references. Any input yields a result or an [`Error`] within the bounds of [`limits`].
 
 pub mod avro;
 mod base64;
@@ -33,8 +32,8 @@ pub use typed::{Datum, Decoded};
 /// The text of a schema that another one refers to.
 #[derive(Clone, Copy, Debug)]
 pub struct ReferencedSchema<'a> {
-    /// How the other schema calls it.
+    /// The name in the referencing schema.
     pub name: &'a str,
-    /// Its text as it is stored.
+    /// The schema's text as it is stored.
     pub schema: &'a str,
 }

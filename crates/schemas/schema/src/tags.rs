@@ -12,20 +12,20 @@ const TAGS: &str = "confluent:tags";
 /// A record or a field with tags.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tagged {
-    /// Names from the top, with points between them.
+    /// The dot-separated path from the root.
     pub path: String,
     pub is_field: bool,
     pub tags: IndexSet<String>,
 }
 
-/// What changes at a record or a field.
+/// A change to the tags of a record or a field.
 #[derive(Clone, Copy, Debug)]
 pub struct TagChange<'a> {
     pub path: &'a str,
     pub is_field: bool,
     pub add: &'a [String],
     pub remove: &'a [String],
-    /// Nothing changes if the schema lacks the record or the field; else that is an error.
+    /// If true, a missing record or field is ignored; otherwise it is an error.
     pub may_lack: bool,
 }
 
@@ -35,7 +35,7 @@ impl TagChange<'_> {
         tags.retain(|tag| !self.remove.contains(tag));
     }
 
-    /// The schema has nothing at the path.
+    /// Handles a path that does not exist in the schema.
     pub(crate) fn lacking(&self) -> Result<(), Error> {
         if self.may_lack {
             return Ok(());
@@ -45,7 +45,7 @@ impl TagChange<'_> {
     }
 }
 
-/// Steps from the top of a JSON text to a place in it.
+/// The path from the root of a JSON document to a value.
 type Steps = Vec<Step>;
 
 #[derive(Clone, Debug)]
@@ -74,10 +74,10 @@ fn tags_of(json: &Json) -> IndexSet<String> {
     tags.iter().filter_map(|tag| Some(tag.as_text()?.to_owned())).collect()
 }
 
-/// Changes tags in a schema of Avro.
+/// Changes tags in an Avro schema.
 ///
 /// # Errors
-/// The text is no JSON, or there is no such record or field.
+/// The text is not valid JSON, or there is no such record or field.
 pub fn change_avro(text: &str, changes: &[TagChange<'_>]) -> Result<String, Error> {
     change(text, Dialect::Avro, changes, |json, change| {
         let (record, field) = if change.is_field {
@@ -104,10 +104,10 @@ pub fn change_avro(text: &str, changes: &[TagChange<'_>]) -> Result<String, Erro
     })
 }
 
-/// Finds the tags in a schema of Avro.
+/// Finds the tags in an Avro schema.
 ///
 /// # Errors
-/// The text is no JSON.
+/// The text is not valid JSON.
 pub fn find_avro(text: &str) -> Result<Vec<Tagged>, Error> {
     let mut found = Vec::new();
     let json = read(text, Dialect::Avro)?;
@@ -123,7 +123,7 @@ pub fn find_avro(text: &str) -> Result<Vec<Tagged>, Error> {
     Ok(found)
 }
 
-/// Shows all records, with their full names and the steps to them.
+/// Visits all records, with their full names and the steps to them.
 fn walk_avro(
     json: &Json,
     space: &str,
@@ -176,7 +176,7 @@ fn walk_avro(
 /// `object.address.object.city`.
 ///
 /// # Errors
-/// The text is no JSON, or there is no such object or property.
+/// The text is not valid JSON, or there is no such object or property.
 pub fn change_json(text: &str, changes: &[TagChange<'_>]) -> Result<String, Error> {
     change(text, Dialect::Plain, changes, |json, change| {
         let mut found = None;
@@ -192,7 +192,7 @@ pub fn change_json(text: &str, changes: &[TagChange<'_>]) -> Result<String, Erro
 /// Finds the tags in a JSON Schema.
 ///
 /// # Errors
-/// The text is no JSON.
+/// The text is not valid JSON.
 pub fn find_json(text: &str) -> Result<Vec<Tagged>, Error> {
     let mut found = Vec::new();
     let json = read(text, Dialect::Plain)?;
@@ -206,7 +206,7 @@ pub fn find_json(text: &str) -> Result<Vec<Tagged>, Error> {
     Ok(found)
 }
 
-/// Whether the object at a path stands in a property.
+/// Whether the object at a path is the schema of a property.
 fn is_property(path: &str) -> bool {
     let around = path.strip_suffix(".object").and_then(|around| around.rsplit('.').next());
     around.is_some_and(|last| last != "array" && last.parse::<usize>().is_err())
@@ -214,7 +214,7 @@ fn is_property(path: &str) -> bool {
 
 type ShowJson<'a> = dyn FnMut(&Json, &str, bool, &[Step]) + 'a;
 
-/// Shows all objects and properties, with their paths and the steps to them.
+/// Visits all objects and properties, with their paths and the steps to them.
 fn walk_json(json: &Json, scope: &str, steps: &mut Steps, show: &mut ShowJson<'_>) {
     let mut inside = |json: &Json, scope: &str, names: &[&str], index: Option<usize>| {
         let before = steps.len();
@@ -292,7 +292,7 @@ mod tests {
         names.iter().map(|name| (*name).to_owned()).collect()
     }
 
-    /// As the tests of Confluent's registry have it.
+    /// The cases follow the tests of Confluent's registry.
     #[test]
     fn avro_has_tags_beside_records_and_fields() {
         let schema = r#"{"type":"record","name":"myrecord","fields":[{"name":"f1","type":["null",{"type":"record","name":"In","namespace":"a.b","fields":[]}]}]}"#;

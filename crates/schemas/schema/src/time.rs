@@ -1,7 +1,7 @@
-//! Dates, times, timestamps and durations as JSON has them.
+//! Dates, times, timestamps and durations in JSON.
 
 const DAY: i64 = 86_400;
-/// The first second of the year 1 and the last one of 9999, from 1970 on.
+/// The first second of the year 1 and the last one of 9999, since the Unix epoch.
 const SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
 const MAX_DURATION: i64 = 315_576_000_000;
 
@@ -102,7 +102,7 @@ pub(crate) fn read_duration(text: &str) -> Option<(i64, i64)> {
     Some((sign * seconds, sign * read_fraction(fraction)?))
 }
 
-/// Nanoseconds of a point and up to nine digits, or of nothing.
+/// Parses an optional fraction, a decimal point and up to nine digits, as nanoseconds.
 fn read_fraction(text: &str) -> Option<i64> {
     match text.strip_prefix('.') {
         None => text.is_empty().then_some(0),

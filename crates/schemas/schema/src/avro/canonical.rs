@@ -8,7 +8,7 @@ use crate::Error;
 use crate::json::{Object, write_text};
 use crate::limits::MAX_NESTING;
 
-/// Prints a type. Each named type is written out at its first place, unless it is known.
+/// Prints a type. Each named type is defined at its first occurrence, unless it is known.
 pub(super) fn print(types: &Types, top: TypeId, known: &[String]) -> Result<String, Error> {
     let written = known.iter().cloned().collect();
     let mut printer = Printer { types, out: String::new(), written, depth: 0 };
@@ -19,9 +19,9 @@ pub(super) fn print(types: &Types, top: TypeId, known: &[String]) -> Result<Stri
 struct Printer<'a> {
     types: &'a Types,
     out: String,
-    /// Full names of types that are not written out again.
+    /// Full names of types that are not defined again.
     written: HashSet<String>,
-    /// Brackets that are open.
+    /// The current nesting depth.
     depth: usize,
 }
 

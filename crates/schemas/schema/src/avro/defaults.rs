@@ -1,4 +1,4 @@
-//! Whether the defaults of fields fit their types, as strictly as Avro for Java takes it.
+//! Validates field defaults against their types, as strictly as Avro for Java does.
 
 use super::{Kind, TypeId, Types};
 use crate::Error;

@@ -1,4 +1,4 @@
-//! Whether two types are the same, as Avro for Java and the registry take it.
+//! Type equality, as Avro for Java and the registry define it.
 
 use std::collections::HashSet;
 
@@ -25,7 +25,7 @@ struct Comparison<'a> {
     one: &'a Types,
     other: &'a Types,
     documentation: bool,
-    /// Pairs of records that are compared already or right now.
+    /// Pairs of records that have been or are being compared.
     seen: HashSet<(TypeId, TypeId)>,
 }
 
@@ -85,7 +85,7 @@ impl Comparison<'_> {
     }
 }
 
-/// Whether two defaults are equal, and two that are not a number are.
+/// Whether two defaults are equal. NaN equals NaN.
 fn same_default(one: Option<&Json>, other: Option<&Json>) -> bool {
     let is_nan = |default: Option<&Json>| {
         let value = default.map(|default| &default.value);

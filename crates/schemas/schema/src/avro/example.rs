@@ -20,13 +20,13 @@ impl Schema {
 
 struct Example<'a> {
     types: &'a Types,
-    /// The types around the current value.
+    /// The types that enclose the current value.
     open: Vec<TypeId>,
     out: String,
 }
 
 impl Example<'_> {
-    /// Whether a value that may be left out is shown: not where a type recurs, or in a long example.
+    /// Whether an optional value is shown: not where a type recurs, or in a long example.
     fn shows(&self, id: TypeId) -> bool {
         self.out.len() < EXAMPLE_BYTES && !self.open.contains(&id)
     }

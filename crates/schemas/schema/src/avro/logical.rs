@@ -1,4 +1,4 @@
-//! Logical types: which ones Avro for Java takes as such, and which it ignores.
+//! Logical types: which ones Avro for Java recognizes, and which it ignores.
 
 use super::{Kind, Type};
 use crate::json::{Json, Number};

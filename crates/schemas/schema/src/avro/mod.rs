@@ -1,5 +1,5 @@
 //! Avro schemas as Apache Avro for Java reads, prints and compares them, since Confluent's registry
-//! does what that library says.
+//! relies on that library.
 
 mod canonical;
 mod compatibility;
@@ -51,7 +51,7 @@ impl Schema {
         &self.canonical
     }
 
-    /// The schema with the types it refers to written out (`format=resolved`).
+    /// The schema with the types it refers to inlined (`format=resolved`).
     pub fn resolved(&self) -> Result<String, Error> {
         canonical::print(&self.types, self.top, &[])
     }
@@ -74,7 +74,7 @@ impl Schema {
         matches!(self.types[self.top].kind, Kind::Bytes)
     }
 
-    /// Whether both describe the same data in the same words, references written out.
+    /// Whether both are equal, including documentation, with references inlined.
     pub fn equivalent(&self, other: &Schema) -> bool {
         equality::same_with_documentation((&self.types, self.top), (&other.types, other.top))
     }

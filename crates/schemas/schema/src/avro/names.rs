@@ -1,11 +1,11 @@
-//! Names of types: how they are qualified, what may stand in them.
+//! Type names: qualification and validation.
 
 use super::{Kind, Name};
 use crate::Checks;
 
 impl Checks {
-    /// What is wrong with a simple name, if anything. New ones are plain ASCII; registries have stored
-    /// letters of all alphabets.
+    /// Returns why a simple name is invalid, if it is. New names are plain ASCII; registries have
+    /// stored letters of all alphabets.
     pub(super) fn name_problem(self, name: &str) -> Option<String> {
         let letter = |c: char| match self {
             Checks::New => c.is_ascii_alphabetic() || c == '_',
@@ -29,7 +29,7 @@ impl Checks {
 }
 
 impl Name {
-    /// A name as it is written, inside a namespace unless it brings its own.
+    /// Parses a name, qualified with `namespace` unless it has its own.
     pub(super) fn new(written: &str, namespace: Option<&str>) -> Self {
         let (namespace, name) = written
             .rsplit_once('.')

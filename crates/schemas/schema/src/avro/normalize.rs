@@ -1,5 +1,5 @@
-//! The form that `normalize=true` stores: what may stand in any order is sorted, and defaults are
-//! spelled as their types would print them.
+//! The form that `normalize=true` stores: elements whose order is irrelevant are sorted, and
+//! defaults are spelled as their types would print them.
 
 use super::logical::{self, Logical};
 use super::{Kind, Name, TypeId, Types};
@@ -64,7 +64,7 @@ fn java_order(one: &str, other: &str) -> std::cmp::Ordering {
     one.encode_utf16().cmp(other.encode_utf16())
 }
 
-/// The fields of an object in order, and so inside them.
+/// Sorts the fields of an object, recursively.
 fn sorted(object: &Object) -> Object {
     let mut fields: Vec<_> =
         object.iter().map(|(name, value)| (name.clone(), sorted_json(value))).collect();
@@ -122,7 +122,7 @@ fn default(types: &Types, id: TypeId, json: Json) -> Option<Json> {
 
 /// The number that the text of a 32-bit float stands for when it is read as a 64-bit one.
 fn as_float(number: &Number) -> Number {
-    // A float of 32 bits is what the type holds.
+    // The type is a 32-bit float, so the narrowing is intended.
     #[allow(clippy::cast_possible_truncation)]
     let value = number.as_f64() as f32;
     let mut text = String::new();

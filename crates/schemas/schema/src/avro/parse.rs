@@ -9,7 +9,7 @@ use crate::json::{self, Dialect, Json, Object, Value};
 use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES};
 use crate::{Checks, Error, ReferencedSchema};
 
-/// Properties of a type that are no free ones.
+/// The reserved attributes of a type, which are not custom properties.
 const RESERVED: [&str; 10] =
     ["doc", "fields", "items", "name", "namespace", "size", "symbols", "values", "type", "aliases"];
 const RESERVED_IN_FIELD: [&str; 6] = ["default", "doc", "name", "order", "type", "aliases"];
@@ -43,7 +43,7 @@ pub(super) fn parse(
     Ok((scope.types, top, known))
 }
 
-/// What a schema finds of those that were read before it.
+/// The definitions from previously parsed schemas.
 #[derive(Default)]
 pub(super) struct Scope {
     pub(super) types: Types,
@@ -79,9 +79,9 @@ fn parse_one(text: &str, scope: &mut Scope, checks: Checks) -> Result<TypeId, Er
     Ok(top)
 }
 
-/// A name that was used before its definition ended.
+/// A forward reference: a name that was used before its definition ended.
 pub(super) struct Later {
-    /// The type that stands in its place for the time being.
+    /// The placeholder type until the name is resolved.
     pub(super) stand_in: TypeId,
     pub(super) full: String,
     pub(super) written: String,
@@ -95,9 +95,9 @@ struct Parser<'a> {
     checks: Checks,
     path: Path,
     later: Vec<Later>,
-    /// Unions and their places in the text.
+    /// Unions and their offsets in the text.
     unions: Vec<(TypeId, u32)>,
-    /// Definitions of a name that has one: where, the first, the second.
+    /// Redefinitions of a name: the offset, the first type and the second.
     again: Vec<(u32, TypeId, TypeId)>,
 }
 
@@ -118,7 +118,7 @@ impl Parser<'_> {
         }
     }
 
-    /// A type that is only named.
+    /// Parses a reference to a type by name.
     fn reference(&mut self, written: &str, at: &Json, namespace: Option<&str>) -> TypeId {
         if let Some(kind) = Kind::primitive(written) {
             return self.scope.types.add(kind, Object::new());
@@ -174,7 +174,7 @@ impl Parser<'_> {
             "map" => Kind::Map(self.part(json, object, "values", namespace)?),
             _ => match Kind::primitive(word) {
                 Some(kind) => kind,
-                // An object around a name alone is what older versions of Avro accepted.
+                // Older versions of Avro accepted an object that only wraps a name.
                 None => return Ok(self.reference(word, &object["type"], namespace)),
             },
         };
@@ -404,12 +404,12 @@ fn free_properties(object: &Object, is_taken: impl Fn(&str) -> bool) -> Object {
     free.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
-/// The values without repetitions, in the order of their first places.
+/// Removes duplicates, keeping the first occurrences in order.
 fn unique<T: Clone + Eq + std::hash::Hash>(values: Vec<T>) -> Vec<T> {
     values.into_iter().collect::<indexmap::IndexSet<T>>().into_iter().collect()
 }
 
-/// A float as Java's `Double.parseDouble` takes it, but not in hexadecimal.
+/// Parses a float as Java's `Double.parseDouble` does, but not in hexadecimal.
 fn java_float(text: &str) -> Option<f64> {
     let text = text.trim();
     let digits = text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text);

@@ -24,7 +24,7 @@ pub(super) enum Meaning {
 }
 
 impl Meaning {
-    /// That of a logical type, or of one of Debezium's temporal types.
+    /// The meaning of a logical type, or of one of Debezium's temporal types.
     pub(super) fn of(of: &Type) -> Option<Self> {
         let name = match logical::of(of) {
             Some(Logical::Decimal { precision, scale }) => {
@@ -163,7 +163,7 @@ impl Meaning {
         }
     }
 
-    /// What a value must be, for a message.
+    /// Describes the expected value, for an error message.
     pub(super) fn expected(self) -> String {
         let what = match self {
             Meaning::Decimal { precision, scale } => {

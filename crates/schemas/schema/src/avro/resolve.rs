@@ -1,5 +1,4 @@
-//! Puts definitions where names stood that were used before them, and checks unions, whose
-//! branches are only known then.
+//! Resolves forward references, and then checks unions, whose branches are not known before.
 
 use std::collections::{HashMap, HashSet};
 
@@ -7,7 +6,7 @@ use super::parse::{Later, Scope};
 use super::{Kind, TypeId, Types};
 use crate::Error;
 
-/// Resolves the names used in the types from `first` on; gives the type that `top` stands for.
+/// Resolves the names used in the types from `first` on; returns the type that `top` resolves to.
 pub(super) fn names(
     text: &str,
     scope: &mut Scope,
@@ -44,7 +43,7 @@ pub(super) fn names(
     Ok(top)
 }
 
-/// Checks that no union has two branches that a reader could not tell apart.
+/// Checks that no union has two branches that a reader could not distinguish.
 pub(super) fn check_unions(
     text: &str,
     types: &Types,

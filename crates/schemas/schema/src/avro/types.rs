@@ -1,11 +1,11 @@
-//! A schema's types, which refer to each other by number since records may contain themselves.
+//! A schema's types, which refer to each other by index since records may be recursive.
 
 use std::collections::HashMap;
 use std::ops::Index;
 
 use crate::json::{Json, Object};
 
-/// A type's place in [`Types`].
+/// A type's index in [`Types`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct TypeId(pub(super) u32);
 
@@ -32,11 +32,11 @@ impl Types {
     }
 }
 
-/// One type where it is written; a name that refers to it is the same type.
+/// A type definition; a name that refers to it is the same type.
 #[derive(Clone, Debug)]
 pub(crate) struct Type {
     pub(crate) kind: Kind,
-    /// What the specification has no meaning for, and logical types.
+    /// Custom properties and logical types.
     pub(crate) properties: Object,
 }
 
@@ -58,7 +58,7 @@ pub(crate) enum Kind {
     Fixed(Fixed),
 }
 
-/// The name of a record, an enum or a fixed, or another name for it.
+/// The name of a record, an enum or a fixed, or an alias.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Name {
     pub(crate) name: String,
@@ -89,7 +89,7 @@ pub(crate) struct Field {
     pub(crate) properties: Object,
 }
 
-/// How a field takes part when records are sorted.
+/// The sort order of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
     Ascending,
@@ -105,7 +105,7 @@ pub(crate) struct Enum {
     pub(crate) symbols: Vec<String>,
     /// The symbols' positions.
     pub(crate) positions: HashMap<String, usize>,
-    /// What a reader takes for a symbol it does not know.
+    /// The symbol that a reader substitutes for an unknown one.
     pub(crate) default: Option<String>,
 }
 
@@ -177,7 +177,7 @@ impl Kind {
         }
     }
 
-    /// The name by which a branch of a union is told apart, and its tag in Avro's JSON.
+    /// The name that identifies a union branch, and its tag in Avro's JSON.
     pub(crate) fn branch_name(&self) -> String {
         self.named().map_or_else(|| self.word().to_owned(), |named| named.name.full())
     }

@@ -67,7 +67,7 @@ impl Number {
         matches!(self, Number::Int(_) | Number::Big(_)) || Exact::of(self).unit() >= 0
     }
 
-    /// Whether it is a whole number of times another one.
+    /// Whether this number is an integer multiple of `other`.
     pub fn is_multiple_of(&self, other: &Number) -> bool {
         let (value, divisor) = (Exact::of(self), Exact::of(other));
         let zeros = value.unit().checked_sub(divisor.unit()).and_then(|it| u64::try_from(it).ok());

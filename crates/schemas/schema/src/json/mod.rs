@@ -1,4 +1,4 @@
-//! JSON that keeps the order of fields and the place of every value.
+//! JSON that keeps the order of fields and the source offset of every value.
 //!
 //! The registry stores schemas as Java's Jackson prints them, so numbers and strings are written
 //! exactly as it does.
@@ -14,37 +14,32 @@ pub use number::Number;
 pub use read::{Dialect, read, read_at_most};
 pub use write::{write_f32, write_f64, write_text};
 
-/// A JSON value and where it began.
+/// A JSON value and its offset in the source.
 #[derive(Clone, Debug)]
 pub struct Json {
     /// The offset of its first byte in the text.
     pub offset: u32,
-    /// The value.
     pub value: Value,
 }
 
-/// Fields in the order in which they were written; of two with one name the second value counts,
-/// at the place of the first.
+/// Fields in source order. A duplicate key has the last value, at the position of the first.
 pub type Object = IndexMap<String, Json>;
 
-/// What JSON knows.
+/// The types of JSON values.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// `null`
     Null,
     /// `true` or `false`
     Bool(bool),
-    /// A number, whole or not.
+    /// An integer or a fractional number.
     Number(Number),
-    /// A string.
     Text(String),
-    /// An array.
     Array(Vec<Json>),
-    /// An object.
     Object(Box<Object>),
 }
 
-/// Values are equal wherever they stand; the order of an object's fields does not count.
+/// Equality ignores source offsets and the order of an object's fields.
 impl PartialEq for Json {
     fn eq(&self, other: &Self) -> bool {
         self.value == other.value
@@ -73,7 +68,6 @@ impl Json {
         if let Value::Array(values) = &self.value { Some(values) } else { None }
     }
 
-    /// A number.
     pub fn as_number(&self) -> Option<&Number> {
         if let Value::Number(number) = &self.value { Some(number) } else { None }
     }
@@ -88,7 +82,7 @@ impl Json {
         self.as_object()?.get(field)
     }
 
-    /// Its kind in words, for messages.
+    /// The name of the value's type, for error messages.
     pub fn kind(&self) -> &'static str {
         match &self.value {
             Value::Null => "null",

@@ -1,4 +1,4 @@
-//! Numbers as Java keeps them: whole ones exactly, others as 64-bit floats or as decimals.
+//! Numbers as Java keeps them: integers exactly, others as 64-bit floats or as decimals.
 
 use std::fmt::Write;
 
@@ -8,24 +8,24 @@ use super::write::write_f64;
 /// A JSON number.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Number {
-    /// A whole number of 64 bits.
+    /// A 64-bit integer.
     Int(i64),
-    /// A whole number beyond 64 bits: its digits, after a minus if it is negative.
+    /// An integer beyond 64 bits: its digits, after a minus if it is negative.
     Big(Box<str>),
-    /// A number that was written with a point or an exponent, rounded.
+    /// A number that was written with a decimal point or an exponent, rounded.
     Float(f64),
     /// Such a number exactly: as it was written, or in the notation of Java's `BigDecimal`.
     Decimal(Box<str>),
 }
 
 impl Number {
-    /// The number that a text of JSON's form stands for; none if its exponent is beyond 32 bits.
+    /// Parses a JSON number; `None` if its exponent is beyond 32 bits.
     pub(super) fn of(text: &str, dialect: Dialect) -> Option<Self> {
         if !text.contains(['.', 'e', 'E']) {
             return Some(text.parse().map_or_else(|_| Number::Big(text.into()), Number::Int));
         }
         match dialect {
-            // JSON's numbers are all numbers for Rust, too; what is too large becomes infinite.
+            // Rust parses every JSON number; one that overflows becomes infinite.
             Dialect::Avro | Dialect::Floats => {
                 Some(Number::Float(text.parse().unwrap_or(f64::NAN)))
             }
@@ -37,7 +37,7 @@ impl Number {
     /// The nearest 64-bit float.
     pub fn as_f64(&self) -> f64 {
         match self {
-            // Rounding is what the format asks for where a whole number becomes a float.
+            // The format requires rounding when an integer is converted to a float.
             #[allow(clippy::cast_precision_loss)]
             Number::Int(value) => *value as f64,
             Number::Big(digits) | Number::Decimal(digits) => digits.parse().unwrap_or(f64::NAN),
@@ -45,7 +45,7 @@ impl Number {
         }
     }
 
-    /// Its value, if it was written as a whole number of 64 bits.
+    /// The value, if it was written as a 64-bit integer.
     pub fn as_i64(&self) -> Option<i64> {
         if let Number::Int(value) = self { Some(*value) } else { None }
     }
@@ -75,7 +75,7 @@ struct Decimal<'a> {
     is_negative: bool,
     /// The digits before and after the point.
     digits: (&'a str, &'a str),
-    /// How many digits of all stand after the point; negative for zeros that are not written.
+    /// The number of digits after the decimal point; negative for implied trailing zeros.
     scale: i64,
 }
 
@@ -89,7 +89,7 @@ impl<'a> Decimal<'a> {
         Some(Decimal { is_negative, digits, scale })
     }
 
-    /// All digits without zeros before them; one zero for nothing.
+    /// The digits without leading zeros; `0` for zero.
     fn unscaled(&self) -> String {
         let all = format!("{}{}", self.digits.0, self.digits.1);
         let digits = all.trim_start_matches('0');

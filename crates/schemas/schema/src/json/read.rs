@@ -7,11 +7,13 @@ use crate::limits::{MAX_NESTING, MAX_SCHEMA_BYTES};
 /// How a text is read, and so how it is written again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
-    /// Avro's schemas: comments may stand between values, numbers with a point are 64-bit floats.
+    /// Avro's schemas: comments may appear between values, numbers with a decimal point are 64-bit
+    /// floats.
     Avro,
-    /// JSON with numbers as Avro's binary form has them: 64-bit floats, minus zero among them.
+    /// JSON with numbers as Avro's binary form has them: 64-bit floats, including negative zero.
     Floats,
-    /// JSON whose numbers with a point or an exponent keep their text, minus zero among them.
+    /// JSON whose numbers with a decimal point or an exponent keep their text, including negative
+    /// zero.
     Verbatim,
     /// JSON itself: decimals keep all their digits.
     Plain,
@@ -59,7 +61,7 @@ impl Reader<'_> {
         Error::in_text(self.text, self.at, "", what)
     }
 
-    /// The byte after white space and comments, which is not taken.
+    /// Peeks at the next byte after whitespace and comments.
     fn next(&mut self) -> Result<u8, Error> {
         loop {
             match self.peek() {
@@ -196,7 +198,7 @@ impl Reader<'_> {
         number.ok_or_else(|| self.error("the exponent of this number exceeds 32 bits"))
     }
 
-    /// Skips one digit or more, and tells how many.
+    /// Skips one or more digits, and returns their count.
     fn digits(&mut self) -> Result<usize, Error> {
         let start = self.at;
         while self.peek().is_some_and(|byte| byte.is_ascii_digit()) {
@@ -252,7 +254,7 @@ impl Reader<'_> {
         })
     }
 
-    /// The character after `\u`, which may take a second escape.
+    /// The character after `\u`, which may be a surrogate pair.
     fn unicode(&mut self) -> Result<char, Error> {
         let mut units = [self.hex()?, 0];
         let mut length = 1;

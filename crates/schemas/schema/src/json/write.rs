@@ -1,5 +1,5 @@
-//! JSON as Jackson writes it: without white space, characters beyond ASCII as they are, floats in
-//! Java's notation.
+//! JSON as Jackson writes it: without white space, non-ASCII characters unescaped, floats in Java's
+//! notation.
 
 use std::fmt::{self, Write};
 
@@ -50,7 +50,7 @@ impl Json {
 /// Appends a string in quotes.
 pub fn write_text(out: &mut String, text: &str) {
     out.push('"');
-    // Looking at all bytes without a way out is many times faster than byte by byte.
+    // Scanning all bytes without an early exit is many times faster than byte by byte.
     let is_special = |byte: u8| byte < 32 || byte == b'"' || byte == b'\\';
     if !text.bytes().fold(false, |found, byte| found | is_special(byte)) {
         out.push_str(text);
@@ -82,7 +82,7 @@ pub fn write_text(out: &mut String, text: &str) {
     out.push('"');
 }
 
-/// Appends a float as Java's `Double.toString` prints it; what JSON has no number for in quotes.
+/// Appends a float as Java's `Double.toString` prints it; NaN and infinities are quoted.
 pub fn write_f64(out: &mut String, value: f64) {
     let shortest = format!("{value:e}");
     // Java prints two digits at least, and chooses the best two where one would do.

@@ -1,4 +1,4 @@
-//! A schema and those it refers to, and what an address means among them. Nothing is fetched.
+//! A schema and those it refers to, and URI resolution among them. Nothing is fetched.
 
 use std::collections::HashMap;
 
@@ -8,39 +8,39 @@ use crate::json::{self, Dialect, Json};
 use crate::limits::{MAX_REFERENCE_BYTES, MAX_REFERENCES};
 use crate::{Error, ReferencedSchema};
 
-/// Schemas inside others that may have an address.
+/// The maximum number of subschemas with their own URI.
 const MAX_ADDRESSES: usize = 10_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct Documents {
-    /// The schema itself first.
+    /// The documents, with the root schema first.
     all: Vec<Document>,
-    /// Documents and schemas inside them that have an address.
+    /// Documents and subschemas by URI.
     places: HashMap<String, Location>,
 }
 
 #[derive(Clone, Debug)]
 struct Document {
     json: Json,
-    /// That of the schema itself unless the document names one.
+    /// The draft of the root schema, unless the document declares its own.
     draft: Draft,
-    /// The address that it is registered under; empty for the schema itself.
+    /// The URI that the document is registered under; empty for the root schema.
     address: String,
 }
 
-/// A document and the steps from its top.
+/// A document and the path from its root.
 #[derive(Clone, Debug)]
 struct Location {
     document: usize,
     steps: Vec<String>,
 }
 
-/// A schema with what it takes to read it.
+/// A schema with the context needed to interpret it.
 #[derive(Clone, Debug)]
 pub(super) struct Found<'a> {
     pub(super) schema: &'a Json,
     pub(super) draft: Draft,
-    /// The address that references inside it are relative to.
+    /// The base URI for references in the schema.
     pub(super) base: String,
 }
 
@@ -61,7 +61,7 @@ impl Documents {
             let json = json::read(reference.schema, Dialect::Plain)
                 .map_err(|error| error.of_reference(reference.name))?;
             documents.add(json, &uri::join(&base, reference.name))?;
-            // A schema without an address of its own may call it by the plain name, too.
+            // A schema without a URI of its own may refer to it by the plain name, too.
             let steps = Vec::new();
             let place = Location { document: documents.all.len() - 1, steps };
             documents.places.entry(reference.name.to_owned()).or_insert(place);
@@ -84,7 +84,7 @@ impl Documents {
         Ok(())
     }
 
-    /// Finds the schemas in a document that name themselves.
+    /// Finds the subschemas of a document that declare their own URI.
     fn find_addresses(
         &mut self,
         json: &Json,
@@ -136,13 +136,13 @@ impl Documents {
         &self.all[0].json
     }
 
-    /// The schema itself.
+    /// The root schema.
     pub(super) fn first(&self) -> Found<'_> {
         let Document { json, draft, .. } = &self.all[0];
         Found { schema: json, draft: *draft, base: String::new() }
     }
 
-    /// The schema at an address, as [`uri::join`] gives it.
+    /// The schema at a URI, as [`uri::join`] gives it.
     pub(super) fn find(&self, address: &str) -> Option<Found<'_>> {
         let address = address.strip_suffix('#').unwrap_or(address);
         if let Some(place) = self.places.get(address) {

@@ -28,12 +28,12 @@ impl Draft {
         })
     }
 
-    /// The keyword that gives a schema its address.
+    /// The keyword that gives a schema its URI.
     pub(super) fn id_keyword(self) -> &'static str {
         if self == Draft::Four { "id" } else { "$id" }
     }
 
-    /// The address that references inside a schema are relative to; `base` is that around it.
+    /// The base URI inside a schema; `base` is that of the enclosing schema.
     pub(super) fn base_inside(self, schema: &Json, base: &str) -> String {
         let id = schema.get(self.id_keyword()).and_then(Json::as_text);
         let counts = self.reads_beside_ref() || schema.get("$ref").is_none();

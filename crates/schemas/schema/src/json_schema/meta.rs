@@ -8,7 +8,7 @@ use super::documents::{Documents, Found};
 use crate::json::Value;
 use crate::{Error, ReferencedSchema};
 
-/// Whether an address is on the host of the meta-schemas.
+/// Whether a URI is on the host of the meta-schemas.
 pub(super) fn is_on_host(address: &str) -> bool {
     path(address).is_some()
 }
@@ -18,12 +18,12 @@ fn path(address: &str) -> Option<&str> {
     rest?.strip_prefix("json-schema.org/")
 }
 
-/// The meta-schema, or the part of one, at an address with either scheme.
+/// The meta-schema, or the part of one, at a URI with either scheme.
 pub(super) fn find(address: &str) -> Option<Found<'static>> {
     static DOCUMENTS: OnceLock<Result<Documents, Error>> = OnceLock::new();
     let path = path(address)?;
     let documents = DOCUMENTS.get_or_init(|| {
-        // Each has its address in its `$id`.
+        // Each has its URI in its `$id`.
         let lines = include_str!("meta/schemas.jsonl").lines();
         let all: Vec<_> = lines.map(|schema| ReferencedSchema { name: "meta", schema }).collect();
         Documents::new(Value::Bool(true).into(), &all)

@@ -56,7 +56,7 @@ impl Schema {
         &self.canonical
     }
 
-    /// The text that `normalize=true` stores: all objects with their fields in order.
+    /// The text that `normalize=true` stores: all objects with their fields sorted.
     pub fn normalized(&self) -> String {
         sorted(self.documents.top()).to_string()
     }

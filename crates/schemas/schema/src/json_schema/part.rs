@@ -1,11 +1,11 @@
-//! A walk over a schema, for those who make something else of it than shapes.
+//! Traversal of a schema, for callers that convert it to something other than shapes.
 
 use super::Schema;
 use super::documents::Found;
 use super::uri;
 use crate::json::Json;
 
-/// A schema inside a schema, and what references mean there.
+/// A subschema, with the context that resolves its references.
 #[derive(Clone, Debug)]
 pub struct Part<'a> {
     schema: &'a Schema,
@@ -13,7 +13,7 @@ pub struct Part<'a> {
 }
 
 impl Schema {
-    /// The schema itself.
+    /// The root schema.
     pub fn part(&self) -> Part<'_> {
         Part::new(self, self.documents.first())
     }
@@ -25,18 +25,18 @@ impl<'a> Part<'a> {
         Part { schema, found: Found { base, ..found } }
     }
 
-    /// The text behind it.
+    /// The JSON of the subschema.
     pub fn json(&self) -> &'a Json {
         self.found.schema
     }
 
-    /// A schema that stands inside this one.
+    /// Returns a subschema with its context.
     pub fn inside(&self, schema: &'a Json) -> Part<'a> {
         Part::new(self.schema, Found { schema, ..self.found.clone() })
     }
 
-    /// What a `$ref` in this schema means. Every schema that could be parsed has it, unless it is
-    /// JSON Schema's own schema.
+    /// Resolves a `$ref` in this schema. In a parsed schema this succeeds unless the target is a
+    /// meta-schema.
     pub fn referred(&self, reference: &str) -> Option<Part<'a>> {
         let documents = &self.schema.documents;
         let plain = || documents.find(reference).filter(|_| !reference.starts_with('#'));

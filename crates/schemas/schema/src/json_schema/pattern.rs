@@ -1,6 +1,6 @@
 //! Regular expressions of schemas.
 //!
-//! They mean what they mean in Java, as for Confluent's validators. The specification asks for
+//! They have Java's semantics, as in Confluent's validators. The specification requires
 //! JavaScript's syntax, so an expression that is invalid in Java is read as JavaScript's.
 
 use std::collections::HashMap;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::Error;
 
-/// Compiled expressions of one schema that are kept; beyond that, all are forgotten.
+/// The maximum number of cached expressions per schema; beyond that, the cache is cleared.
 const COMPILED_MAX: usize = 1_000;
 
 /// The expressions of a schema, each compiled when it is first used.
@@ -44,7 +44,7 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, java_compat::Error> {
     Regex::new(pattern).or_else(|error| Regex::new(&from_javascript(pattern)).map_err(|_| error))
 }
 
-/// Java's spelling of what only JavaScript accepts.
+/// Translates JavaScript-only syntax to Java's.
 fn from_javascript(pattern: &str) -> String {
     let mut out = String::with_capacity(pattern.len());
     let (mut rest, mut in_class) = (pattern, false);

@@ -1,5 +1,5 @@
-//! What a schema lets through, sorted by kinds of values. Keywords for several kinds, or `type`
-//! beside `enum`, make a shape that combines others: so the registry compares them.
+//! The values that a schema accepts, grouped by kind. Keywords for several kinds, or `type` beside
+//! `enum`, make a shape that combines others: that is how the registry compares them.
 
 use std::ops::Index;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(super) enum Kind {
     Combined(Combined),
     /// `if` with `then` and `else`
     Conditional,
-    /// What a `$ref` means.
+    /// The target of a `$ref`.
     Reference(ShapeId),
 }
 
@@ -73,7 +73,7 @@ pub(super) struct Range {
     pub(super) is_integer: bool,
 }
 
-/// What else there may be in an object or an array.
+/// The additional properties of an object, or the additional items of an array.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Others {
     #[default]
@@ -85,7 +85,7 @@ pub(super) enum Others {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Array {
     pub(super) items: Option<ShapeId>,
-    /// The shapes of the first items, each its own.
+    /// The shapes of the tuple items, by position.
     pub(super) first_items: Vec<ShapeId>,
     pub(super) additional: Others,
     pub(super) unevaluated: Option<ShapeId>,
@@ -121,7 +121,7 @@ pub(super) enum Rule {
 pub(super) struct Combined {
     pub(super) rule: Rule,
     pub(super) parts: Vec<ShapeId>,
-    /// The parts without repetitions.
+    /// The parts without duplicates.
     pub(super) distinct: Vec<ShapeId>,
 }
 

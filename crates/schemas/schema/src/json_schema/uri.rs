@@ -1,6 +1,6 @@
-//! Addresses of schemas: relative ones are joined with that of the schema around them.
+//! Schema URIs: relative ones are resolved against the base URI of the enclosing schema.
 
-/// The address that a reference means inside a document; the fragment is kept.
+/// Resolves a reference against a base URI, and keeps the fragment.
 pub(super) fn join(base: &str, reference: &str) -> String {
     let base = base.split('#').next().unwrap_or_default();
     if reference.is_empty() || reference.starts_with('#') {
@@ -54,7 +54,7 @@ fn without_dots(path: &str) -> String {
     parts.join("/")
 }
 
-/// The text behind percent signs.
+/// Decodes percent-encoding.
 pub(super) fn decoded(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

@@ -2,7 +2,7 @@
 
 use crate::limits::MAX_NESTING;
 
-/// A value as it stands in a message.
+/// A value as it is encoded on the wire.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Raw<'a> {
     Number(u64),
@@ -32,7 +32,6 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Takes the bytes of a message.
     pub fn new(message: &'a [u8]) -> Self {
         Fields { rest: message }
     }
@@ -84,7 +83,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// None instead of a field means that the rest is no message.
+/// A `None` item means that the remaining bytes are malformed.
 impl<'a> Iterator for Fields<'a> {
     type Item = Option<(u32, Raw<'a>)>;
 
@@ -100,7 +99,7 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// A number of at most 64 bits, seven in a byte.
+/// Reads a varint of at most 64 bits.
 pub fn number(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..70).step_by(7) {
@@ -118,7 +117,7 @@ pub fn number(bytes: &mut &[u8]) -> Option<u64> {
     None
 }
 
-/// Appends a number, seven bits in a byte.
+/// Appends a varint.
 pub fn write_number(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
@@ -127,12 +126,12 @@ pub fn write_number(out: &mut Vec<u8>, mut number: u64) {
     out.push(number.to_le_bytes()[0]);
 }
 
-/// Appends the key of a field, which stands before its value.
+/// Appends the key of a field, which precedes its value.
 pub fn write_key(out: &mut Vec<u8>, field: u32, of: WireType) {
     write_number(out, u64::from(field) << 3 | of as u64);
 }
 
-/// Appends a field whose value is text, bytes or a message.
+/// Appends a length-delimited field: a string, bytes or a message.
 pub fn write_bytes(out: &mut Vec<u8>, field: u32, bytes: &[u8]) {
     write_key(out, field, WireType::Bytes);
     write_number(out, bytes.len() as u64);
@@ -146,12 +145,12 @@ pub fn write_group(out: &mut Vec<u8>, field: u32, fields: &[u8]) {
     write_number(out, u64::from(field) << 3 | GROUP_END);
 }
 
-/// Returns a signed number as `sint32` and `sint64` write it: small ones stay short.
+/// ZigZag-encodes a number for `sint32` and `sint64`, so that small magnitudes stay short.
 pub fn zigzag(number: i64) -> u64 {
     (number << 1 ^ number >> 63).cast_unsigned()
 }
 
-/// Returns the number that [`zigzag`] wrote.
+/// The inverse of [`zigzag`].
 pub fn from_zigzag(number: u64) -> i64 {
     (number >> 1).cast_signed() ^ -(number & 1).cast_signed()
 }

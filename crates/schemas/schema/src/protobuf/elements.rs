@@ -1,4 +1,4 @@
-//! What a `.proto` file consists of. Comments are left out: the registry does not keep them.
+//! The syntax tree of a `.proto` file. Comments are omitted: the registry does not keep them.
 
 use std::sync::Arc;
 
@@ -61,14 +61,14 @@ pub(crate) struct Field {
     pub(crate) options: Vec<Setting>,
     pub(crate) default: Option<String>,
     pub(crate) json_name: Option<String>,
-    /// Where it stands in the text; 0 if it came in a descriptor.
+    /// The offset in the text; 0 if it came in a descriptor.
     pub(crate) offset: usize,
 }
 
 /// The type of a field as it is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A scalar's word, or the name of a message or an enum.
+    /// A scalar's keyword, or the name of a message or an enum.
     Named(String),
     /// Key and value.
     Map(String, String),
@@ -87,7 +87,7 @@ pub(crate) struct Group {
     pub(crate) label: Option<Label>,
     pub(crate) number: i32,
     pub(crate) options: Vec<Setting>,
-    /// It has the name of the group.
+    /// The message has the name of the group.
     pub(crate) message: Arc<Message>,
 }
 
@@ -148,7 +148,7 @@ pub(crate) struct Call {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Setting {
     pub(crate) name: String,
-    /// Whether the name stands in parentheses: an option that some file defines.
+    /// Whether the name is in parentheses, which marks a custom option.
     pub(crate) is_custom: bool,
     pub(crate) value: Value,
 }
@@ -160,7 +160,7 @@ pub(crate) enum Value {
     Word(String),
     Map(IndexMap<String, Value>),
     List(Vec<Value>),
-    /// What is set inside the option: `(a).b = 1`.
+    /// A subfield of the option: `(a).b = 1`.
     Part(Box<Setting>),
 }
 
@@ -196,7 +196,7 @@ impl Message {
         plain.chain(in_oneofs)
     }
 
-    /// Whether it stands for the entries of a map, as in descriptors.
+    /// Whether the message is a map entry, as in descriptors.
     pub(crate) fn is_map_entry(&self) -> bool {
         let is_set = |option: &Setting| option.value == Value::Word("true".to_owned());
         self.options.iter().any(|option| option.name == "map_entry" && is_set(option))
@@ -224,7 +224,7 @@ impl Group {
 }
 
 impl Field {
-    /// Its options with the two that only look like options, as they are printed.
+    /// The field's options with the two pseudo-options, as they are printed.
     pub(crate) fn all_options(&self) -> Vec<Setting> {
         let plain = |name: &str, value| Setting { name: name.to_owned(), is_custom: false, value };
         let default = self.default.clone().map(|default| {
@@ -238,7 +238,7 @@ impl Field {
     }
 }
 
-/// Whether a text can stand without quotes: a name, perhaps with dots, or a number.
+/// Whether a text needs no quotes: a name, perhaps with dots, or a number.
 pub(crate) fn is_word(text: &str) -> bool {
     !text.is_empty() && text.chars().all(is_part_of_word)
 }

@@ -66,7 +66,7 @@ impl Schema {
         &self.canonical
     }
 
-    /// The schema as its descriptor in Base64, which is how some clients ask for it.
+    /// The schema as its descriptor in Base64, which is how some clients request it.
     pub fn serialized(&self) -> String {
         base64::encode(&descriptor::write(&self.file, &self.names))
     }
@@ -80,8 +80,8 @@ impl Schema {
         Ok(Schema { file, names, canonical })
     }
 
-    /// The full name of the message at a path of positions, such as `[0, 1]` for the second message
-    /// inside the first: records carry that path.
+    /// The full name of the message at a path of message indexes, such as `[0, 1]` for the second
+    /// message inside the first: records carry that path.
     pub fn message_name(&self, path: &[usize]) -> Option<String> {
         let (mut types, mut name) = (&self.file.types, self.file.package.clone());
         for at in path {

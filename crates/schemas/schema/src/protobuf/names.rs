@@ -1,4 +1,4 @@
-//! Which message or enum a name stands for, and whether a schema's fields can be.
+//! Name resolution for messages and enums, and validation of a schema's fields.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(super) struct Names {
 #[derive(Clone, Debug)]
 pub(super) struct Extension {
     pub(super) field: Field,
-    /// The message or package around it.
+    /// The enclosing message or package.
     pub(super) scope: String,
 }
 
@@ -84,8 +84,8 @@ impl Names {
         }
     }
 
-    /// The type that a name means inside a message or package, and its full name. Well-known types are
-    /// there without an import, as in the registry.
+    /// Resolves a name in a message or package to a type and its full name. Well-known types need
+    /// no import, as in the registry.
     pub(super) fn resolve(&self, written: &str, scope: &str) -> Option<(String, &Known)> {
         let well_known = well_known::names();
         find(written, scope, |full| self.types.get(full).or_else(|| well_known.types.get(full)))
@@ -99,7 +99,7 @@ impl Names {
     }
 }
 
-/// Looks a name up in its scope and then in those around it; gives its full name, too.
+/// Looks a name up in its scope and then in the enclosing ones; returns its full name, too.
 fn find<T>(written: &str, scope: &str, get: impl Fn(&str) -> Option<T>) -> Option<(String, T)> {
     if let Some(full) = written.strip_prefix('.') {
         return get(full).map(|found| (full.to_owned(), found));
@@ -117,7 +117,7 @@ fn find<T>(written: &str, scope: &str, get: impl Fn(&str) -> Option<T>) -> Optio
     }
 }
 
-/// Checks that all types exist and that numbers and names are not taken twice.
+/// Checks that all types exist and that numbers and names are unique.
 pub(super) fn check(text: &str, file: &File, names: &Names) -> Result<(), Error> {
     let check = Check { text, names, is_proto3: file.syntax == Some(Syntax::Proto3) };
     let package = file.package.as_deref().unwrap_or_default();
@@ -139,7 +139,7 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// A descriptor has no lines to name.
+    /// A descriptor has no line numbers.
     fn error(&self, offset: usize, path: &str, what: String) -> Error {
         let error = Error::in_text(self.text, offset, path, what);
         match error {

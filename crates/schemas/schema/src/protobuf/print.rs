@@ -44,8 +44,8 @@ impl Page {
         }
     }
 
-    /// Ends the line of a brace, else makes an empty line; inside a message inside another that one
-    /// has its indentation, as the registry stores it.
+    /// Ends the line of a brace, or else writes a blank line. In a nested message the blank line is
+    /// indented, as the registry stores it.
     fn gap(&mut self) {
         if !self.out.ends_with('{') {
             self.out.extend(std::iter::repeat_n("  ", self.indent.saturating_sub(1)));
@@ -53,7 +53,7 @@ impl Page {
         self.out.push('\n');
     }
 
-    /// Things of one sort, after an empty line.
+    /// Prints elements of one kind, after a blank line.
     fn part<T>(&mut self, things: &[T], print: impl Fn(&mut Self, &T)) {
         if !things.is_empty() {
             self.gap();
@@ -61,8 +61,8 @@ impl Page {
         }
     }
 
-    /// Something in braces. Its parts begin with the line break after the brace, so that what has no
-    /// parts stays on one line.
+    /// Prints a block in braces. Its parts begin with the line break after the brace, so that an
+    /// empty block stays on one line.
     fn block(&mut self, head: &str, parts: impl FnOnce(&mut Self)) {
         self.out.extend(std::iter::repeat_n("  ", self.indent));
         self.out.push_str(head);
@@ -219,7 +219,7 @@ fn numbers(values: &[Reserved]) -> String {
     values.iter().map(value).collect::<Vec<_>>().join(", ")
 }
 
-/// Options after a field: one on its line, more on a line each.
+/// Formats a field's options: a single one inline, several on a line each.
 fn in_brackets(options: &[Setting]) -> String {
     match options {
         [] => String::new(),
@@ -252,7 +252,7 @@ fn value(of: &Value) -> String {
     }
 }
 
-/// Things on a line each, indented, with commas between them.
+/// Formats items on a line each, indented, with commas between them.
 fn lines(things: impl Iterator<Item = String>) -> String {
     let things: Vec<_> = things.collect();
     if things.is_empty() { String::new() } else { indented(&things.join(",\n")) }

@@ -1,5 +1,5 @@
-//! Messages with all that is needed to read their binary form, for those who make other data of
-//! them than JSON.
+//! Messages with all that is needed to read their binary form, for callers that convert them to
+//! formats other than JSON.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use crate::error::Path;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct MessageType {
-    /// Its name after its package and the messages around it.
+    /// The name, qualified with the package and the enclosing messages.
     pub full_name: String,
     pub is_proto3: bool,
-    /// In the order in which they are written, those of oneofs at the end.
+    /// The fields in declaration order, those of oneofs at the end.
     pub fields: Vec<FieldType>,
     pub oneofs: Vec<String>,
 }
@@ -27,11 +27,11 @@ pub struct FieldType {
     pub number: u32,
     pub of: ValueType,
     pub is_repeated: bool,
-    /// Whether `optional` stands before it.
+    /// Whether the field has the `optional` label.
     pub is_optional: bool,
-    /// The place of its oneof in the message's.
+    /// The index of the field's oneof in its message.
     pub oneof: Option<usize>,
-    /// What proto2 has instead of a missing value.
+    /// The proto2 default value.
     pub default: Option<String>,
     /// Names and values of `params` in the option `confluent.field_meta`.
     pub params: Vec<(String, String)>,
@@ -42,7 +42,7 @@ pub struct FieldType {
 /// The type of a field, or of its items.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ValueType {
-    /// A scalar type by its word, such as `sint32`.
+    /// A scalar type by its keyword, such as `sint32`.
     Scalar(String),
     Enum(Arc<EnumType>),
     Message(Arc<MessageType>),
@@ -50,7 +50,7 @@ pub enum ValueType {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnumType {
-    /// Its name after its package and the messages around it.
+    /// The name, qualified with the package and the enclosing messages.
     pub full_name: String,
     pub constants: Vec<(String, i32)>,
 }
@@ -59,7 +59,7 @@ impl Schema {
     /// A message by its full name, as [`Schema::message_name`] gives it.
     ///
     /// # Errors
-    /// There is no such message, or it contains itself: then it has no end here.
+    /// There is no such message, or it is recursive, which this type cannot represent.
     pub fn message_type(&self, full_name: &str) -> Result<Arc<MessageType>, Error> {
         Types { names: &self.names, known: HashMap::new(), cuts_cycles: false }.message(full_name)
     }

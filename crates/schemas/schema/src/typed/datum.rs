@@ -97,7 +97,7 @@ impl Datum {
         self.as_object()?.get(field)
     }
 
-    /// Its kind in words, for messages.
+    /// The name of the value's type, for error messages.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Null => "null",

@@ -25,7 +25,7 @@ pub enum Decoded {
     Object(Vec<DecodedField>),
     Branch(Box<Branch>),
     /// One value in two forms, such as a timestamp's text and number. A Rust type gets the first,
-    /// unless it asks for the kind of the second.
+    /// unless it requests the kind of the second.
     Either(Box<[Decoded; 2]>),
 }
 

@@ -7,7 +7,7 @@ use super::{Branch, Decoded, DecodedField, JSON_TEXT, invalid, is_same_name, wid
 use crate::Error;
 use crate::decimal::Decimal;
 
-/// How the visitor describes itself with which serde buffers the value of an untagged enum.
+/// The `expecting` text of the visitor with which serde buffers the value of an untagged enum.
 const UNTAGGED_EXPECTS: &str = "any value";
 
 type Name = &'static str;

@@ -19,7 +19,7 @@ pub(crate) use decoded::{Branch, Budget, DecodedField};
 use crate::Error;
 use crate::error::Path;
 
-/// How the names begin under which `serde_json` passes JSON text, as for its `RawValue`.
+/// The prefix of the names under which `serde_json` passes JSON text, as for its `RawValue`.
 const JSON_TEXT: &str = "$serde_json::private::";
 
 /// Whether a Rust name stands for a name in a schema, such as `CreditCard` for `credit_card`.

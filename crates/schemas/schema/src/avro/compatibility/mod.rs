@@ -1,5 +1,5 @@
-//! Whether a reader with one schema reads what was written with another: the rules of Avro for
-//! Java's `SchemaCompatibility`, with its reasons and their places.
+//! Compatibility of a reader schema with a writer schema: the rules of Avro for Java's
+//! `SchemaCompatibility`, with its reasons and their paths.
 
 mod rules;
 
@@ -11,7 +11,8 @@ use crate::limits::{MAX_NESTING, MAX_REASONS, MAX_STEPS};
 use crate::{Error, Incompatibility};
 
 impl Schema {
-    /// Every reason why this schema does not read what `writer` wrote; none if it does.
+    /// Returns every incompatibility of this reader schema with `writer`; none if they are
+    /// compatible.
     pub fn cannot_read(&self, writer: &Schema) -> Result<Vec<Incompatibility>, Error> {
         let mut comparison = Comparison::new(&self.types, &writer.types);
         let reasons = comparison.compare("", self.top, writer.top)?;
@@ -19,13 +20,13 @@ impl Schema {
     }
 }
 
-/// What the comparison of one pair of types has found.
+/// The incompatibilities of one pair of types.
 type Reasons = Rc<Vec<rules::Reason>>;
 
 pub(super) struct Comparison<'a> {
     reader: &'a Types,
     writer: &'a Types,
-    /// None while a pair is being compared: inside itself it counts as compatible.
+    /// `None` while a pair is being compared: a recursive occurrence counts as compatible.
     known: HashMap<(TypeId, TypeId), Option<Reasons>>,
     location: Vec<String>,
     depth: usize,
@@ -55,7 +56,7 @@ impl<'a> Comparison<'a> {
         Ok(())
     }
 
-    /// Compares two types; `step` is where the reader's one stands in the type around it.
+    /// Compares two types; `step` is the path segment of the reader's type within its parent.
     fn compare(&mut self, step: &str, reader: TypeId, writer: TypeId) -> Result<Reasons, Error> {
         self.step(1)?;
         if let Some(known) = self.known.get(&(reader, writer)) {

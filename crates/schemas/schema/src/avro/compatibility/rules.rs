@@ -1,4 +1,4 @@
-//! The single rules, and their messages.
+//! The individual compatibility rules, and their messages.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use super::Comparison;
 use crate::avro::{Enum, Kind, Record, TypeId};
 use crate::{Error, Incompatibility};
 
-/// A rule that is broken, where, and what Avro for Java says of it.
+/// A violated rule, with its path and the message of Avro for Java.
 #[derive(Clone, Debug)]
 pub(super) struct Reason {
     rule: &'static str,
@@ -28,7 +28,7 @@ impl Comparison<'_> {
         let (Some(reader), Some(writer)) = (reader.named(), writer.named()) else { return };
         let full = writer.name.full();
         let is_alias = reader.aliases.iter().any(|alias| {
-            // Java spells an alias without a namespace otherwise than a name without one.
+            // Java spells an alias without a namespace differently from a name without one.
             let same_space = alias.namespace.is_some() || reader.name.namespace.is_none();
             same_space && alias.full() == full
         });

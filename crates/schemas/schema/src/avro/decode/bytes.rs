@@ -1,11 +1,12 @@
-//! The bytes of a record, and the primitive values in them. Errors are sentences; the caller knows
-//! the place.
+//! The bytes of a record, and the primitive values in them. Errors are sentences; the caller adds
+//! the path.
 
 use crate::limits::MAX_STEPS;
 
 pub(super) struct Bytes<'a> {
     rest: &'a [u8],
-    /// Items of arrays that took no bytes: their count alone makes them, so it is bounded.
+    /// The number of zero-byte array items. It is bounded, because the input size does not limit
+    /// it.
     empty_items: usize,
 }
 
@@ -82,18 +83,18 @@ impl<'a> Bytes<'a> {
         std::str::from_utf8(bytes).map_err(|_| "a string is not valid UTF-8".to_owned())
     }
 
-    /// The place of one of `count` things.
+    /// Reads an index below `count`.
     pub(super) fn index(&mut self, count: usize, things: &str) -> Result<usize, String> {
         let index = self.long()?;
         let place = usize::try_from(index).ok().filter(|&place| place < count);
         place.ok_or_else(|| format!("index {index} is out of range for {count} {things}"))
     }
 
-    /// How many items follow; none at the end of an array or a map.
+    /// Reads the item count of a block; `None` at the end of an array or a map.
     pub(super) fn block(&mut self) -> Result<Option<usize>, String> {
         let count = self.long()?;
         if count < 0 {
-            // The length in bytes follows, for those who pass over the block.
+            // The length in bytes follows, for readers that skip the block.
             self.long()?;
         }
         let count = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);

@@ -1,4 +1,4 @@
-//! Defaults of the reader's fields, whose unions are not tagged in a schema, as values of a record.
+//! Converts the defaults of the reader's fields, whose unions are untagged, to record values.
 
 use super::{Translation, write_bytes};
 use crate::Error;
@@ -48,7 +48,7 @@ impl Translation<'_> {
             return Err(Error::TooLarge { what, limit: MAX_RECORD_BYTES });
         }
         match (&self.reader[id].kind, &json.value) {
-            // A float of 32 bits is what the type holds.
+            // The type is a 32-bit float, so the narrowing is intended.
             #[allow(clippy::cast_possible_truncation)]
             (Kind::Float, Value::Number(number)) => write_f32(out, number.as_f64() as f32),
             (Kind::Double, Value::Number(number)) => write_f64(out, number.as_f64()),

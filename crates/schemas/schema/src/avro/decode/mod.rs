@@ -1,5 +1,5 @@
-//! Reads Avro binary into Avro's JSON encoding, with the schema that wrote it or with another one
-//! that reads it.
+//! Decodes Avro binary to Avro's JSON encoding, with the writer schema alone or resolved against a
+//! reader schema.
 
 mod bytes;
 mod defaults;
@@ -53,7 +53,7 @@ impl Schema {
 }
 
 struct Translation<'a> {
-    /// If it is readable, the reader is the writer.
+    /// With the readable style, the reader schema is the writer schema.
     style: Style,
     bytes: Bytes<'a>,
     writer: &'a Types,
@@ -96,7 +96,7 @@ impl<'a> Translation<'a> {
         Error::in_record(&self.path, what)
     }
 
-    /// Gives an error of the bytes its place in the record.
+    /// Adds the path in the record to a decoding error.
     fn take<T>(
         &mut self,
         take: impl FnOnce(&mut Bytes<'a>) -> Result<T, String>,
@@ -180,7 +180,7 @@ impl<'a> Translation<'a> {
             (Kind::Int | Kind::Long, Kind::Float | Kind::Double) => {
                 let value =
                     self.take(if matches!(written, Kind::Int) { Bytes::int } else { Bytes::long })?;
-                // Avro lets a float read whole numbers that it can only round.
+                // Avro promotes integers to floats even if that rounds them.
                 #[allow(clippy::cast_precision_loss)]
                 if matches!(read, Kind::Float) {
                     write_f32(out, value as f32);
@@ -294,7 +294,7 @@ impl<'a> Translation<'a> {
         Ok(())
     }
 
-    /// A key that comes twice has its last value, as in Avro's own readers.
+    /// A duplicate key has its last value, as in Avro's own readers.
     fn map(&mut self, written: TypeId, read: TypeId, out: &mut String) -> Result<(), Error> {
         out.push('{');
         let first = out.len();
@@ -361,7 +361,7 @@ impl<'a> Translation<'a> {
         Ok(())
     }
 
-    /// Passes over a value that the reader does not know.
+    /// Skips a value that the reader schema lacks.
     fn skip(&mut self, writer: TypeId) -> Result<(), Error> {
         if self.path.depth() > MAX_RECORD_LEVELS {
             return Err(Error::TooLarge {
@@ -411,7 +411,7 @@ impl<'a> Translation<'a> {
     }
 }
 
-/// Bytes as a string with a character for each.
+/// Writes bytes as a string with one character per byte.
 fn write_bytes(out: &mut String, bytes: &[u8]) {
     let text: String = bytes.iter().copied().map(char::from).collect();
     write_text(out, &text);

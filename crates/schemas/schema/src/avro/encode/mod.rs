@@ -23,7 +23,7 @@ impl Schema {
         writer.finish(self.top, &Datum::parse(text)?)
     }
 
-    /// The binary form of a Rust value. It is an error to guess a branch.
+    /// The binary form of a Rust value. An ambiguous union branch is an error.
     pub fn encode(&self, datum: &Datum) -> Result<Vec<u8>, Error> {
         let writer = Writer::new(&self.types, Form::Readable);
         Writer { is_typed: true, steps_max: MAX_RECORD_BYTES, ..writer }.finish(self.top, datum)
@@ -138,7 +138,7 @@ impl<'a> Writer<'a> {
                 self.long(value);
             }
             Kind::Float => {
-                // A float of 32 bits is what the type holds.
+                // The type is a 32-bit float, so the narrowing is intended.
                 #[allow(clippy::cast_possible_truncation)]
                 let value = self.float(datum)? as f32;
                 if value.is_infinite() && datum.as_number().is_some() && datum.is_finite() {

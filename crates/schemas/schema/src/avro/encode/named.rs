@@ -46,7 +46,8 @@ impl Writer<'_> {
                 && fields.keys().all(|name| record.positions.contains_key(name)))
     }
 
-    /// Chooses among several records: the struct's namesake, or else the only one that fits best.
+    /// Chooses among several records: the one with the struct's name, or else the only one that
+    /// fits best.
     fn record_branch(
         &mut self,
         branches: &[TypeId],

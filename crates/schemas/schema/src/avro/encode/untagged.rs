@@ -95,7 +95,7 @@ impl Writer<'_> {
             (Kind::Int | Kind::Long, Some(Number::Int(_))) if !has_meaning => 0,
             (Kind::Int | Kind::Long, Some(_)) => 3,
             (Kind::Bytes | Kind::Fixed(_), _) if matches!(datum, Datum::Bytes(_)) => 0,
-            // A string of digits is a string before it is a decimal.
+            // A string of digits prefers a string branch to a decimal.
             (Kind::Bytes | Kind::Fixed(_), None) if datum.as_text().is_some() && has_meaning => {
                 if matches!(Meaning::of(of), Some(Meaning::Uuid)) { 0 } else { 2 }
             }

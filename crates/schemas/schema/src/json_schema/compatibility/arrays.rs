@@ -1,4 +1,4 @@
-//! Arrays: their items, all alike or the first ones each on its own.
+//! Compatibility of arrays, with one schema for all items or as tuples.
 
 use super::values::{limit, rules};
 use super::{Comparison, Findings};
@@ -95,7 +95,7 @@ impl Comparison<'_> {
 const ADDITIONAL: [&str; 2] = ["ADDITIONAL_ITEMS_REMOVED", "ADDITIONAL_ITEMS_NARROWED"];
 const UNEVALUATED: [&str; 2] = ["UNEVALUATED_ITEMS_REMOVED", "UNEVALUATED_ITEMS_NARROWED"];
 
-/// Whether items after the first ones may be anything.
+/// Whether additional items are unconstrained.
 fn is_open(shapes: &Shapes, array: &Array) -> bool {
     let is_any = |id: ShapeId| matches!(shapes[id].kind, Kind::Any);
     array.additional == Others::Allowed && array.unevaluated.is_none_or(is_any)

@@ -43,13 +43,13 @@ impl Comparison<'_> {
     }
 }
 
-/// How many pairs there can be at most when nothing is in two of them: `fitting` has the places among
-/// `count` that each thing can have.
+/// The size of a maximum bipartite matching. `fitting` lists, for each item, which of the `count`
+/// slots it can take.
 fn matches(fitting: &[Vec<usize>], count: usize) -> usize {
     let mut owners: Vec<Option<usize>> = vec![None; count];
     let mut pairs = 0;
     for start in 0..fitting.len() {
-        // Searches a free place, for which owners of places may have to move on.
+        // Searches for an augmenting path to a free slot.
         let mut came_from: Vec<Option<usize>> = vec![None; count];
         let mut queue = vec![start];
         let mut free = None;
@@ -71,7 +71,7 @@ fn matches(fitting: &[Vec<usize>], count: usize) -> usize {
         pairs += usize::from(free.is_some());
         while let Some(place) = free {
             let thing = came_from[place];
-            // The thing that moves here leaves its old place to the one that came for it.
+            // The item that moves here frees its old slot for its predecessor on the path.
             free = owners.iter().position(|owner| *owner == thing && thing.is_some());
             owners[place] = thing;
         }

@@ -1,5 +1,4 @@
-//! Whether records that fit one schema fit another: the rules of Confluent's registry, which compare
-//! keyword by keyword.
+//! JSON Schema compatibility: the rules of Confluent's registry, which compare keyword by keyword.
 
 mod arrays;
 mod combined;
@@ -21,12 +20,13 @@ pub enum Policy {
     /// A property must not be added where the old schema allowed any value for it.
     #[default]
     Strict,
-    /// It may be added, and removed.
+    /// A property may be added or removed.
     Lenient,
 }
 
 impl Schema {
-    /// Every reason why this schema does not read what `writer` wrote; none if it does.
+    /// Returns every incompatibility of this reader schema with `writer`; none if they are
+    /// compatible.
     pub fn cannot_read(
         &self,
         writer: &Schema,
@@ -50,8 +50,8 @@ impl Schema {
             steps = so_far;
             let now: HashMap<_, _> =
                 known.into_iter().filter(|(_, reasons)| !reasons.is_empty()).collect();
-            // A pair inside itself counts as compatible until a round proves otherwise; the rounds
-            // end since each refuses more pairs than the one before.
+            // A recursive pair counts as compatible until a round proves otherwise; the rounds end
+            // since each rejects more pairs than the one before.
             if !assumed || now.len() == before.len() {
                 return Ok(reasons.iter().map(words::in_words).collect());
             }
@@ -77,14 +77,14 @@ struct Comparison<'a> {
     known: HashMap<Pair, Reasons>,
     /// Pairs that are being compared.
     open: HashSet<Pair>,
-    /// What an earlier round found of pairs that are not compatible.
+    /// The incompatible pairs from an earlier round.
     refused: HashMap<Pair, Reasons>,
-    /// Whether a pair was taken as compatible because it is inside itself.
+    /// Whether a recursive pair was assumed to be compatible.
     assumed: bool,
     steps: usize,
 }
 
-/// What is found about one pair.
+/// The incompatibilities of one pair.
 #[derive(Default)]
 struct Findings {
     path: Vec<String>,
@@ -100,7 +100,7 @@ impl Findings {
         }
     }
 
-    /// Adds what was found about a pair inside this one.
+    /// Adds the incompatibilities of a nested pair.
     fn extend(&mut self, reasons: &[Reason]) {
         let prefix = self.path.join("/");
         let room = MAX_REASONS.saturating_sub(self.reasons.len());
@@ -111,7 +111,7 @@ impl Findings {
     }
 }
 
-/// The shape that references lead to; a reference to itself lets everything through.
+/// The shape that references lead to; a reference to itself accepts any value.
 fn target(shapes: &Shapes, mut id: ShapeId) -> ShapeId {
     for _ in 0..MAX_SCHEMA_LEVELS {
         match shapes[id].kind {
@@ -161,7 +161,7 @@ impl Comparison<'_> {
         Ok(self.compare(reader, writer)?.is_empty())
     }
 
-    /// Compares two shapes at the path where the findings stand.
+    /// Compares two shapes at the current path of the findings.
     fn inner(
         &mut self,
         reader: ShapeId,
@@ -220,7 +220,7 @@ impl Comparison<'_> {
                 self.combined(read, written, findings)?;
             }
             (Kind::Not(read), Kind::Not(written)) => {
-                // What must not fit is compared the other way round.
+                // The subschemas of `not` are compared with reader and writer swapped.
                 let mut turned = self.turned();
                 let fits = turned.reads(*written, *read);
                 self.steps = turned.steps;
@@ -238,7 +238,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// The same with reader and writer in each other's place.
+    /// The comparison with reader and writer swapped.
     fn turned(&self) -> Comparison<'_> {
         Comparison {
             reader: self.writer,

@@ -1,4 +1,4 @@
-//! Objects: their properties, and what is said of properties that are not named.
+//! Compatibility of objects: their declared and additional properties.
 
 use super::values::{limit, rules};
 use super::{Comparison, Findings, target};
@@ -151,7 +151,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Compares what else there may be; the rules are for removed and for narrowed.
+    /// Compares additional properties or items; the rules are for removed and for narrowed.
     pub(super) fn others(
         &mut self,
         keyword: &str,
@@ -195,7 +195,7 @@ const ADDITIONAL: [&str; 2] = ["ADDITIONAL_PROPERTIES_REMOVED", "ADDITIONAL_PROP
 const UNEVALUATED: [&str; 2] =
     ["UNEVALUATED_PROPERTIES_REMOVED", "UNEVALUATED_PROPERTIES_NARROWED"];
 
-/// Whether properties that are not named may have any value.
+/// Whether undeclared properties may have any value.
 fn is_open(shapes: &Shapes, object: &Object) -> bool {
     let is_any = |id: ShapeId| matches!(shapes[id].kind, Kind::Any);
     object.additional == Others::Allowed
@@ -203,7 +203,7 @@ fn is_open(shapes: &Shapes, object: &Object) -> bool {
         && object.unevaluated.is_none_or(is_any)
 }
 
-/// The shape that the value of a property has to have that is not named.
+/// The shape that the value of an undeclared property must match.
 fn partly_open(shapes: &Shapes, object: &Object, name: &str) -> Option<ShapeId> {
     let mut patterns = object.patterns.iter();
     if let Some((_, shape)) =

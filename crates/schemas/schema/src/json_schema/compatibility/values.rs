@@ -28,7 +28,7 @@ pub(super) fn limit(
     findings.add(policy, rule, keyword);
 }
 
-/// The four rules whose names begin alike.
+/// The four rules with a common prefix.
 macro_rules! rules {
     ($name:literal) => {
         [
@@ -75,7 +75,7 @@ pub(super) fn ranges(policy: Policy, reader: &Range, writer: &Range, findings: &
     }
     match (&reader.multiple_of, &writer.multiple_of) {
         (Some(_), None) => findings.add(policy, "MULTIPLE_OF_ADDED", "multipleOf"),
-        // What is a multiple of the old number is one of the new number, too.
+        // Every multiple of the writer's number must be a multiple of the reader's.
         (Some(reader), Some(writer)) if !writer.is_multiple_of(reader) => {
             let grows = reader.is_multiple_of(writer);
             let rule = if grows { "MULTIPLE_OF_EXPANDED" } else { "MULTIPLE_OF_CHANGED" };

@@ -5,7 +5,7 @@ mod text;
 use super::{Part, Schema};
 use crate::json::{self, Dialect, Json, Number, Object, Value};
 
-/// Subschemas that are visited before optional values are left out, and before all are.
+/// Subschemas that are visited before optional values are omitted, and before all are.
 const OPTIONAL_STEPS: usize = 1_000;
 const STEPS_MAX: usize = 20_000;
 const DEPTH_MAX: usize = 40;
@@ -28,7 +28,7 @@ impl Schema {
 }
 
 struct Example<'a> {
-    /// The schemas around the current value.
+    /// The schemas that enclose the current value.
     open: Vec<&'a Json>,
     steps: usize,
 }
@@ -113,7 +113,7 @@ impl<'a> Example<'a> {
         self.of(&parts([part.clone()]))
     }
 
-    /// Whether a value that may be left out is shown: not where a schema recurs, or in a long example.
+    /// Whether an optional value is shown: not where a schema recurs, or in a long example.
     fn shows(&self, parts: &Parts<'a>) -> bool {
         let is_open = |json: &Json| self.open.iter().any(|open| std::ptr::eq(*open, json));
         let describes_container =
@@ -127,7 +127,7 @@ impl<'a> Example<'a> {
     fn of(&mut self, parts: &Parts<'a>) -> Json {
         self.steps += 1;
         if let Some(given) = parts.given().filter(|_| self.steps < STEPS_MAX) {
-            // A large value that is used many times counts as much as it takes.
+            // A large value that is used many times counts by its size.
             self.steps += given.to_string().len() / 64;
             return given.clone();
         }

@@ -43,7 +43,7 @@ fn of_format(format: &str) -> Option<&'static str> {
     })
 }
 
-/// Appends a match. Repetitions go on until the text has `length_min` bytes.
+/// Appends a match. Repetitions continue until the text has `length_min` bytes.
 fn push(expression: &Hir, length_min: usize, out: &mut String) {
     match expression.kind() {
         _ if out.len() > BYTES_MAX => {}

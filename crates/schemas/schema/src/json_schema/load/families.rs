@@ -1,4 +1,4 @@
-//! Keywords that are for values of one type.
+//! Type-specific keywords.
 
 use indexmap::{IndexMap, IndexSet};
 

@@ -1,4 +1,4 @@
-//! Makes shapes of a schema's keywords.
+//! Builds shapes from a schema's keywords.
 
 mod families;
 
@@ -12,9 +12,9 @@ use crate::json::{Json, Object, Value};
 use crate::limits::MAX_SCHEMA_LEVELS;
 use crate::{Checks, Error};
 
-/// Bytes of subschemas that are compared as texts to find repetitions.
+/// The maximum bytes of subschemas that are compared as texts to find duplicates.
 const MAX_COMPARED_BYTES: usize = 64 << 20;
-/// Different regular expressions in a new schema.
+/// The maximum number of distinct regular expressions in a new schema.
 const MAX_PATTERNS: usize = 2_000;
 
 pub(super) fn load(
@@ -44,11 +44,11 @@ struct Loader<'a> {
     /// Regular expressions that were found valid.
     patterns: HashSet<&'a str>,
     shapes: Shapes,
-    /// Shapes of addresses that were referred to.
+    /// The shapes of referenced URIs.
     references: HashMap<String, ShapeId>,
     depth: usize,
     compared_bytes: usize,
-    /// Whether offsets are of another text.
+    /// Whether offsets belong to the text of a referenced schema.
     is_referenced: bool,
 }
 
@@ -123,12 +123,12 @@ impl<'a> Loader<'a> {
         Ok(shape)
     }
 
-    /// A schema inside another one.
+    /// Loads a subschema.
     fn inner(&mut self, around: &Found<'a>, schema: &'a Json) -> Result<ShapeId, Error> {
         self.schema(&Found { schema, draft: around.draft, base: around.base.clone() })
     }
 
-    /// The shapes that a value has to fit all at once.
+    /// The shapes that a value must all match.
     fn parts(&mut self, found: &Found<'a>, object: &'a Object) -> Result<Vec<ShapeId>, Error> {
         let mut parts = Vec::new();
         if let Some(reference) = object.get("$ref") {
@@ -204,14 +204,14 @@ impl<'a> Loader<'a> {
         if let Some(&known) = self.references.get(&address) {
             return Ok(known);
         }
-        // Until its target is read, the reference lets everything through.
+        // Until its target is read, the reference accepts any value.
         let id = self.add(Kind::Any);
         self.references.insert(address.clone(), id);
         let documents = self.documents;
         let plain = || documents.find(text).filter(|_| !text.starts_with('#'));
         let target = documents.find(&address).or_else(plain);
         let Some(target) = target else {
-            // For comparisons a meta-schema lets everything through.
+            // For comparisons a meta-schema accepts any value.
             let was_accepted = self.checks == Checks::Stored && meta::is_on_host(&address);
             if was_accepted || meta::find(&address).is_some() {
                 return Ok(id);

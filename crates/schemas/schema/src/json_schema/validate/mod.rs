@@ -16,7 +16,8 @@ use crate::error::Path;
 use crate::json::{self, Dialect, Json, Object, Value};
 use crate::limits::{MAX_RECORD_BYTES, MAX_SCHEMA_LEVELS};
 
-/// Values that are compared with a schema for one record, each time counted.
+/// The maximum number of checks of a value against a schema for one record, including repeated
+/// ones.
 const MAX_CHECKS: usize = 16_000_000;
 
 impl Schema {
@@ -31,7 +32,7 @@ impl Schema {
     }
 }
 
-/// The parts of an object or array that some keyword has looked at, for `unevaluatedProperties` and
+/// The parts of an object or array that some keyword has evaluated, for `unevaluatedProperties` and
 /// `unevaluatedItems`.
 #[derive(Default)]
 struct Seen {
@@ -50,13 +51,13 @@ struct Checker<'a> {
     documents: &'a Documents,
     path: Path,
     patterns: &'a Patterns,
-    /// The addresses of the schema resources that were entered, the outermost first.
+    /// The URIs of the schema resources that were entered, the outermost first.
     scope: Vec<String>,
     depth: usize,
     checks: usize,
 }
 
-/// An [`Error::Invalid`] means that the value does not fit.
+/// An [`Error::Invalid`] means that the value fails validation.
 type Verdict = Result<Seen, Error>;
 
 impl<'a> Checker<'a> {
@@ -64,13 +65,13 @@ impl<'a> Checker<'a> {
         Error::in_record(&self.path, what)
     }
 
-    /// Whether a value fits, where it may do so or not.
+    /// Validates a value where a mismatch is not an error.
     fn fits(&mut self, found: &Found<'a>, value: &Json) -> Result<Option<Seen>, Error> {
         let depth = self.path.depth();
         match self.check(found, value) {
             Ok(seen) => Ok(Some(seen)),
             Err(Error::Invalid(_)) => {
-                // The check ended where it was.
+                // The failed check did not unwind the path.
                 self.path.truncate(depth);
                 Ok(None)
             }
@@ -124,7 +125,7 @@ impl<'a> Checker<'a> {
         Ok(seen)
     }
 
-    /// A schema inside another one.
+    /// Returns a subschema with its context.
     fn inner(found: &Found<'a>, schema: &'a Json) -> Found<'a> {
         Found { schema, draft: found.draft, base: found.base.clone() }
     }

@@ -1,4 +1,4 @@
-//! `$ref`, and the references whose target depends on the way to them.
+//! `$ref`, and the references whose target depends on the dynamic scope.
 
 use super::{Checker, Verdict};
 use crate::Error;
@@ -28,7 +28,8 @@ impl<'a> Checker<'a> {
             }
             _ => false,
         };
-        // Of the resources on the way here, the outermost with the same anchor replaces the target.
+        // Of the resources in the dynamic scope, the outermost with the same anchor replaces the
+        // target.
         let anchors = self.scope.iter().take_while(|_| is_anchor(&target));
         let mut anchors =
             anchors.filter_map(|base| self.find(&uri::join(base, &format!("#{fragment}"))));

@@ -100,7 +100,7 @@ impl<'a> Checker<'a> {
         Ok(())
     }
 
-    /// Checks how many there are of something.
+    /// Checks a count against its minimum and maximum.
     pub(super) fn count(
         &self,
         object: &Object,
@@ -122,7 +122,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// A number for a message.
+/// Formats a number for an error message.
 fn short(number: &Number) -> String {
     Some(number.to_string()).filter(|text| text.len() <= 60).unwrap_or_else(|| "the number".into())
 }
@@ -135,7 +135,7 @@ fn is_of_type(value: &Json, word: &str, draft: Draft) -> bool {
         | (Value::Number(_), "number")
         | (Value::Array(_), "array")
         | (Value::Object(_), "object") => true,
-        // For draft 4 a number with a point is no integer, whatever follows the point.
+        // For draft 4 a number with a decimal point is not an integer, whatever follows the point.
         (Value::Number(number), "integer") if draft == Draft::Four => {
             matches!(number, Number::Int(_) | Number::Big(_))
         }

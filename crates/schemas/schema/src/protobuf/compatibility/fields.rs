@@ -5,7 +5,7 @@ use crate::Error;
 use crate::protobuf::elements::{Definition, Kind, Label, is_scalar};
 use crate::protobuf::names::{Known, Names};
 
-/// What a value looks like on the wire, as far as the registry tells it apart.
+/// The wire representation of a value, as far as the registry distinguishes it.
 #[derive(Debug, PartialEq, Eq)]
 enum Form {
     Scalar(&'static str),
@@ -75,7 +75,7 @@ impl Comparison<'_> {
             self.add("FIELD_NAMED_TYPE_CHANGED", &[]);
             return Ok(());
         }
-        // Types of the schema itself are compared where they stand.
+        // Types of the schema itself are compared where they are defined.
         if read.origin.source == written.origin.source {
             return Ok(());
         }
@@ -122,7 +122,7 @@ fn form(names: &Names, kind: &Kind, scope: &str) -> Form {
         Some((entry, Known { definition: Definition::Message(message), .. }))
             if message.is_map_entry() =>
         {
-            // Names inside the entry are as seen from there.
+            // Names are resolved in the scope of the map entry.
             let part = |name: &str| {
                 let field = message.fields.iter().find(|field| field.name == name);
                 match field.map(|field| &field.kind) {

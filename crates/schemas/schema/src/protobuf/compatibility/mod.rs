@@ -14,7 +14,8 @@ use crate::limits::{MAX_NESTING, MAX_REASONS, MAX_STEPS};
 use crate::{Error, Incompatibility};
 
 impl Schema {
-    /// Every reason why this schema does not read what `writer` wrote; none if it does.
+    /// Returns every incompatibility of this reader schema with `writer`; none if they are
+    /// compatible.
     pub fn cannot_read(&self, writer: &Schema) -> Result<Vec<Incompatibility>, Error> {
         let mut comparison = Comparison {
             reader: &self.names,
@@ -34,7 +35,7 @@ impl Schema {
     }
 }
 
-/// The full names of what is around a type in both schemas.
+/// The enclosing scope of a type in both schemas, as full names.
 struct Scopes {
     reader: String,
     writer: String,
@@ -52,7 +53,7 @@ struct Comparison<'a> {
     writer: &'a Names,
     path: Vec<String>,
     reasons: Vec<Incompatibility>,
-    /// Full names of the writer's messages that are being compared: inside themselves they count as
+    /// Full names of the writer's messages that are being compared: recursive occurrences count as
     /// compatible.
     open: HashSet<String>,
     steps: usize,
@@ -191,7 +192,7 @@ impl Comparison<'_> {
     }
 }
 
-/// What a broken rule means, with the places that the registry names.
+/// Describes a violated rule, with the paths that the registry reports.
 fn describe(rule: &str, path: &str) -> String {
     match rule {
         "PACKAGE_CHANGED" => format!(

@@ -18,7 +18,7 @@ use crate::{Error, base64};
 use values::Values;
 pub(super) use write::write;
 
-/// The bytes of a text that is Base64 and nothing else.
+/// Decodes a text if all of it is Base64.
 pub(super) fn from_base64(text: &str) -> Option<Vec<u8>> {
     let text = text.trim();
     let is_whole = !text.is_empty() && text.len().is_multiple_of(4);
@@ -97,7 +97,7 @@ fn message(values: &Values<'_>, is_proto3: bool, depth: usize) -> Option<Message
     let mut fields = Vec::new();
     for of in values.messages(2)? {
         let mut field = field(&of, is_proto3)?;
-        // An optional field of proto3 is alone in a oneof that nobody wrote.
+        // An optional field of proto3 is alone in a synthetic oneof.
         match of.number(9)? {
             Some(at) if !of.flag(17)? => {
                 field.label = None;
@@ -160,7 +160,7 @@ fn extends(values: &Values<'_>, number: u32, is_proto3: bool) -> Option<Vec<Exte
     Some(extends)
 }
 
-/// The words of types by their numbers in a descriptor; groups, messages and enums have names.
+/// The keywords of types by their numbers in a descriptor; groups, messages and enums have names.
 const TYPES: [&str; 19] = [
     "", "double", "float", "int64", "uint64", "int32", "fixed64", "fixed32", "bool", "string", "",
     "", "bytes", "uint32", "", "sfixed32", "sfixed64", "sint32", "sint64",

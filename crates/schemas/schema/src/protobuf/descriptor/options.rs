@@ -107,7 +107,7 @@ pub(super) fn read(
     Some(settings)
 }
 
-/// Options as a message; those that other files define are left out, as the registry leaves them.
+/// Options as a message; those that other files define are omitted, as in the registry.
 pub(super) fn write(settings: &[Setting], table: Table, meta: &str) -> Bytes {
     let (mut out, mut about) = (Bytes::default(), Bytes::default());
     let meta = format!("confluent.{meta}");

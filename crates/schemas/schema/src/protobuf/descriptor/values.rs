@@ -1,4 +1,4 @@
-//! The values of a message by their numbers. None means that the bytes are no such message.
+//! The values of a message by field number. `None` means that the bytes are not such a message.
 
 use crate::protobuf::binary::{Fields, Raw};
 use crate::protobuf::elements::{is_plain, is_word};
@@ -29,7 +29,8 @@ impl<'a> Values<'a> {
         self.texts(number).map(|texts| texts.last().copied())
     }
 
-    /// The name of what the message describes, which has to be one in a file, too.
+    /// The name of what the message describes, which must also be a valid identifier in a `.proto`
+    /// file.
     pub(super) fn name(&self) -> Option<String> {
         let name = self.text(1)?.filter(|name| is_word(name))?;
         name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then(|| name.to_owned())
@@ -48,10 +49,10 @@ impl<'a> Values<'a> {
         self.texts(number).filter(|texts| texts.iter().all(|text| is_plain(text)))
     }
 
-    /// Whole numbers of 32 bits, one by one or packed.
+    /// Reads 32-bit integers, packed or unpacked.
     pub(super) fn numbers(&self, number: u32) -> Option<Vec<i32>> {
         let mut numbers = Vec::new();
-        // Negative numbers are written with 64 bits, the upper ones of which say nothing.
+        // Negative numbers are sign-extended to 64 bits, so the upper bits can be dropped.
         #[allow(clippy::cast_possible_truncation)]
         let mut push = |value: u64| numbers.push(value as i32);
         for value in self.all(number) {

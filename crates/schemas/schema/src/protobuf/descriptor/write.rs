@@ -13,7 +13,7 @@ const GROUP: i32 = 10;
 const MESSAGE: i32 = 11;
 const ENUM: i32 = 14;
 
-/// A message under way.
+/// A message that is being encoded.
 #[derive(Default)]
 pub(super) struct Bytes(Vec<u8>);
 
@@ -68,7 +68,7 @@ pub(in crate::protobuf) fn write(file: &File, names: &Names) -> Vec<u8> {
     out.0
 }
 
-/// A schema's size bounds all places in it.
+/// A schema's size bounds all indexes in it.
 fn number(place: usize) -> i32 {
     i32::try_from(place).unwrap_or(i32::MAX)
 }
@@ -90,7 +90,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The full name of a type, with the dot that says so; one that nobody knows stays as it is.
+    /// The fully qualified name of a type, with a leading dot. An unresolved name is unchanged.
     fn full(&self, written: &str, scope: &str) -> (String, Option<i32>) {
         match self.names.resolve(written, scope) {
             Some((name, known)) => {
@@ -114,7 +114,7 @@ impl Writer<'_> {
             if let Some(at) = oneof {
                 written.number(9, number(at));
             } else if self.is_proto3 && field.label == Some(Label::Optional) {
-                // Such a field is alone in a oneof after those that somebody wrote.
+                // Such a field is alone in a synthetic oneof, after the declared ones.
                 written.number(9, number(message.oneofs.len() + oneofs.len()));
                 written.number(17, 1);
                 oneofs.push(format!("_{}", field.name));
@@ -183,7 +183,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The message that stands for an entry of a map.
+    /// The synthetic message of a map entry.
     fn entry(&self, field: &Field, key: &str, value: &str, scope: &str) -> Bytes {
         let mut out = Bytes::default();
         out.text(1, &entry_name(&field.name));
@@ -327,7 +327,7 @@ pub(super) fn meta(out: &mut Bytes, value: &Value) {
     }
 }
 
-/// Fields that are texts, numbered from 1.
+/// String fields, numbered from 1.
 fn texts(fields: &indexmap::IndexMap<String, Value>, names: &[&str]) -> Bytes {
     let mut out = Bytes::default();
     for (number, name) in (1..).zip(names) {

@@ -1,4 +1,5 @@
-//! The form that `normalize=true` stores: full names of types, and in order what may stand in any.
+//! The form that `normalize=true` stores: fully qualified type names, and elements sorted where
+//! their order is irrelevant.
 
 mod options;
 
@@ -47,7 +48,7 @@ impl Normal<'_> {
         }
     }
 
-    /// Types in their own order, which records refer to, without those that stand for maps.
+    /// Types in declaration order, which records refer to, without map entries.
     fn types(&self, types: &[Definition], scope: &str) -> Vec<Definition> {
         let types = types.iter().filter(|of| !of.message().is_some_and(|of| of.is_map_entry()));
         let types = types.map(|definition| match definition {

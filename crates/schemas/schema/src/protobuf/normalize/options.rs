@@ -1,4 +1,4 @@
-//! Options in their normal form: sorted, with full names, and what is set in parts as one value.
+//! Options in their normal form: sorted, with full names, and subfields merged into one value.
 
 use indexmap::IndexMap;
 
@@ -6,7 +6,7 @@ use super::Normal;
 use crate::protobuf::elements::{Field, Kind, Label, Message, Setting, Value};
 use crate::protobuf::names::Extension;
 
-/// The message that a value is of, if it is known, and its full name.
+/// The message type of a value, if it is known, and its full name.
 type Of<'a> = Option<(String, &'a Message)>;
 
 impl Normal<'_> {
@@ -96,7 +96,7 @@ impl Normal<'_> {
                     let inner = self.message_of(field, scope);
                     self.merge(before, value, &inner);
                 }
-                // Values of a repeated field, or of one that is not known, add up.
+                // Values of a repeated field, or of one that is not known, accumulate.
                 (Some(before), None) => {
                     let mut all = as_list(std::mem::replace(before, Value::List(Vec::new())));
                     for value in as_list(value) {
@@ -118,7 +118,7 @@ fn as_list(value: Value) -> Vec<Value> {
     if let Value::List(values) = value { values } else { vec![value] }
 }
 
-/// Sorts fields, leaves out empty lists, and takes the brackets from lists of one.
+/// Sorts fields, omits empty lists, and unwraps single-element lists.
 fn finish(value: &mut Value) {
     if let Value::Map(map) = value {
         map.retain(|_, value| !matches!(value, Value::List(values) if values.is_empty()));

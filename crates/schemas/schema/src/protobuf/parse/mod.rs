@@ -22,7 +22,7 @@ pub(super) fn parse(text: &str) -> Result<File, Error> {
 struct Parser<'a> {
     reader: Reader<'a>,
     syntax: Option<Syntax>,
-    /// Messages and values of options around the place.
+    /// The nesting depth of messages and option values.
     depth: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Options and their values, which may have parts in parts.
+//! Options and their values, which may be nested.
 
 use indexmap::IndexMap;
 
@@ -8,7 +8,7 @@ use crate::limits::MAX_NESTING;
 use crate::protobuf::elements::{Setting, Value};
 
 impl Parser<'_> {
-    /// What follows the word `option`.
+    /// Parses the rest of an `option` statement.
     pub(super) fn option_statement(&mut self) -> Result<Setting, Error> {
         let option = self.option()?;
         self.reader.require(';')?;
@@ -49,7 +49,7 @@ impl Parser<'_> {
         Ok(Setting { name: first.0, is_custom: first.1, value })
     }
 
-    /// A name and whether it stands in parentheses.
+    /// A name and whether it is in parentheses.
     fn option_name(&mut self) -> Result<(String, bool), Error> {
         if !self.reader.take('(')? {
             return Ok((self.reader.word()?.to_owned(), false));
@@ -101,7 +101,7 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    /// Fields of a message in text format; a field that comes again makes a list.
+    /// Fields of a message in text format; a repeated field becomes a list.
     fn map(&mut self) -> Result<IndexMap<String, Value>, Error> {
         let mut map = IndexMap::new();
         while !self.reader.take('}')? {

@@ -1,4 +1,5 @@
-//! Words, strings and signs of a `.proto` file, between white space and comments.
+//! The lexer of `.proto` files: reads words, strings and punctuation, and skips whitespace and
+//! comments.
 
 use crate::Error;
 use crate::protobuf::elements::{is_part_of_word, is_plain};
@@ -17,9 +18,9 @@ impl<'a> Reader<'a> {
         Error::in_text(self.text, offset, "", what)
     }
 
-    /// The offset of what comes next, as far as white space is concerned.
+    /// The offset of the next token, after whitespace and comments.
     pub(super) fn place(&mut self) -> usize {
-        // An error in a comment is reported by whoever reads on.
+        // An error in a comment is reported by the next read.
         let _ = self.skip();
         self.at
     }
@@ -46,7 +47,7 @@ impl<'a> Reader<'a> {
         Ok(self.at == self.text.len())
     }
 
-    /// The next character, which is not taken.
+    /// Peeks at the next character.
     fn next(&mut self) -> Result<char, Error> {
         self.skip()?;
         let next = self.text[self.at..].chars().next();
@@ -73,7 +74,7 @@ impl<'a> Reader<'a> {
         Err(self.error_at(self.at, format!("expected '{sign}', found '{found}'")))
     }
 
-    /// Letters, digits, and the signs that names and numbers contain.
+    /// Reads letters, digits, and the punctuation that names and numbers contain.
     pub(super) fn word(&mut self) -> Result<&'a str, Error> {
         let found = self.next()?;
         let text: &'a str = self.text;
@@ -113,7 +114,7 @@ impl<'a> Reader<'a> {
         Ok(matches!(self.next()?, '"' | '\''))
     }
 
-    /// A string in quotes; strings one after another are one.
+    /// Reads a string literal. Adjacent literals are concatenated.
     pub(super) fn text(&mut self) -> Result<String, Error> {
         let mut text = String::new();
         let start = self.place();

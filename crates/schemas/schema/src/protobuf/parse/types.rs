@@ -8,7 +8,7 @@ use crate::protobuf::elements::{
     Oneof, Reserved, Setting, Syntax, Value,
 };
 
-/// A field, or the older way to write a field and its message in one.
+/// A field, or a proto2 group, which declares a field and its message together.
 enum FieldOrGroup {
     Field(Field),
     Group(Group),
@@ -20,7 +20,7 @@ impl Parser<'_> {
         self.body(name)
     }
 
-    /// What a message or a group has in braces.
+    /// Parses the body of a message or a group.
     fn body(&mut self, name: String) -> Result<Message, Error> {
         if self.depth == MAX_NESTING {
             return Err(Error::TooLarge {
@@ -73,7 +73,7 @@ impl Parser<'_> {
         Ok(Extend { name, fields, groups })
     }
 
-    /// What begins with `word`, a label or a type.
+    /// Parses the field or group that begins with `word`, a label or a type.
     fn field(&mut self, start: usize, word: &str) -> Result<FieldOrGroup, Error> {
         let label = match word {
             "required" if self.syntax == Some(Syntax::Proto3) => {
@@ -135,7 +135,7 @@ impl Parser<'_> {
         let number = self.reader.number()?;
         let mut options = self.options()?;
         self.reader.require(';')?;
-        // These two look like options but are none.
+        // These two are pseudo-options.
         let default = take(&mut options, "default");
         let json_name = take(&mut options, "json_name");
         Ok(Field { label, kind, name, number, options, default, json_name, offset })
@@ -217,7 +217,7 @@ impl Parser<'_> {
             }
             let start = self.reader.place();
             let word = self.reader.word()?;
-            // A constant may be called like a statement.
+            // An enum constant may have the name of a keyword.
             let is_constant = self.reader.is('=')?;
             match word {
                 "option" if !is_constant => of.options.push(self.option_statement()?),
@@ -239,7 +239,7 @@ impl Parser<'_> {
     }
 }
 
-/// Removes an option and gives the text of its value.
+/// Removes an option and returns the text of its value.
 fn take(options: &mut Vec<Setting>, name: &str) -> Option<String> {
     let at = options.iter().position(|option| option.name == name && !option.is_custom)?;
     match options.remove(at).value {

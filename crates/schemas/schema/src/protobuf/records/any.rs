@@ -29,7 +29,7 @@ pub(super) fn to_json(
     write_text(out, url);
     let (name, depth, mut packed) = (type_name(url), reader.path.depth(), String::new());
     reader.path.enter("value");
-    // A packed date or decimal has its fields, beside which `@type` can stand.
+    // A packed date or decimal is written as its fields, so that `@type` can be added to them.
     let purpose = reader.purpose;
     if !name.starts_with("google.protobuf.")
         && reader.layouts.get(name).is_some_and(|it| it.is_well_known)

@@ -206,7 +206,7 @@ impl Writer<'_> {
     }
 }
 
-/// Null means that a field is not set, but for those whose value it can be.
+/// Null means that a field is not set, unless null is a valid value of its type.
 fn is_set(slot: &Slot, value: &Datum) -> bool {
     let takes_null = match &slot.form {
         Form::One(Type::Message(name)) => name == "google.protobuf.Value",

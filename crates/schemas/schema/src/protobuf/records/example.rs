@@ -10,7 +10,7 @@ use crate::limits::{EXAMPLE_BYTES, MAX_RECORD_LEVELS, MAX_SCHEMA_BYTES};
 
 pub(super) struct Example<'a> {
     pub(super) layouts: Layouts<'a>,
-    /// The messages around the current value.
+    /// The messages that enclose the current value.
     pub(super) open: Vec<String>,
     pub(super) out: String,
 }

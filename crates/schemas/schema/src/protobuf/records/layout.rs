@@ -1,4 +1,4 @@
-//! The fields of a message with what it takes to read and write them.
+//! The fields of a message with the metadata needed to read and write them.
 
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
@@ -20,7 +20,7 @@ pub(super) struct Layouts<'a> {
 }
 
 pub(super) struct Layout {
-    /// In the order of their numbers.
+    /// The fields, ordered by number.
     pub(super) slots: Vec<Slot>,
     /// The fields' names, in JSON and in the schema.
     pub(super) names: HashSet<String>,
@@ -35,7 +35,7 @@ pub(super) struct Slot {
     pub(super) json_name: String,
     pub(super) form: Form,
     pub(super) oneof: Option<String>,
-    /// Whether it is known if the field was set; if not, a default is not written.
+    /// Whether the field has explicit presence; if not, a default is not written.
     pub(super) has_presence: bool,
     pub(super) is_required: bool,
     pub(super) is_packed: bool,
@@ -49,12 +49,12 @@ pub(super) enum Form {
 
 #[derive(Clone)]
 pub(super) enum Type {
-    /// A scalar by its word.
+    /// A scalar by its keyword.
     Scalar(String),
     Enum(Arc<Enum>),
     /// A message by its full name.
     Message(String),
-    /// The same for a proto2 group, which has a start and an end instead of a length.
+    /// A proto2 group by its full name. It has start and end tags instead of a length.
     Group(String),
 }
 
@@ -73,8 +73,8 @@ impl<'a> Layouts<'a> {
         Layouts { names, known: HashMap::new() }
     }
 
-    /// The layout of a message; none if there is no such message, or if two of its fields have one
-    /// name in JSON, which protoc refuses.
+    /// The layout of a message; `None` if there is no such message, or if two of its fields have
+    /// one name in JSON, which protoc rejects.
     pub(super) fn get(&mut self, name: &str) -> Option<Rc<Layout>> {
         if let Some(known) = self.known.get(name) {
             return Some(Rc::clone(known));
@@ -168,7 +168,7 @@ impl<'a> Layouts<'a> {
 }
 
 impl Form {
-    /// Whether a value is written as this form is.
+    /// Whether a value has a wire type that this form accepts.
     pub(super) fn accepts(&self, raw: Raw<'_>) -> bool {
         let (of, is_repeated) = match self {
             Form::One(of) => (of, false),
@@ -183,12 +183,12 @@ impl Form {
             Type::Group(_) => return matches!(raw, Raw::Group(_)),
         };
         let is_same = std::mem::discriminant(&raw) == std::mem::discriminant(&expected);
-        // Repeated numbers may come in one piece.
+        // Repeated numbers may be packed.
         is_same || (is_repeated && matches!(raw, Raw::Bytes(_)))
     }
 }
 
-/// A field's name in JSON: letters after an underscore are large.
+/// A field's name in JSON: letters after an underscore are uppercase.
 pub(super) fn camel(name: &str) -> String {
     let mut out = String::with_capacity(name.len());
     let mut is_start = false;

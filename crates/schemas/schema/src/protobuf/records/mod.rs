@@ -1,4 +1,4 @@
-//! Messages between their binary form and Protobuf's JSON or Rust values.
+//! Converts messages between their binary form and Protobuf's JSON or Rust values.
 
 mod any;
 mod encode;
@@ -18,8 +18,8 @@ use layout::Layouts;
 use to_json::Purpose;
 
 impl Schema {
-    /// A message as JSON. `message` is its full name, as [`Schema::message_name`] gives it. Fields
-    /// without a value are there with their defaults, unless they know whether they were set.
+    /// A message as JSON. `message` is its full name, as [`Schema::message_name`] gives it. Unset
+    /// fields appear with their defaults, unless they have explicit presence.
     pub fn record_to_json(
         &self,
         message: &str,

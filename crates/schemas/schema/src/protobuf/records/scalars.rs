@@ -1,11 +1,11 @@
-//! Single values: numbers, booleans, strings, bytes.
+//! Scalar values: numbers, booleans, strings, bytes.
 
 use crate::base64;
 use crate::json::{Number, write_f32, write_f64, write_text};
 use crate::protobuf::binary::{Raw, WireType, from_zigzag, write_number, zigzag};
 use crate::typed::{Datum, Decoded};
 
-/// Writes a value as JSON; none if it is not written as this type is.
+/// Writes a value as JSON; `None` if its wire type does not match.
 pub(super) fn to_json(word: &str, raw: Raw<'_>, out: &mut String) -> Option<()> {
     match (word, raw) {
         ("bool", Raw::Number(value)) => out.push_str(if value == 0 { "false" } else { "true" }),
@@ -20,7 +20,7 @@ pub(super) fn to_json(word: &str, raw: Raw<'_>, out: &mut String) -> Option<()> 
     Some(())
 }
 
-/// Reads a value for a Rust type; none if it is not written as this type is.
+/// Reads a value for a Rust type; `None` if its wire type does not match.
 pub(super) fn decode(word: &str, raw: Raw<'_>) -> Option<Decoded> {
     Some(match (word, raw) {
         ("bool", Raw::Number(value)) => Decoded::Bool(value != 0),
@@ -36,7 +36,7 @@ pub(super) fn decode(word: &str, raw: Raw<'_>) -> Option<Decoded> {
     })
 }
 
-/// Where a number is written with more bits than its type has, the lower ones count.
+/// A number with more bits than its type is truncated to the lower bits.
 fn integer(word: &str, raw: Raw<'_>) -> Option<i128> {
     Some(match (word, raw) {
         ("int32", Raw::Number(value)) => (value as i32).into(),
@@ -53,7 +53,7 @@ fn integer(word: &str, raw: Raw<'_>) -> Option<i128> {
     })
 }
 
-/// What stands for a value that was not written.
+/// The default of an absent value.
 pub(super) fn default(word: &str) -> Raw<'static> {
     match word {
         "string" | "bytes" => Raw::Bytes(&[]),
@@ -99,7 +99,7 @@ pub(super) fn from_datum(word: &str, datum: &Datum) -> Option<Vec<u8>> {
         "double" => out.extend(float(datum)?.to_le_bytes()),
         "float" => {
             let value = float(datum)?;
-            // A float of 32 bits is what the type holds.
+            // The type is a 32-bit float, so the narrowing is intended.
             #[allow(clippy::cast_possible_truncation)]
             let short = value as f32;
             if short.is_infinite() && value.is_finite() {
@@ -113,7 +113,7 @@ pub(super) fn from_datum(word: &str, datum: &Datum) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// A whole number, which may come as a string.
+/// An integer, which may come as a string.
 fn whole(datum: &Datum) -> Option<i128> {
     match datum {
         Datum::Text(text) => text.parse().ok(),

@@ -1,4 +1,4 @@
-//! Well-known messages that JSON writes otherwise than their fields.
+//! Well-known types with a special JSON mapping.
 
 use super::encode::Writer;
 use super::layout::{Layout, camel};
@@ -9,7 +9,7 @@ use crate::protobuf::binary::{Raw, WireType, write_bytes, write_key, write_numbe
 use crate::typed::Datum;
 use crate::{Error, Style, time};
 
-/// Messages around a single value, which stands alone in JSON.
+/// The wrapper types, whose JSON is the bare value.
 pub(super) const WRAPPERS: [&str; 9] = [
     "DoubleValue",
     "FloatValue",
@@ -22,7 +22,7 @@ pub(super) const WRAPPERS: [&str; 9] = [
     "BytesValue",
 ];
 
-/// Whether Protobuf's JSON for a message is something else than its fields.
+/// Whether a message has a special JSON mapping.
 pub(super) fn has_own_json(name: &str) -> bool {
     let others = ["Timestamp", "Duration", "FieldMask", "Value", "Any", "Struct", "ListValue"];
     let name = name.strip_prefix("google.protobuf.");
@@ -37,7 +37,7 @@ pub(super) fn last_number(values: &[Vec<Raw<'_>>], at: usize) -> i64 {
     }
 }
 
-/// The same for a string or bytes.
+/// The value of a string or bytes field at a position of a message's layout.
 pub(super) fn last_bytes<'a>(values: &[Vec<Raw<'a>>], at: usize) -> &'a [u8] {
     match values.get(at).and_then(|values| values.last()) {
         Some(Raw::Bytes(bytes)) => bytes,
@@ -53,7 +53,7 @@ pub(super) fn snake(path: &str) -> String {
     letters.collect()
 }
 
-/// Writes a message if it is a special one, and tells whether it was.
+/// Writes a message if it has a special JSON mapping, and returns whether it does.
 pub(super) fn to_json(
     reader: &mut Reader<'_>,
     name: &str,
@@ -105,7 +105,7 @@ pub(super) fn to_json(
     Ok(true)
 }
 
-/// The bytes of a message that is a special one.
+/// Encodes a message that has a special JSON mapping.
 pub(super) fn from_datum(
     writer: &mut Writer<'_>,
     name: &str,

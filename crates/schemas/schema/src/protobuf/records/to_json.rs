@@ -86,7 +86,7 @@ impl Reader<'_> {
             let Ok(at) = layout.slots.binary_search_by_key(&number, |slot| slot.number) else {
                 continue;
             };
-            // A value of another type is one that the schema does not know.
+            // A value with another wire type counts as an unknown field.
             if !layout.slots[at].form.accepts(raw) {
                 continue;
             }
@@ -185,7 +185,7 @@ impl Reader<'_> {
             ) => self.message(name, bytes, out),
             (Type::Message(name), None) => self.message(name, &[], out),
             (Type::Enum(of), Some(Raw::Number(number))) => {
-                // Negative numbers are written with 64 bits, the upper ones of which say nothing.
+                // Negative numbers are sign-extended to 64 bits, so the upper bits can be dropped.
                 #[allow(clippy::cast_possible_truncation)]
                 enumeration(of, number as i32, out);
                 Ok(())
@@ -204,7 +204,7 @@ impl Reader<'_> {
     }
 }
 
-/// A message that comes in parts is what all the parts say.
+/// Merges several occurrences of a message field.
 pub(super) fn merged(values: &[Raw<'_>]) -> Vec<u8> {
     let parts = values.iter().filter_map(|raw| match raw {
         Raw::Bytes(bytes) | Raw::Group(bytes) => Some(*bytes),
@@ -224,8 +224,7 @@ fn enumeration(of: &Enum, number: i32, out: &mut String) {
     }
 }
 
-/// Values of a repeated field, which may stand one after another in one piece; none if such a piece
-/// ends in the middle of a value.
+/// The values of a repeated field, which may be packed; `None` if a packed value is truncated.
 pub(super) fn unpacked<'m>(of: &Type, values: &[Raw<'m>]) -> Option<Vec<Raw<'m>>> {
     let word = match of {
         Type::Message(_) | Type::Group(_) => return Some(values.to_vec()),

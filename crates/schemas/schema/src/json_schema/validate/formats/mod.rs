@@ -10,7 +10,7 @@ use crate::time;
 /// Longer strings are not compiled as regular expressions.
 const REGEX_BYTES_MAX: usize = 64 << 10;
 
-/// Whether a string has a format; it has every unknown one.
+/// Whether a string matches a format. Unknown formats always match.
 pub(super) fn has_format(text: &str, format: &str, draft: Draft) -> bool {
     let (from_six, is_seven) = (draft >= Draft::Six, draft == Draft::Seven);
     match format {
