@@ -3,7 +3,7 @@
 use crate::{EpochEndOffset, LeaderEpochs, LogOffsets, Refusal, ReplicaState};
 
 impl ReplicaState {
-    /// Checks whether this replica may answer a request at all. First it compares the leader epoch
+    /// Checks whether this replica may serve a request at all. First it compares the leader epoch
     /// that the client knows (KIP-320, kafka-apis 39), then it checks leadership if the request is
     /// for leaders only. Followers, and consumers that did not name their rack, read from leaders
     /// only (kafka-semantics 72, 73).
@@ -53,7 +53,7 @@ impl ReplicaState {
         }
     }
 
-    /// Checks whether a leader may answer a consumer's `ListOffsets` for the latest offset or by
+    /// Checks whether a leader may serve a consumer's `ListOffsets` for the latest offset or by
     /// timestamp. It may not while its high watermark is below the start of its epoch: consumers
     /// may have seen higher offsets from the previous leader (kafka-semantics 46).
     ///

@@ -1,4 +1,4 @@
-//! The facts from outside that the machine gets with each event.
+//! The external inputs that the state machine receives with each event.
 
 use std::fmt;
 
@@ -31,12 +31,12 @@ pub struct BrokerStatus {
     pub epoch: i64,
     pub is_fenced: bool,
     pub is_shutting_down: bool,
-    /// For how long it has fetched nothing from this broker, of whatever partition; 0 if it never did.
+    /// The time since the broker last fetched any partition from this one; 0 if it never did.
     pub silent_ms: i64,
 }
 
 impl BrokerStatus {
-    /// Tells whether a replica that fetches with `fetch_epoch` may join an ISR. Its broker must be
+    /// Whether a replica that fetches with `fetch_epoch` may join an ISR. Its broker must be
     /// neither fenced nor shutting down, and the fetch must come from the current registration of
     /// that broker (KIP-903, kafka-semantics 48). A `fetch_epoch` of -1 means that the request
     /// carries no epoch: it passes.

@@ -1,9 +1,9 @@
-//! The errors with which a replica refuses requests and batches.
+//! The errors with which a replica rejects requests and batches.
 
-/// The reason why a replica refuses a request. Each variant is the protocol error of the same name.
+/// The reason why a replica rejects a request. Each variant is the protocol error of the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// This replica does not lead, or it does not know the follower that asks.
+    /// This replica is not the leader, or does not know the fetching follower.
     #[error("this broker is not the leader or a follower of the partition")]
     NotLeaderOrFollower,
     /// The client knows an older leader epoch (kafka-apis 39).
@@ -28,7 +28,7 @@ pub enum Refusal {
     OffsetNotAvailable,
 }
 
-/// The reason why a producer's batch is refused (kafka-semantics B).
+/// The reason why a producer's batch is rejected (kafka-semantics B).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ProducerError {
     /// Sequence numbers are missing, or the batch is a duplicate too old to be recognised:

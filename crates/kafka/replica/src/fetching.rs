@@ -1,9 +1,9 @@
-//! Decides what a follower does when the leader's answer does not continue its log (kafka-semantics
-//! E).
+//! Decides what a follower does when the leader's response does not continue its log
+//! (kafka-semantics E).
 
 use crate::{EpochEndOffset, LeaderEpochs, LogOffsets};
 
-/// The offset at which a follower cuts its log.
+/// The offset to which a follower truncates its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Truncation {
     /// The new log end; never above the present one.
@@ -26,7 +26,7 @@ pub enum OutOfRange {
 }
 
 impl LogOffsets {
-    /// Decides where this follower truncates when `leader` tells where an epoch ends in the
+    /// Decides where this follower truncates when `leader` reports where an epoch ends in the
     /// leader's log (kafka-semantics 64, 65).
     pub fn truncation(
         &self,
@@ -53,8 +53,7 @@ impl LogOffsets {
         }
     }
 
-    /// Decides how this follower goes on when the offset it fetched from is not in the leader's
-    /// log.
+    /// Decides how this follower resumes when its fetch offset is not in the leader's log.
     pub fn out_of_range(&self, leader: LogOffsets) -> OutOfRange {
         if leader.log_end_offset < self.log_end_offset {
             OutOfRange::TruncateTo(leader.log_end_offset)

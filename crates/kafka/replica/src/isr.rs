@@ -30,9 +30,9 @@ pub enum AlterPartitionAnswer {
     /// The controller certainly did not change the ISR: `INELIGIBLE_REPLICA`,
     /// `OPERATION_NOT_ATTEMPTED`.
     NotDone,
-    /// The controller refused the change because this leader's metadata is old, and newer metadata
-    /// is on its way: `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`, `FENCED_LEADER_EPOCH`,
-    /// `INVALID_UPDATE_VERSION`, `INVALID_REQUEST`, `NEW_LEADER_ELECTED`.
+    /// The controller rejected the change because this leader's metadata is stale, and newer
+    /// metadata is on its way: `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`,
+    /// `FENCED_LEADER_EPOCH`, `INVALID_UPDATE_VERSION`, `INVALID_REQUEST`, `NEW_LEADER_ELECTED`.
     AwaitMetadata,
     /// Any other error: the leader sends the proposal again.
     Failed,
@@ -46,7 +46,7 @@ pub(crate) struct Isr {
     pending: Option<Pending>,
 }
 
-/// The change that the controller has not answered yet; there is at most one.
+/// The ISR change that awaits the controller's response; there is at most one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Pending {
     /// The replica that the proposal adds; `None` if it removes members.
@@ -67,8 +67,8 @@ impl Isr {
         self.pending.is_some()
     }
 
-    /// Tells whether `broker_id` is in the maximal ISR: the committed members and the replica that
-    /// a pending proposal adds. Until the controller commits a change, the larger set counts, which
+    /// Whether `broker_id` is in the maximal ISR: the committed members and the replica that a
+    /// pending proposal adds. Until the controller commits a change, the larger set counts, which
     /// is safe whether the change succeeds or fails (kafka-semantics 43, 49).
     pub(crate) fn is_in_maximal(&self, broker_id: i32) -> bool {
         self.committed.contains(&broker_id) || self.joining() == Some(broker_id)
@@ -91,7 +91,7 @@ impl Isr {
         self.pending = None;
     }
 
-    /// Returns the proposal that the controller has not answered yet.
+    /// Returns the proposal that awaits the controller's response.
     pub(crate) fn proposal(&self) -> Option<&IsrProposal> {
         self.pending.as_ref().map(|pending| &pending.proposal)
     }

@@ -9,7 +9,7 @@ use crate::{Assignment, Context, LogOffsets, Refusal, ReplicationRules};
 pub(crate) struct Leader {
     local_id: i32,
     epoch: i32,
-    /// The epoch in which it began to lead; it has led without a break since.
+    /// The epoch since which this replica has been the leader without interruption.
     pub(crate) first_epoch: i32,
     partition_epoch: i32,
     /// The log end offset when this leader epoch began.
@@ -27,7 +27,7 @@ pub(crate) struct Leader {
 pub struct Outcome {
     /// The high watermark moved: the driver checks the waiting produce and fetch requests.
     pub high_watermark_advanced: bool,
-    /// A change of the ISR to request from the controller. The driver passes the answer, or the
+    /// A change of the ISR to request from the controller. The driver passes the response, or the
     /// failure to get one, to [`crate::ReplicaState::on_alter_partition`].
     pub proposal: Option<IsrProposal>,
 }
@@ -83,7 +83,8 @@ impl Leader {
         }
     }
 
-    /// Begins the epoch again at a lower log end. What is known of the followers' logs is void.
+    /// Restarts the epoch at a lower log end offset, and resets the followers' known log end
+    /// offsets.
     pub(crate) fn on_truncated(&mut self, log_end_offset: i64, now_ms: i64) {
         (self.first_epoch, self.has_truncated) = (self.epoch, true);
         (self.epoch_start_offset, self.log_end_offset) = (log_end_offset, log_end_offset);
@@ -92,8 +93,8 @@ impl Leader {
     }
 
     fn assign(&mut self, assignment: &Assignment) {
-        // The answer to this leader's last proposal may have told the same before: then the next
-        // proposal, which is based on it, is still under way.
+        // The response to this leader's last proposal may already have delivered this state. The
+        // next proposal, which is based on it, is then still in flight.
         if assignment.partition_epoch > self.partition_epoch || assignment.leader_epoch > self.epoch
         {
             self.isr.commit(assignment.isr.clone());
@@ -117,9 +118,8 @@ impl Leader {
         }
     }
 
-    /// Records how far the log goes now. A follower that had everything before was caught up until
-    /// this moment, however long ago it fetched: followers do not ask again for what has not
-    /// changed.
+    /// Records the new log end offset. A follower that had all earlier records was caught up until
+    /// now, however long ago it fetched: followers omit unchanged partitions from their fetches.
     pub(crate) fn on_log_end(&mut self, log_end_offset: i64, now_ms: i64) {
         let before = std::mem::replace(&mut self.log_end_offset, log_end_offset);
         if log_end_offset > before {
@@ -136,8 +136,8 @@ impl Leader {
     }
 
     /// Returns `min.insync.replicas`, capped at the number of replicas (kafka-semantics 38). Unlike
-    /// in Kafka, replicas that make their first copy do not count: a partition with fewer replicas
-    /// than the setting would refuse all records until they are done.
+    /// in Kafka, replicas in their initial sync do not count: a partition with fewer replicas than
+    /// the setting would reject all records until they are done.
     pub(crate) fn effective_min_isr(&self, rules: &ReplicationRules) -> usize {
         let followers = self.remotes.iter().filter(|remote| !remote.is_copying).count();
         rules.min_insync_replicas.min(followers + 1)
@@ -147,7 +147,7 @@ impl Leader {
         self.isr.committed().len() < self.effective_min_isr(rules)
     }
 
-    /// Refuses an append with acks=-1 while too few replicas are in sync (kafka-semantics 38).
+    /// Rejects an append with acks=-1 while too few replicas are in sync (kafka-semantics 38).
     pub(crate) fn admit_append(&self, acks: i16, rules: &ReplicationRules) -> Result<(), Refusal> {
         if acks == -1 && self.is_under_min_isr(rules) {
             return Err(Refusal::NotEnoughReplicas {
@@ -270,7 +270,7 @@ impl Leader {
         Some(self.isr.begin(None, proposal))
     }
 
-    /// Tells whether all followers in the ISR have the records up to `log_end_offset`.
+    /// Whether all followers in the ISR have the records up to `log_end_offset`.
     pub(crate) fn have_all(&self, log_end_offset: i64) -> bool {
         let has_all = |id: &i32| {
             let mut remotes = self.remotes.iter();
@@ -280,8 +280,8 @@ impl Leader {
         self.isr.committed().iter().all(has_all)
     }
 
-    /// Applies the controller's answer to `proposal`. Returns the proposal if it must be sent
-    /// again. An answer to any proposal but the pending one is too late and changes nothing.
+    /// Applies the controller's response to `proposal`. Returns the proposal if it must be sent
+    /// again. A response to any proposal but the pending one is stale and changes nothing.
     pub(crate) fn on_alter_partition(
         &mut self,
         proposal: &IsrProposal,

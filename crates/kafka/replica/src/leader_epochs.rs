@@ -19,7 +19,7 @@ pub struct EpochEndOffset {
 }
 
 impl EpochEndOffset {
-    /// The answer for an epoch that the log does not know.
+    /// The result for an epoch that the log does not know.
     pub const UNDEFINED: Self = Self { epoch: -1, end_offset: -1 };
 }
 
@@ -63,7 +63,7 @@ impl LeaderEpochs {
             |entry: &EpochEntry| entry.epoch >= epoch || entry.start_offset >= start_offset;
         while self.entries.pop_if(|entry| contradicts(entry)).is_some() {}
         if self.entries.capacity() == 0 {
-            // Most logs never have a second one; by itself the list would make room for four.
+            // Most logs never have a second epoch, and `push` alone would allocate for four.
             self.entries.reserve_exact(1);
         }
         self.entries.push(EpochEntry { epoch, start_offset });
@@ -95,7 +95,7 @@ impl LeaderEpochs {
     /// Returns the largest epoch that is not above `epoch`, with its end offset (kafka-semantics
     /// 63): the start of the next epoch, or the log end for the latest. For an epoch older than all
     /// known ones the end offset is the start of the first known epoch, since older records are
-    /// deleted. For an epoch newer than the latest the answer is undefined.
+    /// deleted. For an epoch newer than the latest the result is undefined.
     pub fn end_offset_for(&self, epoch: i32, log_end_offset: i64) -> EpochEndOffset {
         if epoch == EpochEndOffset::UNDEFINED.epoch {
             return EpochEndOffset::UNDEFINED;

@@ -1,5 +1,5 @@
-//! One partition replica as a pure machine: epochs, producer state, high watermark, ISR and read
-//! limits.
+//! One partition replica as a pure state machine: epochs, producer state, high watermark, ISR and
+//! read limits.
 //!
 //! Nothing here reads a clock, a file or a socket: time and log offsets are arguments, and the
 //! caller carries out the actions that a function returns.

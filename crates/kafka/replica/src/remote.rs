@@ -6,7 +6,7 @@ use crate::{BrokerStatus, Context, ReplicationRules};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerFetch {
     pub replica_id: i32,
-    /// The offset that it fetches from, which is the end of its log.
+    /// The fetch offset, which is the follower's log end offset.
     pub fetch_offset: i64,
     /// The start of the follower's log.
     pub log_start_offset: i64,
@@ -24,12 +24,12 @@ pub struct RemoteReplica {
     pub log_end_offset: i64,
     /// The epoch that its broker fetches with; `None` before its first fetch.
     pub broker_epoch: Option<i64>,
-    /// The last time when it had all records that the leader had, by the leader's clock.
+    /// The last time when the follower had all records that the leader had, by the leader's clock.
     pub last_caught_up_ms: Option<i64>,
     /// The time of the last fetch, and the leader's log end at that time.
     last_fetch_ms: Option<i64>,
     last_fetch_leader_end_offset: i64,
-    /// True while a reassignment adds it, until it is in sync for the first time.
+    /// True while a reassignment adds this replica, until it is in sync for the first time.
     pub(crate) is_copying: bool,
 }
 
@@ -80,8 +80,8 @@ impl RemoteReplica {
         self.broker_epoch = Some(fetch.broker_epoch);
     }
 
-    /// Tells whether the follower has all records, or had them within the lag time
-    /// (kafka-semantics 47). Where nothing is heard of its broker any more, that time is shorter.
+    /// Whether the follower has all records, or had them within the lag time (kafka-semantics 47).
+    /// A shorter limit applies if its broker has stopped fetching altogether.
     pub(crate) fn is_caught_up(
         &self,
         leader_end_offset: i64,
@@ -97,7 +97,7 @@ impl RemoteReplica {
         lag_ms <= rules.replica_lag_time_max_ms && lag_ms.min(silent_ms) <= rules.silence_max_ms
     }
 
-    /// Tells whether the follower's broker may be in an ISR (kafka-semantics 48).
+    /// Whether the follower's broker may be in an ISR (kafka-semantics 48).
     pub(crate) fn is_eligible(&self, context: &Context<'_>) -> bool {
         let status: Option<BrokerStatus> = context.brokers.status(self.broker_id);
         status

@@ -24,7 +24,8 @@ pub struct ReplicationRules {
     pub min_insync_replicas: usize,
     /// The broker's `replica.lag.time.max.ms`.
     pub replica_lag_time_max_ms: i64,
-    /// A broker that follows asks all the time. One that has not for so long cannot reach the leader.
+    /// Followers fetch continuously, so one that has not fetched for this long cannot reach the
+    /// leader.
     pub silence_max_ms: i64,
 }
 
@@ -106,8 +107,8 @@ impl ReplicaState {
         self.on_reassignment(assignment, &[], log, context)
     }
 
-    /// Does the same for a partition to which the replicas `copying` are being added. None of them
-    /// may be in the ISR or the ELR: records are committed without them.
+    /// Applies a new assignment of a partition to which the replicas `copying` are being added.
+    /// None of them may be in the ISR or the ELR: records are committed without them.
     pub fn on_reassignment(
         &mut self,
         assignment: &Assignment,
@@ -209,8 +210,8 @@ impl ReplicaState {
         self.outcome(proposal, log, context)
     }
 
-    /// Tells whether [`check_lag`](Self::check_lag) has nothing to find until records are appended,
-    /// a follower falls back or the assignment changes: every follower in the ISR has all records,
+    /// Whether [`check_lag`](Self::check_lag) has nothing to find until records are appended, a
+    /// follower falls back or the assignment changes: every follower in the ISR has all records,
     /// and all are committed.
     pub fn is_settled(&self, log: LogOffsets) -> bool {
         self.leading.as_ref().is_none_or(|leader| {
@@ -218,7 +219,7 @@ impl ReplicaState {
         })
     }
 
-    /// Applies the controller's answer to a proposal (kafka-semantics 49, 50).
+    /// Applies the controller's response to a proposal (kafka-semantics 49, 50).
     pub fn on_alter_partition(
         &mut self,
         proposal: &IsrProposal,
@@ -232,7 +233,7 @@ impl ReplicaState {
     }
 
     /// Moves a follower's high watermark to that of its leader, but not past its own log end
-    /// (kafka-semantics 44). It does not move back: a new leader may know less of what is committed.
+    /// (kafka-semantics 44). It does not move back: a new leader may have a lower high watermark.
     /// Returns whether it moved.
     pub fn on_leader_high_watermark(&mut self, high_watermark: i64, log: LogOffsets) -> bool {
         let before = self.high_watermark;
@@ -273,7 +274,7 @@ impl ReplicaState {
     }
 
     /// Returns the epoch of the assignment, -1 before the first. A leader learns of its own changes
-    /// from the controller's answer, which comes before the metadata log.
+    /// from the controller's response, which arrives before the metadata log.
     pub fn partition_epoch(&self) -> i32 {
         let answered = self.leading.as_ref().map_or(-1, |leader| leader.partition_epoch());
         self.partition_epoch.max(answered)
@@ -294,7 +295,7 @@ impl ReplicaState {
         self.leading.as_ref().map_or(&[], |leader| leader.isr.committed())
     }
 
-    /// Whether other in-sync replicas have a part in what is committed here.
+    /// Whether committing a record depends on other in-sync replicas.
     pub fn needs_others(&self) -> bool {
         self.leading.as_ref().is_none_or(|leader| leader.isr.committed().len() > 1)
     }
@@ -304,13 +305,12 @@ impl ReplicaState {
         self.leading.as_ref().map_or(&[], |leader| &leader.remotes)
     }
 
-    /// Tells whether this replica leads with fewer in-sync replicas than the effective minimum.
+    /// Whether this replica leads with fewer in-sync replicas than the effective minimum.
     pub fn is_under_min_isr(&self) -> bool {
         self.leading.as_ref().is_some_and(|leader| leader.is_under_min_isr(&self.rules))
     }
 
-    /// Tells whether this replica leads with exactly as many in-sync replicas as the effective
-    /// minimum.
+    /// Whether this replica leads with exactly as many in-sync replicas as the effective minimum.
     pub fn is_at_min_isr(&self) -> bool {
         self.leading.as_ref().is_some_and(|leader| {
             leader.isr.committed().len() == leader.effective_min_isr(&self.rules)

@@ -6,7 +6,7 @@
 
 use crate::{LogOffsets, Refusal, ReplicaState};
 
-/// What a truncation needs next.
+/// The next step of a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TruncationStep {
     /// The controller must start a leader epoch after this one.

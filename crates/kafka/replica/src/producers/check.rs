@@ -36,7 +36,7 @@ pub struct TransactionEnd {
     pub producer_id: i64,
     /// The producer epoch of the marker.
     pub producer_epoch: i16,
-    /// Tells whether the transaction is committed or aborted, and the epoch of the coordinator.
+    /// Whether the transaction is committed or aborted, and the epoch of the coordinator.
     pub marker: EndTxnMarker,
     /// The client's `transaction.version`. From 2 on, a marker has a higher epoch than the records
     /// of its transaction (kafka-semantics 148).
@@ -84,7 +84,7 @@ pub(super) fn check_data(
     Ok(ProducerCheck::Append)
 }
 
-/// Refuses a transaction's batch unless the transaction is open in this partition or its
+/// Rejects a transaction's batch unless the transaction is open in this partition or its
 /// coordinator has just confirmed it (kafka-semantics 142, 143).
 fn check_transaction(
     known: Option<&Producer>,
@@ -111,8 +111,8 @@ pub(super) fn check_end(
     let TransactionEnd { producer_id, producer_epoch: epoch, marker, transaction_version } = *end;
     let is_stale =
         if transaction_version >= EPOCH_BUMP { epoch <= known.epoch } else { epoch < known.epoch };
-    // The coordinator repeats a marker after a crash, or if it missed the answer. No epoch is above
-    // the largest one, so with it a marker may also end an open transaction.
+    // The coordinator repeats a marker after a crash, or if it missed the response. No epoch is
+    // above the largest one, so with it a marker may also end an open transaction.
     let is_repeated = transaction_version >= EPOCH_BUMP
         && epoch == known.epoch
         && (known.current_txn_first_offset.is_none() || epoch == i16::MAX);

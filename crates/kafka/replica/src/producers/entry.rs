@@ -131,7 +131,7 @@ impl Producer {
         self.batches().last().map_or(NO_SEQUENCE, |batch| batch.last_sequence)
     }
 
-    /// Tells whether a transaction of this epoch is open in the partition.
+    /// Whether a transaction of this epoch is open in the partition.
     pub(super) fn has_open_transaction(&self, epoch: i16) -> bool {
         self.current_txn_first_offset.is_some() && self.epoch == epoch
     }

@@ -19,7 +19,7 @@ use crate::ProducerError;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProducerStates {
     producers: BTreeMap<i64, Box<Producer>>,
-    /// `None` if there are none: most partitions never have any.
+    /// `None` if there are no unstable transactions, as in most partitions.
     transactions: Option<Box<Transactions>>,
     /// The offset after the last recorded batch.
     end_offset: i64,
@@ -28,10 +28,10 @@ pub struct ProducerStates {
 /// The transactions that keep records from `read_committed` consumers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Transactions {
-    /// The first offsets of the open ones.
+    /// The first offsets of the open transactions.
     ongoing: BTreeSet<i64>,
-    /// Those that have ended, but whose marker is not below the high watermark yet: first offset to
-    /// the marker's offset.
+    /// Completed transactions whose marker is not below the high watermark yet: first offset to the
+    /// marker's offset.
     unreplicated: BTreeMap<i64, i64>,
 }
 
@@ -146,8 +146,8 @@ impl ProducerStates {
         check::check_end(self.get(end.producer_id), end)
     }
 
-    /// Tells whether the coordinator must confirm the transaction before a batch is appended: this
-    /// is so while the producer has no open transaction in this partition with this epoch.
+    /// Whether the coordinator must confirm the transaction before a batch is appended: this is so
+    /// while the producer has no open transaction in this partition with this epoch.
     ///
     /// # Errors
     /// [`ProducerError::InvalidEpoch`] if the producer was fenced.
@@ -251,7 +251,7 @@ impl ProducerStates {
         }
     }
 
-    /// Tells whether the producer has an open transaction in this partition.
+    /// Whether the producer has an open transaction in this partition.
     pub fn has_open_transaction(&self, producer_id: i64) -> bool {
         self.get(producer_id).is_some_and(|producer| producer.current_txn_first_offset.is_some())
     }

@@ -7,7 +7,8 @@ use records::BatchHeader;
 use crate::ProducerError;
 
 /// Identifies one verification request to a transaction coordinator. Each request of a partition
-/// has its own guard, so an answer that comes after the transaction ended is recognised as stale.
+/// has its own guard, so a response that arrives after the transaction ended is recognised as
+/// stale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VerificationGuard(u64);
 
@@ -21,7 +22,7 @@ pub struct Verified {
     pub is_required: bool,
 }
 
-/// The verifications of one partition that wait for the coordinator's answer, or for the batch
+/// The verifications of one partition that wait for the coordinator's response, or for the batch
 /// after it. A partition without transactions uses no memory beyond this struct.
 #[derive(Debug, Default)]
 pub struct Verifications {
@@ -44,8 +45,8 @@ struct Verification {
 
 impl Verifications {
     /// Starts to verify a producer's transaction, or joins a verification that has started.
-    /// `base_sequence` belongs to the batch that waits for the answer; it is -1 for a coordinator's
-    /// batch.
+    /// `base_sequence` belongs to the batch that waits for the response; it is -1 for a
+    /// coordinator's batch.
     pub fn begin(
         &mut self,
         producer_id: i64,
@@ -80,8 +81,8 @@ impl Verifications {
         self.by_producer.remove(&producer_id);
     }
 
-    /// Drops the producer's verifications after a marker was appended, so that late answers do not
-    /// count. Keeps one for the producer's next transaction, which already has the epoch of the
+    /// Drops the producer's verifications after a marker was appended, so that late responses are
+    /// ignored. Keeps one for the producer's next transaction, which already has the epoch of the
     /// marker.
     pub fn on_end(&mut self, producer_id: i64, epoch: i16) {
         let is_next = |entry: &Verification| entry.bumps_epoch && entry.epoch == epoch;
@@ -100,12 +101,12 @@ impl Verifications {
         self.by_producer = BTreeMap::new();
     }
 
-    /// Tells whether `guard` belongs to the producer's present verification.
+    /// Whether `guard` belongs to the producer's present verification.
     pub(super) fn confirm(&self, producer_id: i64, guard: Option<VerificationGuard>) -> bool {
         guard.is_some() && self.by_producer.get(&producer_id).map(|entry| entry.guard) == guard
     }
 
-    /// Refuses a client's batch that would overtake one with a smaller sequence number.
+    /// Rejects a client's batch that would overtake one with a smaller sequence number.
     pub(super) fn check_sequence(
         &self,
         batch: &BatchHeader<'_>,
