@@ -1,4 +1,4 @@
-//! What can go wrong in a log, by what the caller can do about it.
+//! The errors of a log, grouped by how the caller can handle them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,16 +9,15 @@ use env::LockError;
 
 use crate::Malformed;
 
-/// Why a log or a log directory could not do what was asked.
+/// Why an operation on a log or a log directory failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file could not be read or written. The log directory counts as failed from now on: what
-    /// was asked did not happen, and nothing more is written to any log in it.
+    /// A file could not be read or written. The log directory is offline from now on: the operation
+    /// did not take effect, and nothing more is written to any log in it.
     #[error("{}: {source}{}", path.display(), advice(source))]
     Io {
-        /// The file or directory.
+        /// The path of the failed operation.
         path: PathBuf,
-        /// What the system said.
         source: io::Error,
     },
     /// The log directory failed before, so it is not used any more.
@@ -26,10 +25,10 @@ pub enum Error {
     Offline {
         /// The log directory.
         dir: PathBuf,
-        /// What failed in it.
+        /// The error that took the directory offline.
         cause: Arc<str>,
     },
-    /// The disk has less free space than is to be kept free, so nothing of clients is appended.
+    /// Free disk space is below the reserve, so client appends are rejected.
     #[error(
         "log directory {} has {free} bytes free, and {min_free} are reserved; delete records or \
          topics, shorten the retention, or lower log.dirs.min.free.bytes",
@@ -43,10 +42,10 @@ pub enum Error {
         /// Bytes to be kept free.
         min_free: u64,
     },
-    /// The disk is full. What was to be written is not there; nothing else changed.
+    /// The disk is full. The write had no effect.
     #[error("no space left for {}", path.display())]
     NoSpace {
-        /// The file.
+        /// The file that could not be written.
         path: PathBuf,
     },
     /// The log was closed, or its directory was removed.
@@ -55,14 +54,12 @@ pub enum Error {
         /// The replica directory.
         path: PathBuf,
     },
-    /// Stored bytes are not what was written. They are not served.
+    /// Stored bytes are corrupt. They are not served.
     #[error("{} is corrupt at byte {position}: {reason}", path.display())]
     Corrupt {
-        /// The file.
         path: PathBuf,
-        /// Where in the file.
+        /// The byte position in the file.
         position: u64,
-        /// What does not fit.
         reason: String,
     },
     /// The log is encrypted, or is to be, and its key is not available. Its files stay as they are.
@@ -70,15 +67,13 @@ pub enum Error {
     NoKey {
         /// The replica directory, or a file in it.
         path: PathBuf,
-        /// The data key that would help, if one would.
+        /// The missing data key, if fetching one would resolve the error.
         wanted: Option<Box<Wanted>>,
-        /// Why it is not available.
         reason: String,
     },
-    /// A text file of a log directory cannot be understood.
+    /// A text file of a log directory cannot be parsed.
     #[error("{}: {malformed}", path.display())]
     Malformed {
-        /// The file.
         path: PathBuf,
         /// The line and what is wrong with it.
         malformed: Malformed,
@@ -89,7 +84,7 @@ pub enum Error {
          end offset is {log_end_offset}"
     )]
     OffsetOutOfRange {
-        /// What was asked for.
+        /// The requested offset.
         offset: i64,
         /// The first offset that may be read.
         log_start_offset: i64,
@@ -104,7 +99,6 @@ pub enum Error {
     AppendTooLarge {
         /// Bytes to append.
         size: usize,
-        /// The limit.
         segment_bytes: u32,
     },
     /// A batch does not continue the log: its offsets lie below the end of the log, or are not
@@ -125,21 +119,21 @@ pub enum Error {
          own log.dirs"
     )]
     Locked(LockError),
-    /// A log directory belongs to another cluster or node, or is there twice.
+    /// A log directory belongs to another cluster or node, or is a duplicate.
     #[error("{}: {key} is {found}, expected {expected}; {remedy}", path.display())]
     Identity {
         /// The `meta.properties` file.
         path: PathBuf,
-        /// The property that does not fit.
+        /// The property that does not match.
         key: &'static str,
         /// Its value in the file.
         found: String,
-        /// What it should be.
+        /// The expected value of the property.
         expected: String,
-        /// What to do about it.
+        /// How the operator can fix the error.
         remedy: &'static str,
     },
-    /// A log directory has replicas but no `meta.properties`, so it cannot be told whose they are.
+    /// A log directory has replicas but no `meta.properties`, so their cluster is unknown.
     #[error(
         "{} contains replicas but no meta.properties, so their cluster is unknown; restore the \
          file, or move the directory aside and keep it",
@@ -152,13 +146,12 @@ pub enum Error {
     /// There is a replica of this partition already.
     #[error("{} already exists", path.display())]
     Exists {
-        /// Its directory.
+        /// The existing replica directory.
         path: PathBuf,
     },
 }
 
-/// What to do about an error of the system. A systemd unit can write only to directories that it
-/// names.
+/// The remedy for an OS error. A systemd unit can write only to directories that it names.
 fn advice(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::ReadOnlyFilesystem => {
@@ -180,7 +173,7 @@ impl Error {
         Self::Corrupt { path: path.into(), position, reason: reason.to_string() }
     }
 
-    /// No key of the key store would help.
+    /// Creates the error for data that no key in the key store can decrypt.
     pub(crate) fn undecryptable(path: impl Into<PathBuf>, reason: impl ToString) -> Self {
         Self::NoKey { path: path.into(), wanted: None, reason: reason.to_string() }
     }
@@ -189,8 +182,7 @@ impl Error {
         move |malformed| Self::Malformed { path: path.into(), malformed }
     }
 
-    /// Whether there is no room for what was to be written (`KAFKA_STORAGE_ERROR`, to be tried
-    /// again).
+    /// Whether the write failed for lack of disk space (`KAFKA_STORAGE_ERROR`, retriable).
     pub fn is_for_want_of_space(&self) -> bool {
         matches!(self, Self::LowSpace { .. } | Self::NoSpace { .. })
     }

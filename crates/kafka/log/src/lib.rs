@@ -4,19 +4,19 @@
 //! its tools read what is written here, and the other way round. The exception are the segments of
 //! an encrypted log.
 //!
-//! - [`LogDirs`]: the directories of a node; their locks and identity; loading, making and
+//! - [`LogDirs`]: the directories of a node; their locks and identity; loading, creating and
 //!   removing logs. [`LogDir`]: one of them, with its checkpoints.
 //! - [`Log`]: the log of a partition for its one writer: append, roll, truncate, flush.
 //! - [`LogReader`]: the same log for any number of readers, who get file ranges.
 //!
-//! By folder, each of which uses only those before it: `format` has the small text files, `dir` a log
-//! directory and the files open in it, `segment` the batches with their indexes, `log` the verbs of a
-//! log and what brings it back at a start, `compaction` the cleaner's work, `dirs` all directories of a
-//! node. Retention and compaction replace, as a roll does, the immutable list of segments under the
+//! The modules, each of which uses only those before it: `format` has the small text files, `dir` a
+//! log directory and the files open in it, `segment` the batches with their indexes, `log` the log
+//! operations and recovery, `compaction` the cleaner's work, `dirs` all directories of a node.
+//! Retention and compaction replace, as a roll does, the immutable list of segments under the
 //! writer's lock.
 //!
 //! **Invariants.** Readers see whole batches only, and none above the bound they give. Nothing
-//! below the recovery point is lost by a power cut. After an I/O error a log directory is not
+//! below the recovery point is lost by a power loss. After an I/O error a log directory is not
 //! written to any more.
 //!
 //! Absent here: replication (what may be read, and by whom), network, settings by name, threads.

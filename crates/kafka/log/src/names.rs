@@ -9,14 +9,12 @@ const DIRECTORY_NAME_MAX: usize = 255;
 /// Topic name and partition index.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TopicPartition {
-    /// Name of the topic.
     pub topic: Arc<str>,
     /// Index of the partition, 0 and above.
     pub partition: i32,
 }
 
 impl TopicPartition {
-    /// Partition `partition` of the topic named `topic`.
     pub fn new(topic: impl Into<Arc<str>>, partition: i32) -> Self {
         Self { topic: topic.into(), partition }
     }
@@ -34,14 +32,14 @@ impl fmt::Debug for TopicPartition {
     }
 }
 
-/// What the name of a replica directory says it is.
+/// The kind of a replica directory, as encoded in its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ReplicaKind {
     /// A replica in use.
     Current,
-    /// A copy that will take the place of the current one in another log directory.
+    /// A replica that will replace the current one in another log directory.
     Future,
-    /// A replica of a partition that the metadata no longer places here.
+    /// A replica of a partition that the metadata no longer assigns to this broker.
     Stray,
     /// A replica waiting to be removed.
     Delete,
@@ -58,25 +56,24 @@ impl ReplicaKind {
     }
 }
 
-/// The name of a replica directory, taken apart.
+/// The parsed name of a replica directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaDirName {
-    /// The partition. Of a long topic name a `-delete`, `-stray` or `-future` directory keeps only
-    /// the front.
+    /// The partition. A `-delete`, `-stray` or `-future` directory truncates a long topic name.
     pub topic_partition: TopicPartition,
     /// What the directory is for.
     pub kind: ReplicaKind,
 }
 
 impl ReplicaDirName {
-    /// Takes a directory name apart; `None` when it is not the name of a replica.
+    /// Parses a directory name; `None` when it is not the name of a replica.
     pub fn parse(name: &str) -> Option<Self> {
         let kinds = [ReplicaKind::Future, ReplicaKind::Stray, ReplicaKind::Delete];
         let (kind, plain) = match kinds.into_iter().find(|kind| name.ends_with(kind.suffix())) {
             None => (ReplicaKind::Current, name),
             Some(kind) => {
                 let (plain, unique) = name.rsplit_once('.')?;
-                // Something must stand between the dot and the suffix.
+                // The unique id between the dot and the suffix must not be empty.
                 if unique.len() <= kind.suffix().len() {
                     return None;
                 }
@@ -91,14 +88,14 @@ impl ReplicaDirName {
         Some(Self { topic_partition: TopicPartition::new(topic, partition), kind })
     }
 
-    /// Whether a future directory of the partition can have the whole name of the topic in it, as
-    /// it must: nothing else tells whose it is.
+    /// Whether the full topic name fits in the name of a future directory. It must, since nothing
+    /// else identifies the partition.
     pub fn fits_future(topic_partition: &TopicPartition) -> bool {
         let name = Self::format(topic_partition, ReplicaKind::Future, 0);
         name.starts_with(&format!("{topic_partition}."))
     }
 
-    /// The name of a directory of this kind for a partition. `unique` tells apart several
+    /// The name of a directory of this kind for a partition. `unique` distinguishes several
     /// directories of one partition, and is not used for [`ReplicaKind::Current`].
     pub fn format(topic_partition: &TopicPartition, kind: ReplicaKind, unique: u128) -> String {
         if kind == ReplicaKind::Current {
@@ -136,7 +133,7 @@ impl SegmentFile {
     pub(crate) const ALL: [Self; 5] =
         [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TxnIndex, Self::ProducerSnapshot];
 
-    /// Those named by the base offset of their segment, the log first.
+    /// The files named by the base offset of their segment, the log first.
     pub(crate) const OF_SEGMENT: [Self; 4] =
         [Self::Log, Self::OffsetIndex, Self::TimeIndex, Self::TxnIndex];
 
@@ -156,7 +153,7 @@ impl SegmentFile {
     }
 }
 
-/// Where a segment file is in its life (kafka-storage 3.6).
+/// The lifecycle stage of a segment file (kafka-storage 3.6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SegmentFileStage {
     /// In use.
@@ -170,7 +167,7 @@ pub enum SegmentFileStage {
 }
 
 impl SegmentFileStage {
-    /// What such a file's name ends with, after the name it had or will have.
+    /// The suffix appended to the file's live name in this stage.
     pub fn suffix(self) -> &'static str {
         match self {
             Self::Live => "",
@@ -181,19 +178,18 @@ impl SegmentFileStage {
     }
 }
 
-/// The name of a file of a segment, taken apart.
+/// The parsed name of a segment file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentFileName {
     /// The offset in the name: of the segment's first record, or the end of a producer snapshot.
     pub base_offset: i64,
     /// What the file holds.
     pub file: SegmentFile,
-    /// Whether it is in use.
     pub stage: SegmentFileStage,
 }
 
 impl SegmentFileName {
-    /// Takes a file name apart; `None` when it is not that of a segment file.
+    /// Parses a file name; `None` when it is not that of a segment file.
     pub fn parse(name: &str) -> Option<Self> {
         use SegmentFileStage::{Cleaned, Deleted, Live, Swap};
         let (stage, plain) = [Cleaned, Swap, Deleted]

@@ -2,14 +2,14 @@
 
 /// What decides the layout of a log and when it is flushed: topic settings of the same names.
 ///
-/// Values are taken as they are; whoever fills this in has validated them.
+/// The caller must have validated the values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
     /// `segment.bytes`: a segment never grows beyond this. At most 2^31 − 1.
     pub segment_bytes: u32,
     /// `segment.ms`: a segment that spans more time than this is rolled.
     pub segment_ms: i64,
-    /// `segment.jitter.ms`: up to this much is taken off `segment_ms`, at random for each
+    /// `segment.jitter.ms`: up to this much is subtracted from `segment_ms`, at random for each
     /// segment, so that many partitions do not roll at the same time.
     pub segment_jitter_ms: i64,
     /// `segment.index.bytes`: a segment with an index this large is rolled.
@@ -27,13 +27,12 @@ pub struct LogSettings {
     pub flush_messages: i64,
     /// `flush.ms`: after this time unflushed records make a flush due.
     pub flush_ms: i64,
-    /// Whether a record counts only once it is on the disk: `flush.messages` = 1, or
+    /// Whether a record counts only once it is synced: `flush.messages` = 1, or
     /// `log.flush.before.ack`.
     pub sync_appends: bool,
     /// `file.delete.delay.ms`: how long removed segments and replicas stay on the disk.
     pub file_delete_delay_ms: i64,
-    /// `producer.id.expiration.ms`: producers not heard of for this long are forgotten when a log
-    /// is loaded.
+    /// `producer.id.expiration.ms`: producers idle for this long expire when a log is loaded.
     pub producer_id_expiration_ms: i64,
 }
 
@@ -58,19 +57,19 @@ impl Default for LogSettings {
     }
 }
 
-/// Which records may go, and when: topic settings of the same names. They may change at any time.
+/// Retention and compaction: topic settings of the same names. They may change at any time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct CleanupSettings {
-    /// Whether `cleanup.policy` has `compact`: of each key the last record stays.
+    /// Whether `cleanup.policy` has `compact`: the latest record of each key is retained.
     pub compact: bool,
-    /// Whether `cleanup.policy` has `delete`: segments go by age and size.
+    /// Whether `cleanup.policy` has `delete`: segments are deleted by age and size.
     pub delete: bool,
     /// `retention.ms`; negative for no limit.
     pub retention_ms: i64,
     /// `retention.bytes`; negative for no limit.
     pub retention_bytes: i64,
-    /// `delete.retention.ms`: how long tombstones and transaction markers stay after the first
-    /// compaction that saw them.
+    /// `delete.retention.ms`: how long tombstones and transaction markers are retained after the
+    /// first compaction that saw them.
     pub delete_retention_ms: i64,
     /// `min.compaction.lag.ms`: younger records are not compacted.
     pub min_compaction_lag_ms: i64,

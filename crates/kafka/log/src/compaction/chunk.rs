@@ -1,4 +1,4 @@
-//! Reading a segment piece by piece, in whole batches.
+//! Reads a segment in chunks of whole batches.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use records::BatchHeader;
 use crate::Error;
 use crate::segment::Segment;
 
-/// Less than the header of a batch could not be read.
+/// The buffer must hold at least a batch header.
 const SIZE_MIN: usize = 4096;
 
 /// A buffer of a fixed size, which grows only for a batch that is larger.
@@ -22,7 +22,7 @@ impl Chunk {
         Self { size: size.max(SIZE_MIN), buf: Vec::new() }
     }
 
-    /// What is at `position` of a segment, at least one whole batch; it may end within one.
+    /// Reads at least one whole batch at `position` of a segment. The last batch may be partial.
     pub(crate) fn read(&mut self, segment: &Arc<Segment>, position: u32) -> Result<&[u8], Error> {
         let left = (segment.size() - position) as usize;
         let corrupt = |reason: &dyn ToString| {

@@ -26,12 +26,12 @@ use crate::segment::time_index::TimeEntry;
 use crate::segment::txn_index;
 use crate::{Error, LogSettings, SegmentFile, TopicPartition};
 
-/// How a cleaning is done.
+/// The options of a cleaning.
 #[derive(Debug, Clone, Copy)]
 pub struct CleaningOptions {
-    /// Bytes for the table of keys: the share of one thread of `log.cleaner.dedupe.buffer.size`.
+    /// Bytes for the offset map: the share of one thread of `log.cleaner.dedupe.buffer.size`.
     pub map_bytes: usize,
-    /// `log.cleaner.io.buffer.load.factor`: how full the table may get.
+    /// `log.cleaner.io.buffer.load.factor`: how full the offset map may get.
     pub load_factor: f64,
     /// Bytes to read at a time, and to write: the share of one thread of
     /// `log.cleaner.io.buffer.size`, half for each.
@@ -40,17 +40,18 @@ pub struct CleaningOptions {
     pub delete_retention_ms: i64,
     /// The time, ms since the epoch.
     pub now_ms: i64,
-    /// Random bytes, which nobody who writes records can know.
+    /// The random hash key, which producers cannot predict.
     pub hash_key: [u8; 16],
 }
 
-/// Why a cleaning did not come to its end. The log is as good as before.
+/// Why a cleaning did not complete. The log remains valid.
 #[derive(Debug, thiserror::Error)]
 pub enum CleanError {
-    /// The log was closed, truncated, or its front deleted. It may be cleaned another time.
+    /// The log was closed or truncated, or its oldest segments were deleted. The cleaning may be
+    /// retried.
     #[error("the log changed during compaction")]
     Aborted,
-    /// What is stored cannot be read, or the new segments cannot be written.
+    /// The source segments cannot be read, or the new segments cannot be written.
     #[error(transparent)]
     Failed(Error),
 }
@@ -64,10 +65,10 @@ impl From<Error> for CleanError {
     }
 }
 
-/// What a step of a cleaning gives.
+/// The result of one cleaning step.
 #[derive(Debug)]
 pub enum Step {
-    /// So many bytes were read and written; there is more to do.
+    /// This many bytes were read and written; there is more to do.
     Worked(u64),
     /// A segment is ready: to be handed to [`Replacement::put_in_place`].
     Replace(Replacement),
@@ -80,17 +81,17 @@ pub enum Step {
 pub struct CleaningSummary {
     /// The log is clean up to here, exclusive.
     pub end_offset: i64,
-    /// Bytes read for keys: of the dirty part of the log.
+    /// Bytes of the dirty section that were read to build the offset map.
     pub dirty_bytes: u64,
     /// Bytes of the segments that were replaced, and of those that replaced them.
     pub bytes_before: u64,
     /// See `bytes_before`.
     pub bytes_after: u64,
-    /// Records that were looked at, and those that stayed.
+    /// The number of records read, and of those retained.
     pub records_before: u64,
     /// See `records_before`.
     pub records_after: u64,
-    /// Keys in the table, and the share of it they took.
+    /// The number of keys in the offset map, and its utilization.
     pub keys: usize,
     /// See `keys`.
     pub table_utilization: f64,
@@ -101,7 +102,7 @@ pub struct Cleaning {
     pub(super) home: Arc<Home>,
     pub(super) topic_partition: TopicPartition,
     pub(super) truncations: u64,
-    /// The segments of the log when it began, with the active one last.
+    /// The segments of the log when the cleaning began, with the active one last.
     segments: Arc<[Arc<Segment>]>,
     settings: Arc<LogSettings>,
     cleanable: Cleanable,
@@ -114,9 +115,9 @@ pub struct Cleaning {
     summary: CleaningSummary,
 }
 
-/// Where a cleaning is.
+/// The phase of a cleaning.
 enum Phase {
-    /// Noting keys, at `position` of a segment.
+    /// Building the offset map, at `position` of a segment.
     Mapping { segment: usize, position: u32, transactions: Transactions },
     /// Copying groups of segments, the first of which is under way.
     Copying { groups: Vec<Range<usize>>, copy: Option<Copy> },
@@ -130,13 +131,12 @@ struct Copy {
 }
 
 impl Cleaning {
-    /// Begins a cleaning of what was found [`Cleanable`]; `None` if the log changed since, so that
-    /// it does not hold any more. Under the partition's lock, like all of the log's own methods;
-    /// the steps are done elsewhere.
+    /// Begins to clean a [`Cleanable`] range; `None` if a change to the log has invalidated it.
+    /// Runs under the partition's lock, like all methods of the log; the steps run outside it.
     ///
-    /// From now on the log counts as one that was compacted. That has to be on the disk before the
-    /// first segment is replaced ([`Cleaning::write_progress`]), since gaps between offsets would
-    /// else be taken for a loss after a crash, should the topic not be compacted any more then.
+    /// From now on the log counts as compacted. This must be durable before the first segment is
+    /// replaced ([`Cleaning::write_progress`]). Otherwise, if compaction is later disabled, crash
+    /// recovery would mistake offset gaps for data loss.
     pub fn begin(
         log: &mut Log,
         cleanable: Cleanable,
@@ -186,11 +186,10 @@ impl Cleaning {
         })
     }
 
-    /// Does the next piece of work: reads and writes about as much as the buffers hold, or brings
-    /// a segment onto the disk.
+    /// Runs the next step: reads and writes about one buffer of data, or syncs a segment.
     ///
     /// # Errors
-    /// The cleaning cannot go on; it must not be asked again.
+    /// The cleaning cannot continue; `step` must not be called again.
     pub fn step(&mut self) -> Result<Step, CleanError> {
         self.home.check_open()?;
         if self.truncations != self.home.written().truncations {
@@ -329,7 +328,7 @@ impl Cleaning {
         Ok(Step::Worked(worked?))
     }
 
-    /// Copies what stays of the next piece of a segment; how many bytes were read and written.
+    /// Copies the retained records of a segment's next chunk. Returns the bytes read and written.
     fn copy_chunk(&mut self, copy: &mut Copy) -> Result<u64, CleanError> {
         let segment = self.segments[copy.segment].clone();
         if copy.position == 0 {
@@ -368,7 +367,7 @@ impl Cleaning {
     }
 }
 
-/// A batch that is not what was written: readers do not get it any more, either.
+/// Marks a batch as corrupt, so that it is no longer served to readers either.
 fn rotten(segment: &Arc<Segment>, position: u64, reason: records::Error) -> Error {
     let offset = segment.base_offset;
     match rot::note(segment, position as u32, offset, reason.to_string()) {
@@ -391,7 +390,7 @@ fn append(output: &mut Output, batch: &BatchView<'_>, kept: &Kept) -> Result<(),
     }
 }
 
-/// Notes the keys of a batch; whether there was room for all of them.
+/// Adds the keys of a batch to the offset map. Returns whether all of them fit.
 pub(super) fn note_keys<'b>(
     map: &mut OffsetMap,
     transactions: &mut Transactions,

@@ -1,4 +1,4 @@
-//! What stays of a batch (kafka-storage 6.4 to 6.8).
+//! Decides which records of a batch are retained (kafka-storage 6.4 to 6.8).
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use super::offset_map::OffsetMap;
 use super::transactions::Transactions;
 use crate::log::offset_for_time::DECOMPRESSED_MAX;
 
-/// What is known of a producer that may go on writing.
+/// The last record of an active producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LastRecord {
     /// Offset of its last record with data, if it is known.
@@ -18,7 +18,7 @@ pub(crate) struct LastRecord {
     epoch: i16,
 }
 
-/// The last record of each producer that may go on writing.
+/// The last record of each active producer.
 pub(crate) fn last_records(producers: &ProducerStates) -> HashMap<i64, LastRecord> {
     let entries = producers.snapshot().map(|producer| {
         let data_offset = (producer.last_offset >= 0).then_some(producer.last_offset);
@@ -27,7 +27,7 @@ pub(crate) fn last_records(producers: &ProducerStates) -> HashMap<i64, LastRecor
     entries.collect()
 }
 
-/// What a cleaning goes by.
+/// The parameters that decide what a cleaning retains.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rules {
     /// When the cleaning began, ms since the epoch.
@@ -39,27 +39,27 @@ pub(crate) struct Rules {
     pub(crate) upper_bound_offset: i64,
 }
 
-/// What stays of a batch.
+/// The retained part of a batch.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Kept {
     Nothing,
     Whole,
     /// Some of its records, or all of them with another base timestamp.
     Rebuilt(Bytes),
-    /// Its header.
+    /// Only the batch header.
     Emptied([u8; layout::BATCH_OVERHEAD]),
 }
 
-/// Goes over the batches of a log, from its start on.
+/// Filters the batches of a log in order, from its start.
 #[derive(Default)]
 pub(crate) struct Filter {
     pub(crate) transactions: Transactions,
     pub(crate) producers: HashMap<i64, LastRecord>,
-    /// Whether tombstones of old message sets, which have no delete horizon, stay.
+    /// Whether tombstones of old message sets, which have no delete horizon, are retained.
     pub(crate) retain_legacy_tombstones: bool,
     pub(crate) decompressor: Decompressor,
     compressor: Compressor,
-    /// Records seen, and those that stay.
+    /// The number of records read, and of those retained.
     pub(crate) seen: u64,
     pub(crate) kept: u64,
 }
@@ -78,7 +78,7 @@ impl Filter {
         let is_obsolete = self.transactions.observe(batch)?;
         let is_past_horizon =
             batch.delete_horizon_ms().is_some_and(|horizon| horizon <= rules.now_ms);
-        // A marker stays as long as a tombstone does.
+        // A marker is retained as long as a tombstone.
         let drops_all = is_obsolete && (!batch.is_control() || is_past_horizon);
         let keeps_header =
             self.is_last_of_producer(batch) || batch.next_offset() == rules.upper_bound_offset;
@@ -119,7 +119,7 @@ impl Filter {
         }
         let stamps = batch.delete_horizon_ms().is_none()
             && (has_tombstone || is_obsolete && batch.is_control());
-        // Of old message sets batches of the present format are made, as Apache Kafka does.
+        // Legacy message sets are up-converted to v2 batches, as in Apache Kafka.
         if kept.len() as u64 == seen && !stamps && batch.is_v2() {
             return Ok(Kept::Whole);
         }
@@ -131,8 +131,8 @@ impl Filter {
         batch.with_records(&kept, horizon, &mut self.compressor).map(Kept::Rebuilt)
     }
 
-    /// Whether the batch holds what a producer that may go on is known by: its last sequence
-    /// number, or the epoch in its last marker (kafka-storage 6.7).
+    /// Whether the batch holds the state of an active producer: its last sequence number, or the
+    /// epoch in its last marker (kafka-storage 6.7).
     fn is_last_of_producer(&self, batch: &BatchView<'_>) -> bool {
         let last = batch.has_producer_id().then(|| self.producers.get(&batch.producer_id()));
         match last.flatten() {
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(kept(&mut filter, &records, &map(&[("a", 0)], 20), &RULES), Kept::Whole);
         let both = map(&[("a", 8), ("b", 9)], 20);
         assert_eq!(kept(&mut filter, &records, &both, &RULES), Kept::Nothing);
-        // Above what was mapped everything stays.
+        // Records above the mapped range are retained.
         let late = batch(&[(8, Some("a"), Some("1")), (21, None, Some("2"))], None);
         assert_eq!(offsets(&kept(&mut filter, &late, &map_a, &RULES)), [21]);
         let late = batch(&[(21, Some("a"), Some("1")), (22, None, Some("2"))], None);

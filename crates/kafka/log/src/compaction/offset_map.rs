@@ -1,11 +1,10 @@
 //! The last offset of each key, in bounded memory.
 //!
 //! Keys are not stored: 16 bytes hold 96 bits of a key's hash and its offset relative to the first
-//! one. The hash is SipHash-2-4 with 128 bits under a key drawn for each cleaning, so nobody who
-//! writes records can make two of their keys meet. Of *n* different keys any two are taken for one
-//! with a probability below *n*²/2⁹⁷: for the 7.5 million keys of the default buffer 2⁻⁵¹, which is
-//! below the rate at which memory and disks themselves err. (Apache Kafka takes 24 bytes, with an
-//! MD5 that is not keyed.)
+//! one. The hash is SipHash-2-4 with 128 bits under a key drawn for each cleaning, so producers
+//! cannot craft collisions. Of *n* different keys any two collide with a probability below
+//! *n*²/2⁹⁷: for the 7.5 million keys of the default buffer 2⁻⁵¹, which is below the rate at which
+//! memory and disks themselves err. (Apache Kafka takes 24 bytes, with an MD5 that is not keyed.)
 //!
 //! The table is open-addressing, four slots to a cache line; the line is chosen by the 32 bits of
 //! the hash that are not stored, and a full line leads to the next. A look-up reads 1.2 lines on
@@ -27,7 +26,6 @@ const SLOTS_PER_LINE: usize = 4;
 /// one, relative to the first. Zero in the low half of the second word marks a free slot.
 type Line = [u64; 2 * SLOTS_PER_LINE];
 
-/// A key's hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct KeyHash {
     low: u64,
@@ -41,9 +39,9 @@ pub(crate) struct OffsetMap {
     hasher: SipHasher24,
     len: usize,
     len_max: usize,
-    /// What stored offsets are relative to: the first one.
+    /// The first offset in the map; stored offsets are relative to it.
     base_offset: Option<i64>,
-    /// The last offset that was looked at.
+    /// The last offset that was scanned.
     latest_offset: i64,
 }
 
@@ -56,7 +54,7 @@ impl OffsetMap {
         entries_max: u64,
         hash_key: &[u8; 16],
     ) -> Self {
-        // A line more than full would have nowhere to go; an empty table would never fill.
+        // Probing needs a free slot, and a load factor of zero would admit no keys.
         let load_factor = if load_factor > 0.0 { load_factor.min(0.99) } else { 0.9 };
         let room = SLOTS_PER_ENTRY.max(1.0 / load_factor);
         let slots_wanted = ((entries_max as f64 * room).ceil() as u64).saturating_add(1);
@@ -81,8 +79,8 @@ impl OffsetMap {
         KeyHash { low: hash.h1, high: hash.h2 }
     }
 
-    /// Notes that `key` has its last record at `offset`, which is above those noted before; whether
-    /// there was room for that.
+    /// Stores `offset` as the last offset of `key`. Offsets must ascend. Returns `false` if the
+    /// entry does not fit.
     pub(crate) fn put(&mut self, key: &[u8], offset: i64) -> bool {
         let base_offset = *self.base_offset.get_or_insert(offset);
         let relative = offset.checked_sub(base_offset).and_then(|delta| u32::try_from(delta).ok());
@@ -100,7 +98,7 @@ impl OffsetMap {
         true
     }
 
-    /// The last offset of a key, if it was noted.
+    /// The last offset of a key, if it is in the map.
     pub(crate) fn get(&self, key: &[u8]) -> Option<i64> {
         let base_offset = self.base_offset?;
         let (line, slot, is_new) = self.find(self.hash(key));
@@ -108,7 +106,7 @@ impl OffsetMap {
         (!is_new).then(|| base_offset + i64::from(stored) - 1)
     }
 
-    /// Where a key is, or would go.
+    /// Finds the slot of a key, or the free slot to insert it in.
     fn find(&self, hash: KeyHash) -> (usize, usize, bool) {
         let place = hash.high & u64::from(u32::MAX);
         let mut line = ((place * self.lines.len() as u64) >> 32) as usize;
@@ -128,12 +126,12 @@ impl OffsetMap {
         }
     }
 
-    /// Up to here, inclusive, all records were looked at.
+    /// The last scanned offset, inclusive.
     pub(crate) fn latest_offset(&self) -> i64 {
         self.latest_offset
     }
 
-    /// Notes that all records up to `offset` were looked at.
+    /// Marks all records up to `offset` as scanned.
     pub(crate) fn advance(&mut self, offset: i64) {
         self.latest_offset = self.latest_offset.max(offset);
     }

@@ -12,11 +12,10 @@ use crate::segment::active::Active;
 use crate::segment::txn_index;
 use crate::{Error, SegmentFile};
 
-/// Bytes after which the kernel is asked to begin writing them to the disk, so that the sync at the
-/// end does not hold up who serves meanwhile.
+/// Writeback starts after this many bytes, so that the final sync does not stall request handling.
 const WRITEBACK_BYTES: u32 = 4 << 20;
 
-/// A segment under names of its own (`.cleaned`). Its files go when it is dropped unfinished.
+/// A segment with the `.cleaned` suffix. Its files are removed if it is dropped unfinished.
 #[derive(Debug)]
 pub(crate) struct Output {
     segment: Arc<Segment>,
@@ -25,7 +24,7 @@ pub(crate) struct Output {
     /// Batches that are not written yet.
     buf: Vec<u8>,
     buf_max: usize,
-    /// Up to where the kernel was asked to write to the disk.
+    /// The position up to which writeback was started.
     on_its_way: u32,
     next_offset: i64,
     is_finished: bool,
@@ -39,7 +38,7 @@ impl Output {
         buf_max: usize,
     ) -> Result<Self, Error> {
         let segment = Arc::new(Segment::cleaned(home.clone(), base_offset));
-        // What an earlier attempt left behind would be taken for a part of this one.
+        // Files left by an earlier attempt would be mistaken for part of this segment.
         for file in SegmentFile::OF_SEGMENT {
             let path = segment.path(file);
             if let Some(name) = path.file_name().and_then(|name| name.to_str()) {
@@ -63,7 +62,7 @@ impl Output {
         u64::from(self.segment.size()) + self.buf.len() as u64
     }
 
-    /// Adds a batch, given by its bytes and, once more, as a header on them.
+    /// Appends a batch. `batch` is the parsed header of `bytes`.
     pub(crate) fn append(&mut self, bytes: &[u8], batch: &BatchHeader<'_>) -> Result<(), Error> {
         let position = u32::try_from(self.size())
             .ok()
@@ -100,7 +99,7 @@ impl Output {
         Ok(())
     }
 
-    /// Brings the segment onto the disk. Its age is that of the newest segment it stands for.
+    /// Syncs the segment. It gets the modification time of the newest segment that it replaces.
     pub(crate) fn finish(mut self, modified_ms: i64) -> Result<Arc<Segment>, Error> {
         self.write()?;
         let segment = self.segment.clone();

@@ -1,8 +1,8 @@
-//! A bound on how fast the cleaner reads and writes (`log.cleaner.io.max.bytes.per.second`).
+//! Throttles the cleaner's I/O (`log.cleaner.io.max.bytes.per.second`).
 
 use std::time::Duration;
 
-/// Keeps work at a number of bytes per second, over all who share it. The clock is an argument.
+/// A limit in bytes per second, shared by all its users. The caller supplies the time.
 #[derive(Debug, Clone, Copy)]
 pub struct Pace {
     bytes_per_second: f64,
@@ -10,24 +10,23 @@ pub struct Pace {
     done_at: f64,
 }
 
-/// Unused time is good for this long a burst at most.
+/// The longest burst that idle time can earn.
 const BURST_SECONDS: f64 = 0.3;
 
 impl Pace {
-    /// At most this many bytes per second; anything that is not a positive finite number is no
-    /// bound.
+    /// Creates a throttle. A rate that is not positive and finite means unlimited.
     pub fn new(bytes_per_second: f64) -> Self {
         Self { bytes_per_second, done_at: f64::NEG_INFINITY }
     }
 
-    /// Sets another bound; what was owed at the old one is forgotten.
+    /// Changes the rate, and discards the delay accrued at the old one.
     pub fn set(&mut self, bytes_per_second: f64) {
         if bytes_per_second.to_bits() != self.bytes_per_second.to_bits() {
             *self = Self::new(bytes_per_second);
         }
     }
 
-    /// Takes note of work done at `now` (since any fixed point), and says how long to rest.
+    /// Records I/O done at `now` (relative to any fixed instant). Returns how long to sleep.
     pub fn work(&mut self, bytes: u64, now: Duration) -> Duration {
         if !(self.bytes_per_second.is_finite() && self.bytes_per_second > 0.0) {
             return Duration::ZERO;

@@ -1,4 +1,4 @@
-//! What a cleaning would cover, and how segments are put together: decisions without a file.
+//! Plans the range of a cleaning and the grouping of segments, without I/O.
 
 use std::cmp::Ordering;
 
@@ -21,28 +21,28 @@ impl Piece {
     }
 }
 
-/// The offsets of a log that planning goes by.
+/// The offsets of a log that planning uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Bounds {
     pub(crate) log_start_offset: i64,
     pub(crate) log_end_offset: i64,
     pub(crate) last_stable_offset: i64,
-    /// Up to where it was cleaned, if it ever was.
+    /// The offset up to which the log was cleaned, if it ever was.
     pub(crate) cleaned_up_to: Option<i64>,
 }
 
 /// What a cleaning of a log would cover.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cleanable {
-    /// The first offset whose key is not known to be the last of its kind.
+    /// The first offset that has not been compacted.
     pub first_dirty_offset: i64,
     /// Base offset of the first segment that is left alone.
     pub first_uncleanable_offset: i64,
-    /// Bytes of the segments between the two.
+    /// Bytes of the segments between the first dirty and the first uncleanable offset.
     pub cleanable_bytes: u64,
-    /// Those, and the bytes of what was cleaned before.
+    /// The cleanable bytes plus the bytes that are already clean.
     pub total_bytes: u64,
-    /// For how long `max.compaction.lag.ms` has asked for a cleaning, in ms; 0 when it does not.
+    /// How long the cleaning is overdue under `max.compaction.lag.ms`, in ms; 0 if it is not.
     pub overdue_ms: i64,
 }
 
@@ -62,7 +62,7 @@ impl Cleanable {
                 || self.dirty_ratio() > cleanup.min_cleanable_dirty_ratio)
     }
 
-    /// Orders by dirt: the greatest is cleaned first.
+    /// Orders by dirty ratio: the highest is cleaned first.
     pub fn cmp_dirt(&self, other: &Self) -> Ordering {
         self.dirty_ratio().total_cmp(&other.dirty_ratio())
     }
@@ -74,7 +74,7 @@ fn starting_at(pieces: &[Piece], offset: i64) -> &[Piece] {
     &pieces[after.saturating_sub(1)..]
 }
 
-/// Where a log is dirty from; also whether the checkpoint is of no use and to be replaced.
+/// Returns the first dirty offset, and whether the checkpoint is invalid and must be replaced.
 pub(crate) fn first_dirty_offset(bounds: &Bounds) -> (i64, bool) {
     let start = bounds.log_start_offset;
     match bounds.cleaned_up_to {
@@ -84,8 +84,8 @@ pub(crate) fn first_dirty_offset(bounds: &Bounds) -> (i64, bool) {
     }
 }
 
-/// What a cleaning would cover (kafka-storage 6.1, 6.2). `closed` are the segments but for the
-/// active one, which begins at `active_base_offset`. `too_young` tells the first of the dirty
+/// What a cleaning would cover (kafka-storage 6.1, 6.2). `closed` are the segments except the
+/// active one, which begins at `active_base_offset`. `too_young` identifies the first of the dirty
 /// closed segments that `min.compaction.lag.ms` protects.
 pub(crate) fn cleanable(
     closed: &[Piece],

@@ -1,4 +1,4 @@
-//! How far a cleaning has come, in memory and on the disk.
+//! The progress of a cleaning, in memory and in the checkpoint.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::log::Log;
 use crate::log::cleaned_up_to::{self, CleanedUpTo};
 
 impl Cleaning {
-    /// The log takes note that this cleaning came to its end, unless it is another log by now or was
-    /// truncated since; whether it counts.
+    /// Records the completed cleaning in the log, unless the log was replaced or truncated since.
+    /// Returns whether it was recorded.
     pub fn finish(&self, log: &mut Log, end_offset: i64) -> bool {
         let counts = Arc::ptr_eq(log.home(), &self.home)
             && self.truncations == log.home().written().truncations;
@@ -20,7 +20,7 @@ impl Cleaning {
     }
 
     /// Writes how far the log is cleaned to the checkpoint of its directory, unless it was closed
-    /// meanwhile. Waits for the disk.
+    /// meanwhile. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`Error::Io`]: the log directory is offline.

@@ -11,7 +11,7 @@ use crate::log::Log;
 use crate::log::offset_for_time::DECOMPRESSED_MAX;
 
 /// First [`map`](Self::map) takes the dirty batches, then [`clean`](Self::clean) takes all of them
-/// from the log start, both in order and with verified checksums. Each call is told exactly the
+/// from the log start, both in order and with verified checksums. Each call receives exactly the
 /// aborted transactions that overlap its batches.
 pub struct StreamCleaning {
     first_dirty_offset: i64,
@@ -25,7 +25,7 @@ impl StreamCleaning {
     pub fn new(log: &Log, dirty: std::ops::Range<i64>, options: CleaningOptions) -> Self {
         let entries_max = u64::try_from(dirty.end - dirty.start).unwrap_or(0);
         let mut filter = Filter::new(filter::last_records(&log.producers));
-        // Objects have no modification time to tell their age by.
+        // Objects have no modification time to derive their age from.
         filter.retain_legacy_tombstones = true;
         Self {
             first_dirty_offset: dirty.start,
@@ -41,7 +41,7 @@ impl StreamCleaning {
         }
     }
 
-    /// Notes keys; returns whether the map had room for all.
+    /// Adds keys to the offset map. Returns whether all of them fit.
     pub fn map(&mut self, bytes: &[u8], aborted: Vec<AbortedTransaction>) -> Result<bool, Error> {
         let (transactions, first) = (&mut self.mapped_transactions, self.first_dirty_offset);
         transactions.expect(aborted);
@@ -62,8 +62,8 @@ impl StreamCleaning {
         self.map.latest_offset() + 1
     }
 
-    /// Returns what stays of the batches, and the entries for the transaction index. The batch that
-    /// ends at `segment_end` keeps at least its header.
+    /// Returns the retained part of the batches, and the entries for the transaction index. The
+    /// batch that ends at `segment_end` keeps at least its header.
     pub fn clean(
         &mut self,
         bytes: &[u8],

@@ -1,4 +1,4 @@
-//! Looking at a log for what a cleaning would cover.
+//! Finds the cleanable range of a log.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::segment::list::Segments;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::settings::CleanupSettings;
 
-/// A log as it is now. Taken under the partition's lock; looked at elsewhere.
+/// A point-in-time view of a log, taken under the partition's lock and evaluated outside it.
 #[derive(Debug)]
 pub struct Survey {
     segments: Arc<Segments>,
@@ -18,7 +18,7 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Looks at a log as it is now. Nothing at or above the last stable offset is cleaned.
+    /// Captures the current state of a log. Nothing at or above the last stable offset is cleaned.
     pub fn of(log: &Log, last_stable_offset: i64) -> Self {
         Self {
             segments: log.shared.segments.load_full(),
@@ -31,8 +31,8 @@ impl Survey {
         }
     }
 
-    /// What a cleaning would cover now (kafka-storage 6.1, 6.2). Reads timestamps from the disk
-    /// where the lags ask for them.
+    /// What a cleaning would cover now (kafka-storage 6.1, 6.2). Reads timestamps from the disk if
+    /// the compaction lag settings require them.
     ///
     /// # Errors
     /// A file cannot be read, or is corrupt.
@@ -92,8 +92,8 @@ fn first_too_young(
     Ok(None)
 }
 
-/// For how long `max.compaction.lag.ms` has been over since the oldest of these segments began, in
-/// ms; 0 if it is not. Segments whose first batch has no timestamp do not count.
+/// By how many ms the start of the oldest segment is past `max.compaction.lag.ms`, or 0. Segments
+/// whose first batch has no timestamp do not count.
 fn overdue_ms(
     dirty: &[Arc<Segment>],
     cleanup: &CleanupSettings,

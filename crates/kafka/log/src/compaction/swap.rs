@@ -8,13 +8,13 @@ use crate::segment::Segment;
 use crate::segment::list::Segments;
 use crate::{Error, SegmentFileStage};
 
-/// A cleaned segment that is on the disk, and the segments it stands for.
+/// A synced cleaned segment, and the segments that it replaces.
 #[derive(Debug)]
 #[must_use]
 pub struct Replacement {
     pub(crate) cleaned: Arc<Segment>,
     pub(crate) sources: Vec<Arc<Segment>>,
-    /// How often the log was truncated when it was begun.
+    /// The log's truncation count when the cleaning began.
     pub(crate) truncations: u64,
     is_done: bool,
 }
@@ -24,8 +24,8 @@ impl Replacement {
         Self { cleaned, sources, truncations, is_done: false }
     }
 
-    /// Lets the cleaned segment take the place of its sources; whether it did, which it does not when
-    /// the log was truncated, or its front deleted, since the cleaning began.
+    /// Replaces the source segments with the cleaned one. Returns `false` if the log was truncated,
+    /// or its oldest segments deleted, since the cleaning began.
     ///
     /// File systems keep the order of renames within a directory, so a crash leaves one of these:
     /// the sources; the cleaned segment as `.swap` beside some of its sources, which the next start
@@ -45,7 +45,7 @@ impl Replacement {
         let all = before.iter().chain([&cleaned]).chain(after).cloned().collect();
         cleaned.rename(SegmentFileStage::Swap)?;
         self.is_done = true;
-        // Readers first: who finds a source gone looks at the new list.
+        // Publish the list first: a reader that finds a source missing retries with the new list.
         log.shared.segments.store(Arc::new(Segments::new(all)));
         for source in &self.sources {
             log.discard(source, now_ms)?;
@@ -56,7 +56,7 @@ impl Replacement {
         Ok(true)
     }
 
-    /// Makes the new names durable. Waits for the disk.
+    /// Makes the new names durable. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`Error::Io`]: the log directory is offline.
@@ -75,7 +75,7 @@ impl Drop for Replacement {
     }
 }
 
-/// Where the sources are in the log, if they all still are, one after the other.
+/// The index range of the sources, if all are still in the log and contiguous.
 fn find(segments: &Segments, sources: &[Arc<Segment>]) -> Option<std::ops::Range<usize>> {
     let first = sources.first()?;
     let all = segments.all();

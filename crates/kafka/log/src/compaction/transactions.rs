@@ -1,4 +1,4 @@
-//! Which transactions a walk over a log is in (kafka-storage 6.6).
+//! Tracks open transactions during a log scan (kafka-storage 6.6).
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap, HashSet};
@@ -9,23 +9,23 @@ use replica::AbortedTransaction;
 /// Control records are small; those of the quorum name all voters.
 const CONTROL_RECORD_MAX: usize = 1 << 20;
 
-/// The transactions that are open at the place a walk has reached, and how they ended.
+/// The transactions that are open at the scan position, and how they ended.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
-    /// Aborted ones that begin further on, the earliest on top.
+    /// Aborted transactions that begin later, the earliest on top.
     ahead: BinaryHeap<Reverse<ByFirstOffset>>,
-    /// The aborted one each producer is in.
+    /// The current aborted transaction of each producer.
     aborted: HashMap<i64, Aborted>,
     /// Producers with data of a committed transaction since its last marker.
     committed: HashSet<i64>,
-    /// Aborted transactions whose marker stays, for the index of the segment being written.
+    /// Aborted transactions whose marker is retained, for the index of the segment being written.
     retained: Vec<AbortedTransaction>,
 }
 
 #[derive(Debug)]
 struct Aborted {
     transaction: AbortedTransaction,
-    /// Whether a batch of it was seen.
+    /// Whether a batch of the transaction was seen.
     has_data: bool,
 }
 
@@ -46,14 +46,14 @@ impl Ord for ByFirstOffset {
 }
 
 impl Transactions {
-    /// Takes in entries of transaction indexes for what comes next. A transaction over several
-    /// segments may be told again for each.
+    /// Adds transaction index entries for the next batches. A transaction that spans several
+    /// segments may be passed once for each.
     pub(crate) fn expect(&mut self, aborted: impl IntoIterator<Item = AbortedTransaction>) {
         self.ahead.extend(aborted.into_iter().map(|entry| Reverse(ByFirstOffset(entry))));
     }
 
-    /// Takes in the next batch; whether it is of no use to anyone: data of an aborted transaction,
-    /// or the marker of one of which no data was seen.
+    /// Processes the next batch. Returns whether it can be discarded: data of an aborted
+    /// transaction, or the marker of one of which no data was seen.
     pub(crate) fn observe(&mut self, batch: &BatchView<'_>) -> Result<bool, Error> {
         self.begin_up_to(batch.last_offset());
         if batch.is_control() {
@@ -74,7 +74,7 @@ impl Transactions {
         }
     }
 
-    /// Aborted transactions whose markers stay, of the batches since the last call.
+    /// Aborted transactions whose markers are retained, of the batches since the last call.
     pub(crate) fn take_retained(&mut self) -> Vec<AbortedTransaction> {
         std::mem::take(&mut self.retained)
     }
@@ -94,7 +94,7 @@ impl Transactions {
     fn end(&mut self, batch: &BatchView<'_>) -> Result<bool, Error> {
         let records = batch.records(CONTROL_RECORD_MAX)?;
         let Some(record) = records.iter().next().transpose()? else {
-            // It was emptied before.
+            // An earlier cleaning emptied the batch.
             return Ok(true);
         };
         let key = record.key.ok_or(Error::Record("control record without a key"))?;

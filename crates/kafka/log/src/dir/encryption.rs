@@ -1,4 +1,4 @@
-//! What a log directory knows of its encrypted logs.
+//! The encryption state of a log directory.
 //!
 //! **Invariant:** `meta.properties` says that there are encrypted logs before the first one has a
 //! record, and until the last one is gone.
@@ -22,13 +22,13 @@ pub(crate) struct Encryption {
     locked: Mutex<BTreeMap<TopicPartition, Checkpointed>>,
 }
 
-/// What the checkpoints must go on saying of a log that waits for its key.
+/// The checkpoint entries to preserve for a log that waits for its key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Checkpointed {
     pub(crate) recovery_point: i64,
     pub(crate) log_start_offset: i64,
     pub(crate) high_watermark: i64,
-    /// Whether it was closed in order.
+    /// Whether the log was closed cleanly.
     pub(crate) is_clean: bool,
 }
 
@@ -38,7 +38,7 @@ impl Checkpointed {
             OffsetCheckpoint::RecoveryPoint => Some(self.recovery_point),
             OffsetCheckpoint::LogStartOffset => Some(self.log_start_offset),
             OffsetCheckpoint::HighWatermark => Some(self.high_watermark),
-            // Its entries are written one by one, and stay.
+            // This checkpoint is updated per entry, so its entries are preserved anyway.
             OffsetCheckpoint::CleanerOffset => None,
         }
     }
@@ -59,7 +59,7 @@ impl Encryption {
 }
 
 impl LogDir {
-    /// Sets whether Apache Kafka must refuse this directory. Waits for the disk.
+    /// Sets whether Apache Kafka must reject this directory. Blocks on disk I/O.
     pub(crate) fn mark_encrypted(&self, has_encrypted_logs: bool) -> Result<(), Error> {
         let mut is_marked = self.encryption().is_marked();
         if *is_marked == has_encrypted_logs {
@@ -73,7 +73,7 @@ impl LogDir {
         Ok(())
     }
 
-    /// Removes the mark if no encrypted log is left. Nobody may create logs meanwhile.
+    /// Removes the mark if no encrypted log is left. No log may be created concurrently.
     pub(super) fn unmark_if_plain(&self) -> Result<(), Error> {
         if !*self.encryption().is_marked() || !self.encryption().locked().is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Where the files of one log are.
+//! The location of a log's files.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,13 +25,13 @@ pub(crate) struct Home {
     pub(crate) key: ArcSwapOption<DataKey>,
 }
 
-/// What was written of the files that a flush replaces as a whole: the lock orders flushes, which
-/// may run at the same time, among each other and against truncations.
+/// The write state of the files that a flush replaces whole. Its lock serializes concurrent flushes
+/// with each other and with truncations.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     /// How often the log was truncated.
     pub(crate) truncations: u64,
-    /// Number of the newest leader epochs in the file.
+    /// The sequence number of the last leader epoch checkpoint written.
     pub(crate) epochs: u64,
 }
 
@@ -56,7 +56,7 @@ impl Home {
         self.path().join(file.name(base_offset))
     }
 
-    /// The encryption of another segment file; `None` if the log is not encrypted.
+    /// Creates the cipher for a segment file; `None` if the log is not encrypted.
     pub(crate) fn new_cipher(&self) -> Option<Arc<FileCipher>> {
         let secret = self.key.load().as_ref()?.secret().clone();
         Some(FileCipher::new(secret, &self.dir.encryption().random))
@@ -67,7 +67,7 @@ impl Home {
         if self.key.load().is_some() { HEADER_BYTES } else { 0 }
     }
 
-    /// Lets the log directory count this replica, or not any more.
+    /// Adds this replica to the log directory's replica count, or removes it.
     pub(crate) fn count(&self, counted: bool) {
         if self.counted.swap(counted, Ordering::AcqRel) != counted {
             if counted { self.dir.replica_added() } else { self.dir.replica_removed() }
@@ -78,7 +78,7 @@ impl Home {
         self.written.lock()
     }
 
-    /// Replaces a file in the directory, which is not renamed meanwhile. Waits for the disk.
+    /// Replaces a file in the directory, which is not renamed meanwhile. Blocks on disk I/O.
     pub(crate) fn write_atomically(&self, file: &str, bytes: &[u8]) -> Result<(), Error> {
         let name = self.name.lock();
         let path = self.dir.path().join(&**name).join(file);
@@ -96,7 +96,7 @@ impl Home {
         Ok(())
     }
 
-    /// Refuses further use: the log is closed, or its directory gone.
+    /// Rejects further use: the log is closed, or its directory gone.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::Release);
     }
@@ -118,12 +118,12 @@ impl Home {
         }
     }
 
-    /// Takes the result of an I/O operation; an error takes the log directory offline.
+    /// Checks the result of an I/O operation; an error takes the log directory offline.
     pub(crate) fn checked<T>(&self, path: &Path, result: io::Result<T>) -> Result<T, Error> {
         self.dir.checked(path, self.unless_gone(result)?)
     }
 
-    /// That files of a replica out of use are gone is no fault of the disk.
+    /// Missing files of a closed replica are not a disk failure.
     fn unless_gone<T>(&self, result: io::Result<T>) -> Result<io::Result<T>, Error> {
         match result {
             Err(error)

@@ -28,9 +28,9 @@ use crate::{Error, TopicPartition};
 #[derive(Debug)]
 pub(crate) struct FoundDir {
     pub(crate) path: PathBuf,
-    /// Zero if it cannot be read.
+    /// The directory id; zero if it cannot be read.
     pub(crate) id: Uuid,
-    /// Its lock, or why it cannot be used.
+    /// The directory's lock, or why it cannot be used.
     pub(crate) lock: Result<FileLock, Error>,
     pub(crate) has_encrypted_logs: bool,
 }
@@ -44,40 +44,40 @@ struct State {
     id: Uuid,
     stop: Stop,
     has_lost_records: AtomicBool,
-    /// Whether an index here was seen to contradict its log.
+    /// Whether an index in this directory was found inconsistent with its log.
     has_distrusted: AtomicBool,
     files: Files,
     open_files: Arc<OpenFiles>,
-    /// Why it is offline, if it is.
+    /// Why the directory is offline, if it is.
     offline: OnceLock<Arc<str>>,
     room: Room,
     replicas: AtomicUsize,
     removals: Mutex<Vec<Removal>>,
-    /// Held while a checkpoint is replaced. Logs that were cut, and where, since the recovery
-    /// points were written.
+    /// The truncation offsets of logs truncated since the recovery points were written. The lock is
+    /// held while a checkpoint is replaced.
     cut: Mutex<HashMap<TopicPartition, i64>>,
-    /// Starts of logs that were kept since the log start offsets were written.
+    /// Log start offsets persisted individually since the last full checkpoint.
     kept_starts: Mutex<HashMap<TopicPartition, i64>>,
     /// The old and new start of each log that was truncated below it since the last checkpoint.
     lowered_starts: Mutex<HashMap<TopicPartition, (i64, i64)>>,
-    /// Starts of logs that are here and nobody serves.
+    /// The log start offsets of logs that are present but not served.
     unserved_starts: Mutex<HashMap<TopicPartition, i64>>,
     encryption: Encryption,
     _lock: Option<FileLock>,
 }
 
-/// How the last process ended that used a directory.
+/// How the last process that used a directory shut down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// In order: everything is on the disk.
+    /// A clean shutdown: everything was flushed.
     Clean,
-    /// By itself, while the machine ran on: what it had written is there.
+    /// The process died but the host kept running, so its writes are intact.
     Killed,
-    /// Perhaps with the machine.
+    /// The host may have crashed too.
     Crash,
 }
 
-/// A file or directory that has its last name and waits to be removed.
+/// A file or directory that was renamed for deletion and awaits removal.
 #[derive(Debug)]
 struct Removal {
     path: PathBuf,
@@ -125,7 +125,7 @@ impl LogDir {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Whether an index here was seen to contradict its log since the last call.
+    /// Whether an index in this directory was found inconsistent with its log since the last call.
     pub fn take_distrusted(&self) -> bool {
         self.0.has_distrusted.swap(false, Ordering::AcqRel)
     }
@@ -134,43 +134,41 @@ impl LogDir {
         self.0.has_distrusted.store(true, Ordering::Release);
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.0.path
     }
 
-    /// Brings everything onto the disk that its file system holds.
+    /// Syncs the whole file system that holds this directory.
     ///
     /// # Errors
-    /// That failed, or the system cannot do it.
+    /// The sync failed, or the OS does not support it.
     pub fn sync_file_system(&self) -> io::Result<()> {
         self.0.files.sync_file_system(self.path())
     }
 
-    /// Its `directory.id`; zero for one that could not be opened when the process started, which is
-    /// offline.
+    /// The `directory.id`; zero for a directory that could not be opened when the process started,
+    /// which is offline.
     pub fn id(&self) -> Uuid {
         self.0.id
     }
 
-    /// Whether the last stop was clean here: then logs are opened as they are, otherwise they are
-    /// gone through from the recovery point on.
+    /// Whether the last shutdown was clean. If not, logs are recovered from their recovery point.
     pub fn was_clean(&self) -> bool {
         self.0.stop == Stop::Clean
     }
 
-    /// A log lacks records, or has some that cannot be read.
+    /// Records that a log has missing or unreadable records.
     pub(crate) fn records_are_lost(&self) {
         self.0.has_lost_records.store(true, Ordering::Relaxed);
     }
 
-    /// Whether all records are there that were there when the node stopped: the controller may
-    /// count on that ([`LogDirs::previous_broker_epoch`](crate::LogDirs::previous_broker_epoch)).
+    /// Whether no record was lost since the node stopped: the controller may rely on that
+    /// ([`LogDirs::previous_broker_epoch`](crate::LogDirs::previous_broker_epoch)).
     pub(crate) fn has_all_records(&self) -> bool {
         self.0.stop != Stop::Crash && !self.0.has_lost_records.load(Ordering::Relaxed)
     }
 
-    /// Whether an I/O error took it offline; nothing in it is written any more.
+    /// Whether an I/O error took the directory offline; nothing in it is written any more.
     pub fn is_offline(&self) -> bool {
         self.0.offline.get().is_some()
     }
@@ -200,15 +198,15 @@ impl LogDir {
         &self.0.open_files
     }
 
-    /// Checks that `bytes` more leave enough room on the disk (`log.dirs.min.free.bytes`).
+    /// Checks that `bytes` more leave enough free disk space (`log.dirs.min.free.bytes`).
     ///
     /// # Errors
-    /// [`Error::LowSpace`]. It passes by itself when space is freed.
+    /// [`Error::LowSpace`]. It clears when space is freed.
     pub fn admit(&self, bytes: usize) -> Result<(), Error> {
         self.0.room.admit(self.files(), self.path(), bytes)
     }
 
-    /// Whether it can be used.
+    /// Checks that the directory is online.
     ///
     /// # Errors
     /// [`Error::Offline`] with the cause.
@@ -221,7 +219,7 @@ impl LogDir {
         }
     }
 
-    /// Takes the result of an I/O operation on `path`; an error takes the directory offline.
+    /// Checks the result of an I/O operation on `path`; an error takes the directory offline.
     pub(crate) fn checked<T>(&self, path: &Path, result: io::Result<T>) -> Result<T, Error> {
         result.map_err(|source| {
             let cause = format!("{}: {source}", path.display());
@@ -231,15 +229,15 @@ impl LogDir {
                     path = %path.display(),
                     "taking the log directory offline: {source}"
                 );
-                // What was not synced may be lost by now. The disk may refuse this, too.
+                // Unsynced data may be lost by now. Removing the file may fail too.
                 _ = self.files().remove_file(self.path().join(RUNNING_FILE));
             }
             Error::Io { path: path.to_owned(), source }
         })
     }
 
-    /// Takes the result of a write to `path` that can be done again: a full disk is no failure of
-    /// the directory, any other error takes it offline.
+    /// Checks the result of a retriable write to `path`. Any error except a full disk takes the
+    /// directory offline.
     pub(crate) fn written<T>(&self, path: &Path, result: io::Result<T>) -> Result<T, Error> {
         match result {
             Err(error) if is_full(&error) => Err(Error::NoSpace { path: path.to_owned() }),
@@ -247,8 +245,8 @@ impl LogDir {
         }
     }
 
-    /// Reads a checkpoint of this directory. One that cannot be understood is said so in the log
-    /// and counts as empty: what it told is found again from the logs themselves.
+    /// Reads a checkpoint of this directory. A malformed one is logged and treated as empty: its
+    /// offsets are recovered from the logs.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -270,7 +268,7 @@ impl LogDir {
         }))
     }
 
-    /// Replaces a checkpoint of this directory. Waits for the disk. One writer at a time for each
+    /// Replaces a checkpoint of this directory. Blocks on disk I/O. One writer at a time for each
     /// checkpoint: it collects the offsets, writes them, and only then collects again.
     ///
     /// # Errors
@@ -292,7 +290,7 @@ impl LogDir {
         if checkpoint != OffsetCheckpoint::RecoveryPoint || cut.is_empty() {
             return self.write_checkpoint(checkpoint, &encode_offsets(offsets));
         }
-        // A log may have been cut after its recovery point was collected.
+        // A log may have been truncated after its recovery point was collected.
         let capped = offsets.map(|(topic_partition, offset)| {
             (topic_partition, cut.get(topic_partition).map_or(offset, |cut| offset.min(*cut)))
         });
@@ -301,8 +299,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// Changes a checkpoint of which single entries are written, if `change` says that it did.
-    /// Waits for the disk.
+    /// Updates individual entries of a checkpoint, and writes it if `change` returns true. Blocks
+    /// on disk I/O.
     pub(crate) fn update_offsets(
         &self,
         checkpoint: OffsetCheckpoint,
@@ -324,7 +322,7 @@ impl LogDir {
         self.written(&path, self.files().write_atomically(&path, bytes))
     }
 
-    /// A start may have been kept or lowered after the offsets were collected.
+    /// A log start offset may have been persisted or lowered after the offsets were collected.
     fn write_log_starts<'a>(
         &self,
         offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, i64)>,
@@ -350,8 +348,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// Goes on to tell where a log begins that is left as it is: whoever writes the checkpoint knows
-    /// only of logs in use, and records that were deleted would be back with the next start.
+    /// Preserves the log start offset of an unserved log. The checkpoint writer knows only the logs
+    /// in use, so deleted records would otherwise reappear after a restart.
     pub fn keep_start_of_unserved(&self, topic_partition: &TopicPartition, offset: i64) {
         if offset > 0 {
             self.unserved_starts().insert(topic_partition.clone(), offset);
@@ -362,8 +360,8 @@ impl LogDir {
         self.0.unserved_starts.lock()
     }
 
-    /// Writes the starts of logs into the checkpoint now, before they are moved there: what is
-    /// deleted then stays away after a crash. Waits for the disk.
+    /// Checkpoints log start offsets before they are advanced, so that deleted records do not
+    /// reappear after a crash. Blocks on disk I/O.
     ///
     /// # Errors
     /// The checkpoint cannot be read or written.
@@ -388,8 +386,8 @@ impl LogDir {
         Ok(())
     }
 
-    /// Takes the start of a log that is gone out of the checkpoint, so that a later log of the same
-    /// name does not begin there. Waits for the disk.
+    /// Removes the start offset of a deleted log from the checkpoint, so that a later log of the
+    /// same name does not begin there. Blocks on disk I/O.
     ///
     /// # Errors
     /// The checkpoint cannot be read or written.
@@ -410,8 +408,8 @@ impl LogDir {
         self.write_checkpoint(OffsetCheckpoint::LogStartOffset, &encode_offsets(starts))
     }
 
-    /// Takes care that the recovery point checkpoint does not vouch for more of one log than is
-    /// flushed. Waits for the disk.
+    /// Lowers a log's checkpointed recovery point so that it covers only flushed records. Blocks on
+    /// disk I/O.
     pub(crate) fn lower_recovery_point(
         &self,
         topic_partition: &TopicPartition,
@@ -429,8 +427,8 @@ impl LogDir {
         self.write_checkpoint(OffsetCheckpoint::RecoveryPoint, &encode_offsets(offsets))
     }
 
-    /// Lowers a checkpointed log start offset, which after a crash would delete the records that are
-    /// appended below it. Waits for the disk.
+    /// Lowers a checkpointed log start offset, which after a crash would delete the records that
+    /// are appended below it. Blocks on disk I/O.
     pub(crate) fn lower_log_start(
         &self,
         name: &TopicPartition,
@@ -453,8 +451,8 @@ impl LogDir {
         })
     }
 
-    /// Takes a partition out of the checkpoints of this directory, where they tell of it: what they
-    /// say was true of a replica that is gone. Waits for the disk.
+    /// Removes a partition's entries from this directory's checkpoints, since they describe a
+    /// replica that no longer exists. Blocks on disk I/O.
     pub(crate) fn forget(&self, topic_partition: &TopicPartition) -> Result<(), Error> {
         let _no_other_writer = self.0.cut.lock();
         for checkpoint in [
@@ -471,8 +469,7 @@ impl LogDir {
         Ok(())
     }
 
-    /// Makes durable which replica directories there are and how they are called. Waits for the
-    /// disk.
+    /// Makes the creation, renaming and removal of replica directories durable. Blocks on disk I/O.
     ///
     /// # Errors
     /// The directory cannot be synced.
@@ -481,12 +478,12 @@ impl LogDir {
         self.checked(self.path(), self.files().sync_dir(self.path()))
     }
 
-    /// Says that everything in this directory is on the disk: to be written last, after all logs
-    /// were closed and the checkpoints written, and only if none of that failed. `broker_epoch` is
-    /// told to the controller at the next start.
+    /// Writes the clean shutdown marker. It must be written last, after all logs were closed and
+    /// the checkpoints written, and only if none of that failed. `broker_epoch` is reported to the
+    /// controller at the next start.
     ///
     /// # Errors
-    /// The file cannot be written; then the stop does not count as clean.
+    /// The file cannot be written; then the shutdown does not count as clean.
     pub fn mark_clean(&self, broker_epoch: i64) -> Result<(), Error> {
         self.check_online()?;
         // A log that has waited for its key since a crash is yet to be recovered.
@@ -496,13 +493,13 @@ impl LogDir {
         let path = self.path().join(CLEAN_SHUTDOWN_FILE);
         let bytes = clean_shutdown::encode(broker_epoch);
         self.written(&path, self.files().write_atomically(&path, &bytes))?;
-        // From here on that file alone vouches for the directory, as in Apache Kafka.
+        // From here on only the clean shutdown marker counts, as in Apache Kafka.
         _ = self.files().remove_file(self.path().join(RUNNING_FILE));
         self.unmark_if_plain()
     }
 
-    /// Notes that the broker of this epoch uses the directory, so that the next process knows what
-    /// the end of this one has lost: nothing, if it was killed and the machine runs on.
+    /// Records that the broker with this epoch uses the directory. If the process is killed while
+    /// the host keeps running, the next process then knows that no data was lost.
     ///
     /// # Errors
     /// The file cannot be written; then records may count as lost.
@@ -514,20 +511,20 @@ impl LogDir {
         self.written(&path, self.files().write_atomically(&path, &bytes))
     }
 
-    /// Has `path` removed at or after `due_ms`.
+    /// Schedules the removal of `path` at or after `due_ms`.
     pub(crate) fn remove_later(&self, path: PathBuf, due_ms: i64) {
         let mut removals = self.0.removals.lock();
         removals.push(Removal { path, due_ms });
     }
 
-    /// Whether there are files or directories whose time to be removed has come.
+    /// Whether any file or directory is due for removal.
     pub fn has_deleted(&self, now_ms: i64) -> bool {
         let removals = self.0.removals.lock();
         removals.iter().any(|removal| removal.due_ms <= now_ms)
     }
 
-    /// Removes the files and directories whose time has come (`file.delete.delay.ms`). May take
-    /// long. What cannot be removed is logged and left to the next start.
+    /// Removes the files and directories that are due (`file.delete.delay.ms`). May take long. What
+    /// cannot be removed is logged and left to the next start.
     pub fn remove_deleted(&self, now_ms: i64) {
         let due: Vec<Removal> = {
             let mut removals = self.0.removals.lock();
@@ -549,7 +546,7 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// Removes a file or a directory with what is in it; fine if it is gone.
+/// Removes a file, or a directory recursively. A missing path is not an error.
 pub(crate) fn remove(files: &Files, path: &Path) -> io::Result<()> {
     let removed = match files.metadata(path) {
         Ok(metadata) if metadata.is_dir => files.remove_dir_all(path),

@@ -1,4 +1,4 @@
-//! A bound on open files: handles are opened on use and closed again when others need the room.
+//! Limits the number of open files: handles are opened on demand and evicted at the limit.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use crate::SegmentFile;
 #[derive(Debug, Default)]
 pub(crate) struct Handle {
     file: ArcSwapOption<File>,
-    /// Whether it was used since somebody last looked for files to close.
+    /// Whether the file was used since the last eviction scan.
     used: AtomicBool,
 }
 
@@ -39,7 +39,7 @@ impl Handle {
 
     /// Closes the file, once the last user is done.
     pub(crate) fn close(&self) {
-        // A store looks at the readers of all threads, and most handles are closed already.
+        // A store scans the readers of all threads, and most handles are closed already.
         if self.is_open() {
             self.file.store(None);
         }
@@ -50,7 +50,7 @@ impl Handle {
     }
 }
 
-/// Who has handles, one for each kind of file.
+/// An owner of handles, one for each kind of file.
 pub(crate) trait HasFiles: Send + Sync {
     /// The handle of a file, if it is kept open at all.
     fn handle(&self, file: SegmentFile) -> Option<&Handle>;
@@ -70,8 +70,8 @@ struct Entry {
 }
 
 impl Entry {
-    /// Closes the file unless it was used since the last look; says whether the entry is done
-    /// with.
+    /// Closes the file unless it was used since the last scan. Returns whether the entry can be
+    /// dropped.
     fn close_if_unused(&self) -> bool {
         let Some(owner) = self.owner.upgrade() else { return true };
         let Some(handle) = owner.handle(self.file) else { return true };
@@ -89,11 +89,11 @@ impl OpenFiles {
         Self { max: max.max(1), queue: Mutex::default() }
     }
 
-    /// Notes that `file` of `owner` was opened, and closes the file unused for longest if there
-    /// are too many. A file that is in use by someone closes when that use ends.
+    /// Records that `file` of `owner` was opened, and closes the file unused for longest if there
+    /// are too many. A file that is in use closes when that use ends.
     pub(crate) fn opened(&self, owner: Weak<dyn HasFiles>, file: SegmentFile) {
         let mut queue = self.queue.lock();
-        // Second chance: whoever was used since last time goes to the back once.
+        // Second chance: a file used since the last scan moves to the back once.
         let mut looks = 2 * queue.len();
         while queue.len() >= self.max && looks > 0 {
             looks -= 1;
@@ -113,7 +113,7 @@ impl OpenFiles {
         queue.shrink_to(room);
     }
 
-    /// How many files are open at most.
+    /// An upper bound on the number of open files.
     pub(crate) fn len(&self) -> usize {
         self.queue.lock().len()
     }

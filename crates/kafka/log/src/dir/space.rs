@@ -1,9 +1,8 @@
-//! Room on the disk of a log directory.
+//! The free disk space of a log directory.
 //!
-//! A full disk must not be found out by a write that fails half way: while there is little room
-//! left, clients' batches are refused, and what is left is for offsets, metadata, checkpoints and
-//! compaction, so that reading, committing and deleting go on. As soon as there is room again
-//! batches are taken again.
+//! A full disk must be detected before a write fails halfway. While space is low, client batches
+//! are rejected and the remainder is reserved for offsets, metadata, checkpoints and compaction, so
+//! that reads, commits and deletions still work. Appends resume as soon as space is freed.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,20 +11,18 @@ use env::Files;
 
 use crate::Error;
 
-/// Free space is looked at after this many bytes were appended, or sooner where little has to be
-/// kept free.
+/// Free space is checked after this many bytes were appended, or sooner if the reserve is small.
 const LOOK_AFTER_BYTES: u64 = 4 << 20;
-/// Kept free where nothing is configured: one part in [`SHARE`] of the file system, at most
-/// [`SHARE_MAX`] bytes.
+/// The default reserve: one part in [`SHARE`] of the file system, at most [`SHARE_MAX`] bytes.
 const SHARE: u64 = 20;
 const SHARE_MAX: u64 = 1 << 30;
 
-/// What is known of the room on one file system.
+/// Tracks the free space of one file system.
 #[derive(Debug)]
 pub(crate) struct Room {
     /// Bytes to keep free.
     min_free: u64,
-    /// Bytes appended since the free space was looked at.
+    /// Bytes appended since the free space was checked.
     appended: AtomicU64,
     is_low: AtomicBool,
 }
@@ -36,7 +33,7 @@ impl Room {
         let share = || total.map_or(0, |total| (total / SHARE).min(SHARE_MAX));
         Self {
             min_free: min_free.unwrap_or_else(share),
-            // The first append looks.
+            // Forces a check on the first append.
             appended: AtomicU64::new(u64::MAX / 2),
             is_low: AtomicBool::new(false),
         }
@@ -56,7 +53,7 @@ impl Room {
             return Ok(());
         }
         self.appended.store(0, Ordering::Relaxed);
-        // A file system that does not tell is not guarded.
+        // A file system that does not report its free space is not guarded.
         let Ok(free) = files.free_space(dir) else { return Ok(()) };
         let is_low = free < self.min_free.saturating_add(bytes);
         if self.is_low.swap(is_low, Ordering::Relaxed) != is_low {

@@ -26,7 +26,7 @@ use crate::{Error, LogSettings, ReplicaDirName, ReplicaKind, SegmentFile, TopicP
 /// A log up to an offset, as it was at one moment.
 #[derive(Debug)]
 pub struct BranchPoint {
-    /// They end at or below the offset.
+    /// The segments that end at or below the offset.
     closed: Vec<Arc<Segment>>,
     last: Arc<Segment>,
     /// How many of `closed` have complete indexes on the disk.
@@ -80,8 +80,8 @@ impl Log {
         })
     }
 
-    /// Whether the log still has these very segments. If so, it had them all the time, and the files
-    /// that were linked by name are theirs.
+    /// Whether the log still has exactly these segments. If so, it had them all the time, and the
+    /// files that were linked by name are theirs.
     pub fn still_has(&self, point: &BranchPoint) -> bool {
         let segments = self.shared.segments.load();
         point.closed.iter().chain([&point.last]).all(|segment| {
@@ -92,8 +92,8 @@ impl Log {
 }
 
 impl LogDirs {
-    /// Makes the log of a branch beside its parent. It ends before a batch that holds the branch
-    /// point. It is good only if [`Log::still_has`] the point afterwards. Waits for the disk.
+    /// Creates the log of a branch beside its parent. It ends before a batch that holds the branch
+    /// point. It is valid only if [`Log::still_has`] the point afterwards. Blocks on disk I/O.
     ///
     /// # Errors
     /// A file cannot be read or written. That alone does not take the log directory offline: the
@@ -152,7 +152,7 @@ impl BranchPoint {
             let bytes = encryption_metadata::encode(key.newest().wrapped());
             files.write_atomically(path.join(ENCRYPTION_METADATA_FILE), &bytes)?;
         }
-        // Without hard links in the file system, a copy does.
+        // Falls back to a copy if the file system has no hard links.
         let share = |segment: &Segment, file: SegmentFile| -> io::Result<bool> {
             let (from, to) = (segment.path(file), path.join(file.name(segment.base_offset)));
             match files.hard_link(&from, &to) {
@@ -170,7 +170,7 @@ impl BranchPoint {
         let mut linked_bytes = 0;
         for (nth, segment) in self.closed.iter().enumerate() {
             if segment.size() == 0 {
-                // It may span an offset jump.
+                // An empty segment may span an offset jump.
                 let name = SegmentFile::Log.name(segment.base_offset);
                 files.open(path.join(name), OpenOptions::create())?;
                 continue;
@@ -206,13 +206,13 @@ impl BranchPoint {
 }
 
 impl StagedBranch {
-    /// The log directory that it is in.
+    /// The log directory of the staged log.
     pub fn dir(&self) -> Option<&crate::LogDir> {
         self.log.as_ref().map(Log::dir)
     }
 
-    /// Makes it the log of its topic. Its last records are on the disk after its first flush. Waits
-    /// for the disk.
+    /// Makes the staged log the log of its topic. Its last records are durable after its first
+    /// flush. Blocks on disk I/O.
     ///
     /// # Errors
     /// Files cannot be written, or the topic has another `encryption.key` than its parent.
@@ -225,7 +225,8 @@ impl StagedBranch {
             dir.written(&path, dir.files().write_atomically(&path, &id))?;
             log.topic_id = Some(topic_id);
             log.set_settings(settings);
-            // Without it, recovery would take the gaps of compaction for lost records.
+            // Without this checkpoint, recovery would mistake the gaps of compaction for lost
+            // records.
             if let Some(offset) = log.cleaned_up_to() {
                 cleaned_up_to::write(&dir, &name, Some(offset), || true)?;
             }

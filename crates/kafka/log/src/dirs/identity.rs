@@ -1,4 +1,4 @@
-//! Whose log directories these are (kafka-storage §4, rules 1 and 2).
+//! The cluster and node identity of log directories (kafka-storage §4, rules 1 and 2).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,11 @@ pub(crate) struct Identity {
     pub(crate) dirs: Vec<FoundDir>,
 }
 
-/// Locks the directories and checks their `meta.properties` against each other and against what
-/// is asked for; empty directories get theirs once all is well.
+/// Locks the directories and checks their `meta.properties` against each other and against the
+/// options. Empty directories get the file once all checks pass.
 ///
-/// A disk that fails does not keep those of the others from being used, as long as one of them
-/// tells which cluster this is.
+/// A failed disk does not prevent the use of the other directories, as long as one of them has the
+/// cluster id.
 pub(crate) fn establish(env: &Env, options: &LogDirsOptions) -> Result<Identity, Error> {
     let files = env.files();
     let (mut found, mut failed) = (Vec::new(), Vec::new());
@@ -81,7 +81,7 @@ pub(crate) fn establish(env: &Env, options: &LogDirsOptions) -> Result<Identity,
     Ok(Identity { cluster_id, is_new, dirs })
 }
 
-/// Makes a directory where there is none, locks it, and reads whose it is.
+/// Creates a directory if it is missing, locks it, and reads its `meta.properties`.
 fn claim(files: &Files, path: &Path) -> Result<(FileLock, Option<MetaProperties>), Error> {
     make_dir(files, path).map_err(Error::io(path))?;
     let lock = files.lock(path.join(LOCK_FILE)).map_err(Error::Locked)?;
@@ -92,11 +92,11 @@ fn is_of_the_disk(error: &Error) -> bool {
     matches!(error, Error::Io { .. } | Error::Locked(LockError::Io { .. }))
 }
 
-/// Looks whether a node may have these directories, and changes nothing: they belong to it and to
-/// one cluster, `cluster_id` if that is given. Missing and empty directories belong to nobody.
+/// Checks, read-only, that the directories belong to this node and to one cluster (`cluster_id`, if
+/// given). Missing and empty directories have no owner.
 ///
 /// # Errors
-/// Those of [`LogDirs::open`](crate::LogDirs::open) for directories of others.
+/// Those of [`LogDirs::open`](crate::LogDirs::open) for directories of another node or cluster.
 pub fn check_identity(
     files: &Files,
     dirs: &[PathBuf],
@@ -127,8 +127,8 @@ fn agree<'a>(
     Ok(cluster_id)
 }
 
-/// Makes a directory and its missing parents, durably: what is put into it and synced must not
-/// be lost with it.
+/// Creates a directory and its missing parents, durably: what is put into it and synced must not be
+/// lost with it.
 fn make_dir(files: &Files, path: &Path) -> io::Result<()> {
     let mut missing = Vec::new();
     for ancestor in path.ancestors().filter(|ancestor| !ancestor.as_os_str().is_empty()) {
@@ -235,15 +235,15 @@ fn check_unique<'a>(
     Ok(())
 }
 
-/// The epoch of the broker that was killed here, if the machine has run on since: then all that it
-/// had written is still there.
+/// The epoch of the killed broker that used this directory, if the host has not restarted since.
+/// All its writes are then intact.
 pub(crate) fn epoch_of_killed(files: &Files, dir: &Path) -> Option<i64> {
     let bytes = files.read(dir.join(RUNNING_FILE)).ok()?;
     running::decode(&bytes, &running::lifetime(files, dir)?)
 }
 
-/// Reads and removes the mark of a clean stop: `None` if there is none, otherwise the broker
-/// epoch in it.
+/// Reads and removes the clean shutdown marker: `None` if there is none, otherwise the broker epoch
+/// in it.
 pub(crate) fn take_clean_mark(files: &Files, dir: &Path) -> Result<Option<Option<i64>>, Error> {
     let path = dir.join(CLEAN_SHUTDOWN_FILE);
     let bytes = match files.read(&path) {

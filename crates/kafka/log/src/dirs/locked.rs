@@ -14,15 +14,15 @@ use crate::dir::encryption::Checkpointed;
 use crate::log::recovery::Known;
 use crate::{Error, Log, LogDir, LogSettings, ReplicaDirName, ReplicaKind, Stray, TopicPartition};
 
-/// A log that cannot be opened for want of a key.
+/// A log that cannot be opened because its key is unavailable.
 #[derive(Clone, Debug)]
 pub struct LockedLog {
     found: Found,
-    /// The data key that it needs, if that is known.
+    /// The data key that the log needs, if that is known.
     pub wanted: Option<Wanted>,
-    /// Whether it stays locked until a restart.
+    /// Whether the log stays locked until a restart.
     pub is_final: bool,
-    /// Why it is locked.
+    /// Why the log is locked.
     pub reason: String,
 }
 
@@ -36,7 +36,7 @@ impl LockedLog {
             is_clean: known.clean,
         };
         let mut locked = found.dir.encryption().locked();
-        // The checkpoints tell of the log in use, or else of the future one.
+        // The checkpoints describe the current log, or else the future log.
         if found.kind == ReplicaKind::Current || !locked.contains_key(&known.topic_partition) {
             locked.insert(known.topic_partition.clone(), checkpointed);
         }
@@ -44,7 +44,7 @@ impl LockedLog {
         Self { found, is_final: wanted.is_none(), wanted, reason }
     }
 
-    /// Closes a log until its key is available again. Waits for the disk.
+    /// Closes a log until its key is available again. Blocks on disk I/O.
     pub fn of(log: &mut Log, high_watermark: i64, now_ms: i64, reason: String) -> Self {
         let clean = log.close(now_ms).is_ok();
         log.home().close();
@@ -65,32 +65,30 @@ impl LockedLog {
         Self { is_final: false, ..Self::new(found, wanted, reason) }
     }
 
-    /// Its partition.
     pub fn topic_partition(&self) -> &TopicPartition {
         &self.found.known.topic_partition
     }
 
-    /// The ID of its topic; `None` if the directory does not tell it.
+    /// The topic ID; `None` if the directory does not record it.
     pub fn topic_id(&self) -> Option<Uuid> {
         Stray::new(self.dir().clone(), self.found.name.clone()).topic_id()
     }
 
-    /// Its log directory.
     pub fn dir(&self) -> &LogDir {
         &self.found.dir
     }
 
-    /// Its replica directory.
+    /// The replica directory.
     pub fn path(&self) -> PathBuf {
         self.dir().path().join(&self.found.name)
     }
 
-    /// Sets the settings that it will be loaded with.
+    /// Sets the settings that the log will be loaded with.
     pub fn set_settings(&mut self, settings: Arc<LogSettings>) {
         self.found.known.settings = settings;
     }
 
-    /// Ends the keeping of its offsets, once the writer of the checkpoints knows the loaded log.
+    /// Stops preserving the log's offsets, once the checkpoint writer knows the loaded log.
     pub fn release(&self) {
         self.dir().encryption().locked().remove(self.topic_partition());
     }
@@ -131,7 +129,7 @@ impl LogDirs {
         *loaded = self.env.blocking(finish).await;
     }
 
-    /// Tries again to load the locked logs of one partition. Waits for the disk.
+    /// Tries again to load the locked logs of one partition. Blocks on disk I/O.
     pub fn unlock(&self, logs: &[LockedLog]) -> Loaded {
         let (mut loaded, now_ms) = (Loaded::default(), self.now_ms());
         for mut found in logs.iter().map(|locked| locked.found.clone()) {

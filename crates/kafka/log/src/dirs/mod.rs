@@ -35,9 +35,8 @@ pub struct LogDirsOptions {
     /// Bytes to keep free on the file system of each directory; `None` for a twentieth of it, at
     /// most 1 GiB.
     pub min_free_bytes: Option<u64>,
-    /// The directories; missing ones are made.
+    /// The directories; missing ones are created.
     pub dirs: Vec<PathBuf>,
-    /// The id of this node.
     pub node_id: i32,
     /// The cluster this node is to belong to. `None`: the one that the directories belong to, or a
     /// new one if they are empty.
@@ -61,17 +60,16 @@ pub struct LogDirs {
     keyring: Keyring,
 }
 
-/// Tells the settings of a topic's logs.
+/// Returns the settings of a topic's logs.
 pub type SettingsOf = dyn Fn(&TopicPartition) -> Arc<LogSettings> + Send + Sync;
 
 /// What was found in the log directories.
 #[derive(Debug, Default)]
 pub struct Loaded {
-    /// The logs in use, by partition. A move between directories that was cut off right before its
-    /// end leaves two of a partition: the longer one comes first.
+    /// The logs in use, by partition. A move between directories that was interrupted just before
+    /// completion leaves two logs of a partition: the longer one comes first.
     pub logs: Vec<LoadedLog>,
-    /// Copies on their way to another directory, to take the place of a log in use, in the same
-    /// order.
+    /// The future logs of moves between directories, in the same order.
     pub future: Vec<LoadedLog>,
     /// Replicas that had been set aside in an earlier run.
     pub strays: Vec<Stray>,
@@ -81,40 +79,36 @@ pub struct Loaded {
     pub locked: Vec<LockedLog>,
 }
 
-/// A log and what the checkpoints tell of it.
+/// A log and its checkpointed high watermark.
 #[derive(Debug)]
 pub struct LoadedLog {
-    /// The log.
     pub log: Log,
-    /// The high watermark it had, capped into the log; the log start if it is not known.
+    /// The checkpointed high watermark, clamped to the log; the log start offset if unknown.
     pub high_watermark: i64,
 }
 
 /// A replica that could not be loaded.
 #[derive(Debug)]
 pub struct FailedReplica {
-    /// The partition.
     pub topic_partition: TopicPartition,
     /// The replica directory.
     pub path: PathBuf,
-    /// Why.
     pub error: Error,
 }
 
 impl LogDirs {
-    /// Locks the directories, checks that they belong to this node and to one cluster, and gives
-    /// an identity to empty ones. Reads and removes the marks of a clean stop, so that from now on
-    /// a crash is one.
+    /// Locks the directories, checks that they belong to this node and to one cluster, and gives an
+    /// identity to empty ones. Reads and removes the clean shutdown markers, so that a later crash
+    /// is detected.
     ///
     /// # Errors
-    /// [`Error::Locked`], [`Error::Identity`], [`Error::NoIdentity`], or a directory that cannot
-    /// be read or written. Where another one tells which cluster this is, such a directory is only
-    /// offline.
+    /// [`Error::Locked`], [`Error::Identity`], [`Error::NoIdentity`], or a directory that cannot be
+    /// read or written. If another directory has the cluster id, such a directory is only offline.
     pub fn open(env: &Env, options: LogDirsOptions) -> Result<Self, Error> {
         Self::open_with_keys(env, options, Keyring::new(env, None))
     }
 
-    /// The same with the keys of encrypted logs.
+    /// Like [`open`](Self::open), with the keys of encrypted logs.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -184,8 +178,8 @@ impl LogDirs {
         self.is_new
     }
 
-    /// The broker epoch before the last stop. `None` if that may have lost records in some
-    /// directory, or when logs have turned out to be damaged since.
+    /// The broker epoch before the last shutdown. `None` if that may have lost records in some
+    /// directory, or when logs have turned out to be corrupt since.
     pub fn previous_broker_epoch(&self) -> Option<i64> {
         let clean = self.dirs.iter().all(LogDir::has_all_records);
         self.previous_broker_epoch.filter(|_| clean)
@@ -209,7 +203,7 @@ impl LogDirs {
         for dir in &self.dirs {
             let work = match self.plan(dir, &settings_of) {
                 Ok(work) => Arc::new(Mutex::new(work)),
-                // The directory is offline by now, and has said so.
+                // The directory is offline by now, and the error was logged.
                 Err(_) => continue,
             };
             for _ in 0..self.recovery_threads_per_dir {
@@ -261,9 +255,8 @@ impl LogDirs {
         })
     }
 
-    /// Opens one log in a directory, or makes it if it is not there: for the metadata log, which
-    /// is there before everything else. It is gone through from the recovery point on, however the
-    /// last stop was. Waits for the disk.
+    /// Opens or creates a single log: the metadata log, which is needed before all others. It is
+    /// recovered from its recovery point even after a clean shutdown. Blocks on disk I/O.
     ///
     /// # Errors
     /// The log cannot be read or written.
@@ -274,7 +267,7 @@ impl LogDirs {
         settings: Arc<LogSettings>,
     ) -> Result<Log, Error> {
         let log = self.open_or_make(dir, topic_partition, settings)?;
-        // What is not a replica has no weight when replicas are placed.
+        // The metadata log does not count for replica placement.
         log.home().count(false);
         Ok(log)
     }
@@ -305,9 +298,9 @@ impl LogDirs {
         load::load(Arc::new(Home::new(dir.clone(), name)), known)
     }
 
-    /// The directory for a new replica: of those in order that `admits` takes, the one with the
-    /// fewest replicas, copies on their way included. When it takes none, any one in order. One that
-    /// is nearly full comes last.
+    /// Chooses the directory for a new replica: the online directory accepted by `admits` with the
+    /// fewest replicas, future replicas included. If `admits` accepts none, any online directory
+    /// qualifies. Nearly full directories come last.
     pub fn place(&self, admits: impl Fn(&LogDir) -> bool) -> Option<&LogDir> {
         let online = || self.dirs.iter().filter(|dir| !dir.is_offline());
         let burden = |dir: &&LogDir| (dir.admit(0).is_err(), dir.replicas());
@@ -317,11 +310,12 @@ impl LogDirs {
             .or_else(|| online().min_by_key(burden))
     }
 
-    /// Makes an empty log in `dir`. It is on the disk after its first flush, which is best begun at
+    /// Creates an empty log in `dir`. It is durable after its first flush, which is best begun at
     /// once, in the background.
     ///
     /// # Errors
-    /// [`Error::Exists`], [`Error::NoKey`] unless the keyring has its key, or files cannot be made.
+    /// [`Error::Exists`], [`Error::NoKey`] unless the keyring has its key, or files cannot be
+    /// created.
     pub fn create(
         &self,
         dir: &LogDir,
@@ -332,8 +326,8 @@ impl LogDirs {
         self.make(dir, topic_partition, ReplicaKind::Current, Some(topic_id), settings)
     }
 
-    /// Makes an empty log in `dir` that is to take the place of the one in use elsewhere. Waits for
-    /// the disk.
+    /// Creates an empty future log in `dir`, to replace the current log in another directory.
+    /// Blocks on disk I/O.
     ///
     /// # Errors
     /// As [`create`](Self::create).
@@ -344,7 +338,7 @@ impl LogDirs {
         topic_id: Uuid,
         settings: Arc<LogSettings>,
     ) -> Result<Log, Error> {
-        // What a checkpoint tells of an earlier replica here is not true of this one.
+        // Checkpoint entries of an earlier replica do not apply to this one.
         dir.forget(topic_partition)?;
         self.make(dir, topic_partition, ReplicaKind::Future, Some(topic_id), settings)
     }
@@ -369,13 +363,13 @@ impl LogDirs {
         let made = self.fill(dir, name, topic_partition, topic_id, settings);
         let passes = |it: &Error| it.is_for_want_of_space() || matches!(it, Error::NoKey { .. });
         if made.as_ref().is_err_and(passes) {
-            // Half a replica would stand in the way of the next try.
+            // A partially created replica would block a retry.
             let _ = dir.files().remove_dir_all(&path);
         }
         made
     }
 
-    /// Makes a replica directory and what is in it from the beginning.
+    /// Creates a replica directory and its initial files.
     fn fill(
         &self,
         dir: &LogDir,
@@ -419,8 +413,8 @@ impl LogDirs {
         Ok(())
     }
 
-    /// Takes a replica out of use that the metadata does not place here; someone may want to look
-    /// at it, so it stays as a `-stray` directory.
+    /// Closes a replica that the metadata does not assign to this broker. It is kept for inspection
+    /// as a `-stray` directory.
     ///
     /// # Errors
     /// Its directory cannot be renamed.
@@ -452,7 +446,7 @@ impl LogDirs {
 struct Work {
     dir: LogDir,
     names: VecDeque<(String, ReplicaDirName)>,
-    /// The partitions that have both a log in use and a future one here.
+    /// The partitions that have both a current and a future log here.
     current: HashSet<TopicPartition>,
     recovery_points: HashMap<TopicPartition, i64>,
     log_start_offsets: HashMap<TopicPartition, i64>,
@@ -466,7 +460,7 @@ impl Work {
     fn next(&mut self) -> Option<Found> {
         let (name, ReplicaDirName { topic_partition, kind }) = self.names.pop_front()?;
         let of = |offsets: &HashMap<TopicPartition, i64>| offsets.get(&topic_partition).copied();
-        // The checkpoints of this directory speak of the log in use, or else of the future one.
+        // This directory's checkpoints describe the current log, or else the future log.
         let is_meant = kind == ReplicaKind::Current || !self.current.contains(&topic_partition);
         let (recovery_point, log_start_offset, high_watermark) = if is_meant {
             (
@@ -499,7 +493,7 @@ fn load_all(work: &Mutex<Work>) -> Loaded {
     loaded
 }
 
-/// A replica directory, and what the checkpoints tell of it.
+/// A replica directory and its checkpointed offsets.
 #[derive(Clone, Debug)]
 struct Found {
     dir: LogDir,

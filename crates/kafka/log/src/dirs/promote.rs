@@ -1,21 +1,21 @@
-//! The end of a move between directories: the copy becomes the log in use.
+//! Completes a move between directories: the future log becomes the current log.
 
 use crate::dirs::LogDirs;
 use crate::log::Log;
 use crate::{Error, ReplicaDirName, ReplicaKind};
 
 impl LogDirs {
-    /// Gives a future log the name of the log in use, and lets the two change places: afterwards
-    /// `current` is the copy, and `future` the log that was in use. That one is still there under
-    /// its name, for readers that have it; it is to be [`delete`](Self::delete)d next, in this
-    /// order (Apache Kafka's): a crash between the two leaves two whole logs and never none.
+    /// Renames a future log to the current log's name and swaps the two: afterwards `current` is
+    /// the new log and `future` the old one. The old log keeps its name, for existing readers, and
+    /// must be [`delete`](Self::delete)d next. With this order (Apache Kafka's), a crash in between
+    /// leaves two complete logs, never none.
     ///
-    /// What the copy cannot know from batches goes along: leader epochs without records, producers
-    /// whose records are gone, the log start.
+    /// State that cannot be derived from batches is carried over: leader epochs without records,
+    /// producers whose records are gone, the log start.
     ///
     /// # Errors
-    /// [`Error::UnexpectedOffset`] when the copy does not end where the log ends; otherwise the
-    /// directory cannot be renamed. Nothing has changed then.
+    /// [`Error::UnexpectedOffset`] when the future log does not end where the current log ends;
+    /// otherwise the directory cannot be renamed. Nothing has changed then.
     pub fn promote(&self, current: &mut Log, future: &mut Log) -> Result<(), Error> {
         let (offset, expected) = (future.log_end_offset(), current.log_end_offset());
         if offset != expected {
@@ -29,7 +29,7 @@ impl LogDirs {
         Ok(())
     }
 
-    /// Gives a future log the name of a log in use, where that has no say any more; it begins at
+    /// Promotes a future log without regard to the previous current log. It begins at
     /// `log_start_offset` or later, in [0, its end].
     ///
     /// # Errors
@@ -37,7 +37,7 @@ impl LogDirs {
     pub fn promote_alone(&self, future: &mut Log, log_start_offset: i64) -> Result<(), Error> {
         if log_start_offset > 0 {
             future.advance_log_start_offset(log_start_offset)?;
-            // Whoever was told that records are deleted must not find them after a crash.
+            // Records whose deletion was acknowledged must not reappear after a crash.
             let name = future.topic_partition().clone();
             future.dir().keep_log_starts(&[(name, log_start_offset)])?;
         }

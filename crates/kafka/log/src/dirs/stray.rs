@@ -29,28 +29,27 @@ impl Stray {
         Self { dir, name }
     }
 
-    /// Its log directory.
     pub fn dir(&self) -> &LogDir {
         &self.dir
     }
 
-    /// Its replica directory.
+    /// The replica directory.
     pub fn path(&self) -> PathBuf {
         self.dir.path().join(&self.name)
     }
 
-    /// The partition as the name of the directory tells it: of a long topic name only the front.
+    /// The partition, parsed from the directory name. A long topic name is truncated.
     pub fn topic_partition(&self) -> Option<TopicPartition> {
         ReplicaDirName::parse(&self.name).map(|name| name.topic_partition)
     }
 
-    /// The id of its topic; `None` if the directory does not tell it.
+    /// The topic ID; `None` if the directory does not record it.
     pub fn topic_id(&self) -> Option<Uuid> {
         let bytes = self.dir.files().read(self.path().join(PARTITION_METADATA_FILE)).ok()?;
         partition_metadata::decode(&bytes).ok().flatten()
     }
 
-    /// Whether a segment has something in it.
+    /// Whether any segment is non-empty.
     pub fn has_records(&self) -> bool {
         let files = self.dir.files();
         let entries = files.read_dir(self.path()).unwrap_or_default();
@@ -65,13 +64,13 @@ impl Stray {
 }
 
 impl LogDirs {
-    /// Loads the log of a stray, under the name it has. All of it is gone through: what the
-    /// checkpoints knew of it was forgotten when it was set aside. May take long.
+    /// Loads a stray log without renaming it. The whole log is recovered, because its checkpoint
+    /// entries were removed when it was set aside. May be slow.
     ///
-    /// To use it, give it the name of a log in use: [`promote_alone`](Self::promote_alone).
+    /// To use it, make it the current log: [`promote_alone`](Self::promote_alone).
     ///
     /// # Errors
-    /// The log cannot be read; it stays what it is.
+    /// The log cannot be read; it stays a stray.
     pub fn load_stray(
         &self,
         stray: &Stray,

@@ -1,8 +1,8 @@
 //! The text checkpoints of a log directory and of a partition (kafka-storage §2).
 //!
-//! All have the same frame: a line with the version, a line with the number of entries, then one
-//! line per entry. A missing or empty file means no entries; anything else that does not fit the
-//! frame is refused with the line that is wrong.
+//! All have the same layout: a line with the version, a line with the number of entries, then one
+//! line per entry. A missing or empty file means no entries; anything else that does not match the
+//! layout is rejected with the invalid line.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -22,9 +22,8 @@ pub enum OffsetCheckpoint {
     RecoveryPoint,
     /// Where the log starts, for partitions that start inside their first segment.
     LogStartOffset,
-    /// The high watermark.
     HighWatermark,
-    /// The first offset that the cleaner has not looked at yet.
+    /// The first offset that the cleaner has not processed yet.
     CleanerOffset,
 }
 
@@ -40,13 +39,12 @@ impl OffsetCheckpoint {
     }
 }
 
-/// A text file that is not what it should be.
+/// A parse error in a text file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
 pub struct Malformed {
     /// Number of the line, from 1.
     pub line: usize,
-    /// What is wrong with it.
     pub reason: String,
 }
 
@@ -60,7 +58,7 @@ impl Malformed {
 /// the caller to check.
 ///
 /// # Errors
-/// [`Malformed`] for another version, a count that differs, or a line that is no entry.
+/// [`Malformed`] for another version, a count that differs, or an invalid entry.
 pub fn decode_offsets(bytes: &[u8]) -> Result<HashMap<TopicPartition, i64>, Malformed> {
     let mut offsets = HashMap::new();
     // Partitions of a topic mostly follow each other, and then share its name.
@@ -113,7 +111,8 @@ pub fn encode_leader_epochs(epochs: impl ExactSizeIterator<Item = (i32, i64)>) -
     text.into_bytes()
 }
 
-/// Checks the frame and gives every entry line to `entry`, which says with `None` that it is none.
+/// Validates the layout and passes each entry line to `entry`, which returns `None` if it is
+/// invalid.
 fn decode(bytes: &[u8], mut entry: impl FnMut(&str) -> Option<()>) -> Result<(), Malformed> {
     let text = text_of(bytes)?;
     let mut lines = text.lines().enumerate().map(|(index, line)| (index + 1, line));

@@ -1,21 +1,21 @@
-//! The marker that says that a log directory was closed properly (kafka-storage §2).
+//! The clean shutdown marker of a log directory (kafka-storage §2).
 
 use serde_json::Value;
 
 /// Name of the marker in its log directory. It is removed as soon as it was read, so that a crash
-/// while loading counts as an unclean stop.
+/// while loading counts as an unclean shutdown.
 pub const CLEAN_SHUTDOWN_FILE: &str = ".kafka_cleanshutdown";
 
 const VERSION: i64 = 0;
 
-/// Writes the marker. `broker_epoch` is the epoch the broker had; the next registration tells it
-/// to the controller, which so knows that nothing was lost (KIP-966).
+/// Writes the marker. `broker_epoch` is the epoch the broker had; the next registration reports it
+/// to the controller, which then knows that nothing was lost (KIP-966).
 pub fn encode(broker_epoch: i64) -> Vec<u8> {
     format!("{{\"version\":{VERSION},\"brokerEpoch\":{broker_epoch}}}").into_bytes()
 }
 
-/// The broker epoch in a marker; `None` when it holds none that can be understood, as in the
-/// empty markers of old releases: the stop was clean all the same.
+/// The broker epoch in a marker; `None` when it holds none that can be parsed, as in the empty
+/// markers of old releases: the shutdown was still clean.
 pub fn decode(bytes: &[u8]) -> Option<i64> {
     let value: Value = serde_json::from_slice(bytes).ok()?;
     if value.get("version")?.as_i64()? != VERSION {

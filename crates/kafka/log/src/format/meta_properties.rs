@@ -1,4 +1,4 @@
-//! `meta.properties`: whose log directory this is (kafka-storage §2).
+//! `meta.properties`: the identity of a log directory (kafka-storage §2).
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -12,7 +12,7 @@ pub const META_PROPERTIES_FILE: &str = "meta.properties";
 
 const VERSION: &str = "version";
 /// Version 1 with encrypted logs. Apache Kafka and older releases would truncate those as corrupt;
-/// they refuse the directory because this is not a number.
+/// they reject the directory because this is not a number.
 const VERSION_ENCRYPTED: &str = "ottla-encrypted-1";
 const CLUSTER_ID: &str = "cluster.id";
 const NODE_ID: &str = "node.id";
@@ -31,7 +31,7 @@ pub struct MetaProperties {
     pub cluster_id: Option<String>,
     /// The node the directory belongs to.
     pub node_id: Option<i32>,
-    /// The directory itself, unique in the cluster; absent in files of old releases.
+    /// The directory's id, unique in the cluster; absent in files of old releases.
     pub directory_id: Option<Uuid>,
     /// Whether the directory may have encrypted logs.
     pub has_encrypted_logs: bool,
@@ -52,8 +52,8 @@ impl MetaProperties {
     /// Reads the file. Keys that are not known are ignored, as Kafka does.
     ///
     /// # Errors
-    /// [`Malformed`] for another version, a value that is not what its key asks for, or a version
-    /// 1 file without cluster or node id.
+    /// [`Malformed`] for another version, an invalid value, or a version 1 file without cluster or
+    /// node id.
     pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let properties = Properties::parse(text_of(bytes)?)?;
         if properties.0.is_empty() {

@@ -12,10 +12,10 @@ pub fn encode(topic_id: Uuid) -> Vec<u8> {
     format!("version: 0\ntopic_id: {topic_id}").into_bytes()
 }
 
-/// The topic id in the file; `None` when the file is empty, as a power cut can leave it.
+/// The topic id in the file; `None` when the file is empty, as a power loss can leave it.
 ///
 /// # Errors
-/// [`Malformed`] for another version, or a topic id that is none.
+/// [`Malformed`] for another version, or an invalid topic id.
 pub fn decode(bytes: &[u8]) -> Result<Option<Uuid>, Malformed> {
     let text = text_of(bytes)?;
     let mut lines = text.lines();

@@ -1,9 +1,9 @@
-//! The file that says since when a broker uses a log directory. Apache Kafka has no such file, and
-//! takes no notice of it.
+//! The marker of a log directory that a running broker uses. Apache Kafka has no such file, and
+//! ignores it.
 //!
-//! A process that is killed leaves all that it has written to the system. With this file the next
-//! one knows that, unless the machine went down as well, and tells the controller that no record is
-//! lost: otherwise replicas that were killed together would all count as incomplete.
+//! The writes of a killed process survive in the page cache. With this file the next process
+//! detects that the host did not restart, and reports to the controller that no record was lost.
+//! Otherwise replicas that were killed together would all count as incomplete.
 
 use std::path::Path;
 

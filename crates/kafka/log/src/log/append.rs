@@ -12,7 +12,7 @@ use crate::log::roll::Incoming;
 use crate::segment::Segment;
 use crate::segment::txn_index;
 
-/// Where appended batches went.
+/// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendInfo {
     /// Offset of the first record.
@@ -23,23 +23,22 @@ pub struct AppendInfo {
     pub max_timestamp: i64,
     /// Bytes appended.
     pub size: usize,
-    /// Whether a new segment was begun, so that the old one wants a flush
-    /// ([`Log::flush_rolled`]).
+    /// Whether the log rolled, so that the previous segment needs a flush ([`Log::flush_rolled`]).
     pub rolled: bool,
 }
 
 impl Log {
     /// Appends a batch that was stamped with the log end offset and the leader's epoch: writes it
-    /// in one go, indexes it, and takes it into leader epochs and producer states. Whether the
-    /// producer may append it was decided before ([`replica::ProducerStates::check`]).
+    /// in one call, indexes it, and updates leader epochs and producer states. Whether the producer
+    /// may append it was decided before ([`replica::ProducerStates::check`]).
     ///
-    /// It is visible to readers when this returns, and on the disk after a flush.
+    /// The batch is visible to readers when this returns, and durable after a flush.
     ///
     /// # Errors
     /// [`Error::AppendTooLarge`], [`Error::UnexpectedOffset`] for a batch stamped below the log
-    /// end, [`Error::InvalidBatch`] for a transaction marker that is none: nothing happened.
-    /// [`Error::NoSpace`]: the batch is not in the log; it may be tried again. [`Error::Io`]: the
-    /// log directory is offline, and the batch is not in the log.
+    /// end, [`Error::InvalidBatch`] for an invalid transaction marker: nothing happened.
+    /// [`Error::NoSpace`]: the batch is not in the log; it may be retried. [`Error::Io`]: the log
+    /// directory is offline, and the batch is not in the log.
     pub fn append(&mut self, batch: &StampedBatch, now_ms: i64) -> Result<AppendInfo, Error> {
         self.home().check_open()?;
         let header = batch.header();
@@ -68,9 +67,9 @@ impl Log {
         Ok(incoming.info(rolled))
     }
 
-    /// Appends batches as the leader sent them, offsets and epochs as they are. A batch that is
-    /// cut off at the end is left out, and so is everything from the first batch on whose epoch is
-    /// above `leader_epoch`, the epoch this replica fetched with (kafka-semantics 52). `None` when
+    /// Appends batches as the leader sent them, offsets and epochs as they are. A trailing partial
+    /// batch is skipped, and so is everything from the first batch on whose epoch is above
+    /// `leader_epoch`, the epoch this replica fetched with (kafka-semantics 52). `None` when
     /// nothing is left.
     ///
     /// # Errors
@@ -111,7 +110,7 @@ impl Log {
         Ok(whole)
     }
 
-    /// Cuts off what a write that found no room left in the file.
+    /// Truncates the partial write that a full disk left in the file.
     fn undo_without_space(
         segment: &Arc<Segment>,
         position: u32,
@@ -164,7 +163,7 @@ impl Log {
         Ok(())
     }
 
-    /// Makes the active segment one that can take what comes; whether it is a new one.
+    /// Prepares the active segment for the incoming batches. Returns whether the log rolled.
     fn prepare(&mut self, incoming: &Incoming, now_ms: i64) -> Result<bool, Error> {
         if self.log_end_offset() == self.synced_offset() {
             self.flushed_ms = now_ms;
@@ -172,7 +171,7 @@ impl Log {
         self.roll_if_due(incoming, now_ms)
     }
 
-    /// Adds to the indexes of the segment what is due with a batch that was written at `position`.
+    /// Adds the index entries that are due for a batch written at `position`.
     fn index(
         &mut self,
         segment: &Arc<Segment>,
@@ -194,13 +193,13 @@ impl Log {
         indexed
     }
 
-    /// Lets an appended batch change what is known of leader epochs, producers and transactions.
+    /// Applies an appended batch to the leader epochs, producer state and transactions.
     fn take_in(&mut self, batch: &BatchHeader<'_>, marker: Option<EndTxnMarker>) {
         // A jump belongs to the epoch of the batch after it, as it does in the leader's log.
         let (first, end) = (batch.base_offset(), self.log_end_offset());
         let base_offset = if first - end >= JUMP_MIN { end } else { first };
         self.epochs.assign(batch.partition_leader_epoch(), base_offset);
-        // An epoch is worth writing down with its first record.
+        // An epoch needs checkpointing only once it has a record.
         self.epochs_changed |=
             self.epochs.latest().is_some_and(|latest| latest.start_offset == base_offset);
         match marker {
@@ -226,7 +225,7 @@ struct Group {
 }
 
 impl Group {
-    /// Adds a batch if a segment can take all of them.
+    /// Adds a batch if the group still fits in one segment.
     fn take(&mut self, batch: &Incoming, marker: Option<EndTxnMarker>, segment_bytes: u32) -> bool {
         let size = self.incoming.size + batch.size;
         let span = batch.last_offset - self.incoming.base_offset;

@@ -1,4 +1,5 @@
-//! Up to where a log was compacted, in memory and in the `cleaner-offset-checkpoint` of its directory.
+//! The offset up to which a log was compacted, in memory and in the `cleaner-offset-checkpoint` of
+//! its directory.
 
 use crate::{Error, LogDir, OffsetCheckpoint, TopicPartition};
 
@@ -15,8 +16,9 @@ impl CleanedUpTo {
         self.0
     }
 
-    /// What the checkpoint says of a log in this range. What a crash cut off, and what comes to lie
-    /// there, was not cleaned: a tombstone taken for clean would go before what it deletes.
+    /// Fits the checkpointed offset to the log's range. Offsets that a crash truncated are dirty
+    /// when they are rewritten: a tombstone mistaken for clean would be removed before the records
+    /// that it deletes.
     pub(crate) fn load(
         checkpoint: Option<i64>,
         (log_start_offset, log_end_offset): (i64, i64),
@@ -26,7 +28,7 @@ impl CleanedUpTo {
         let mut loaded = Self(checkpoint);
         if checkpoint.is_some_and(|offset| offset > log_end_offset) {
             match loaded.lower(log_start_offset, dir, topic_partition) {
-                // It is known here; the next cleaning writes it.
+                // The offset is kept in memory; the next cleaning writes it.
                 Err(error) if error.is_for_want_of_space() => {}
                 lowered => lowered?,
             }
@@ -34,7 +36,7 @@ impl CleanedUpTo {
         Ok(loaded)
     }
 
-    /// What is cut off and written again was not cleaned. Waits for the disk.
+    /// Lowers the offset on truncation, since rewritten offsets are dirty. Blocks on disk I/O.
     pub(crate) fn lower(
         &mut self,
         offset: i64,
@@ -48,7 +50,7 @@ impl CleanedUpTo {
         write(dir, topic_partition, Some(offset), || true)
     }
 
-    /// Forgets it, for the log is going away. Waits for the disk.
+    /// Removes the checkpoint entry of a log that is being removed. Blocks on disk I/O.
     pub(crate) fn forget(
         self,
         dir: &LogDir,
@@ -61,8 +63,8 @@ impl CleanedUpTo {
     }
 }
 
-/// Replaces or removes the entry of one log in the checkpoint, if `applies` once no one else writes
-/// it.
+/// Replaces or removes the entry of one log in the checkpoint, if `applies` holds under the
+/// checkpoint's lock.
 pub(crate) fn write(
     dir: &LogDir,
     topic_partition: &TopicPartition,

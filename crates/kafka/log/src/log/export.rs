@@ -1,4 +1,4 @@
-//! Reads what a copy of a closed segment consists of.
+//! Exports the data and state of a closed segment.
 
 use std::io;
 use std::sync::Arc;
@@ -22,13 +22,13 @@ pub struct SegmentExport {
     pub batches: FileRange,
     pub max_timestamp_ms: i64,
     pub aborted: Vec<AbortedTransaction>,
-    /// At `next_offset`.
+    /// The producer state at `next_offset`.
     pub producers: Vec<ProducerSnapshotEntry>,
 }
 
 impl Log {
-    /// Returns the work of reading the closed segment that has `offset`, from the batch with that
-    /// offset on; `None` if no such segment ends at or below `bound`. The work waits for the disk,
+    /// Returns a job that reads the closed segment that has `offset`, from the batch with that
+    /// offset on; `None` if no such segment ends at or below `bound`. The job blocks on disk I/O,
     /// and needs no lock.
     pub fn export(
         &self,
@@ -61,8 +61,8 @@ impl Log {
         })
     }
 
-    /// Returns the work of reading the state at the first segment, for a copy of this log in another
-    /// directory. The work waits for the disk, and needs no lock.
+    /// Returns a job that reads the state at the first segment, for a copy of this log in another
+    /// directory. The job blocks on disk I/O, and needs no lock.
     pub fn tiered_state(&self) -> impl FnOnce() -> Result<TieredState, Error> + use<> {
         let (segments, log_start_offset) =
             (self.shared.segments.load_full(), self.log_start_offset());
@@ -71,7 +71,7 @@ impl Log {
         move || {
             let offset = segments.first().base_offset;
             let producers = producers_at(&segments, &snapshots, offset)?;
-            // Its snapshot goes with the segment.
+            // The producer snapshot is deleted with its segment.
             if segments.first().is_discarded() {
                 Err(Error::MovedToTieredStorage { offset })
             } else {

@@ -1,5 +1,5 @@
-//! Bringing a log onto the disk, in two parts: what to write is put together under the partition's
-//! lock, the waiting happens elsewhere.
+//! Flushes a log in two phases: the job is prepared under the partition's lock, and the blocking
+//! I/O runs outside it.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::log::producer_snapshot;
 use crate::segment::Segment;
 use crate::{Error, LogDir, SegmentFile};
 
-/// Work for the disk: [`run`](Self::run) it where waiting does no harm, then hand it to
+/// A pending flush: [`run`](Self::run) it on a thread that may block, then hand it to
 /// [`Log::flushed`].
 #[derive(Debug)]
 #[must_use]
@@ -31,42 +31,41 @@ pub struct FlushJob {
     unflushed_bytes: u64,
     truncations: u64,
     extent: Extent,
-    /// By its other end the log knows that this job has not ended.
+    /// The reference count shows the log that this job is still in flight.
     _unended: Arc<()>,
 }
 
-/// How much of a log a flush brings onto the disk.
+/// How much of a log a flush makes durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Extent {
-    /// Records, and the files' names: what cannot be made anew.
+    /// Records and directory entries, which cannot be rebuilt.
     Records,
     /// Records, indexes, leader epochs and snapshots: recovery has nothing to do.
     Everything,
 }
 
 impl FlushJob {
-    /// All records below this offset are on the disk when the job is done.
+    /// All records below this offset are durable when the job is done.
     pub fn up_to(&self) -> i64 {
         self.up_to
     }
 
-    /// The log directory it is in.
+    /// The log directory of the flushed log.
     pub fn dir(&self) -> &LogDir {
         &self.home.dir
     }
 
-    /// Whether it only brings the names of files onto the disk that hold no records yet, and what the
-    /// log is called. [`LogDir::sync_file_system`] does the same for many logs.
+    /// Whether the job syncs only the log's identity and the directory entries of files without
+    /// records. [`LogDir::sync_file_system`] does the same for many logs.
     pub fn is_of_names(&self) -> bool {
         self.segments.is_empty() && self.snapshots.is_empty() && self.leader_epochs.is_none()
     }
 
-    /// Writes and syncs. Takes as long as the disk takes.
+    /// Writes and syncs. Blocks on disk I/O.
     ///
     /// # Errors
-    /// [`Error::Io`]: the log directory is offline. What the disk holds is not known any more, so
-    /// the flush must not be repeated. [`Error::NoSpace`]: give the job to
-    /// [`Log::flush_postponed`].
+    /// [`Error::Io`]: the log directory is offline. The on-disk state is unknown, so the flush must
+    /// not be retried. [`Error::NoSpace`]: give the job to [`Log::flush_postponed`].
     pub fn run(&self) -> Result<(), Error> {
         self.home.check_open()?;
         if self.metadata_changed {
@@ -75,7 +74,7 @@ impl FlushJob {
         self.write_snapshots()?;
         for segment in &self.segments {
             match self.flush_segment(segment) {
-                // It was truncated away meanwhile.
+                // A truncation removed the segment meanwhile.
                 Err(Error::Closed { .. }) if segment.is_discarded() => {}
                 flushed => flushed?,
             }
@@ -113,7 +112,7 @@ impl FlushJob {
     fn write_snapshots(&self) -> Result<(), Error> {
         for (offset, snapshot) in &self.snapshots {
             let written = self.home.written();
-            // After a truncation they may tell of what is not in the log any more.
+            // After a truncation the snapshots may describe records that are no longer in the log.
             if written.truncations != self.truncations {
                 break;
             }
@@ -143,8 +142,8 @@ fn sync_topic_id(home: &Home) -> Result<(), Error> {
 }
 
 impl Log {
-    /// Comes before the recovery point rises without a flush: only a log whose recovery point is 0
-    /// loads with a torn `partition.metadata`.
+    /// Must be called before the recovery point rises without a flush: only a log whose recovery
+    /// point is 0 loads with a torn `partition.metadata`.
     pub(crate) fn prepare_recovery_point(&self, offset: i64) -> Result<(), Error> {
         if self.recovery_point == 0 && offset > 0 && self.topic_id.is_some() {
             sync_topic_id(self.home())
@@ -153,28 +152,28 @@ impl Log {
         }
     }
 
-    /// Whether `flush.messages` asks for a flush now.
+    /// Whether `flush.messages` requires a flush now.
     pub fn is_flush_due(&self) -> bool {
         let unflushed = self.log_end_offset().saturating_sub(self.synced_offset());
         unflushed > 0 && unflushed >= self.settings.flush_messages
     }
 
-    /// Whether it has no records, and the names of its files may not be on the disk: it is new, or
-    /// was loaded after a crash.
+    /// Whether the log is empty and its directory entries may not be durable: it is new, or was
+    /// loaded after a crash.
     pub fn is_empty_and_unflushed(&self) -> bool {
         self.directory_changed && self.size() == 0
     }
 
-    /// When `flush.ms` asks for a flush, in ms of the wall clock; `None` if nothing is unflushed
-    /// or the setting does not ask.
+    /// When `flush.ms` requires a flush, in ms of the wall clock; `None` if nothing is unflushed or
+    /// the setting is disabled.
     pub fn flush_deadline_ms(&self) -> Option<i64> {
         let unflushed = self.log_end_offset() > self.synced_offset();
         let asked = unflushed && self.settings.flush_ms != i64::MAX;
         asked.then(|| self.flushed_ms.saturating_add(self.settings.flush_ms))
     }
 
-    /// What brings the records onto the disk that are not there; `None` if all are. It leaves the
-    /// recovery point where it is, which saves the disk the indexes.
+    /// Returns a job that syncs the unsynced records; `None` if there are none. It does not advance
+    /// the recovery point, so the indexes need no sync.
     pub fn sync(&mut self, now_ms: i64) -> Option<FlushJob> {
         let up_to = self.log_end_offset();
         if up_to <= self.synced_offset() {
@@ -186,13 +185,13 @@ impl Log {
         Some(self.job(segments, up_to, now_ms, Extent::Records))
     }
 
-    /// What brings the whole log onto the disk; `None` if it is there.
+    /// Returns a job that flushes the whole log; `None` if nothing is unflushed.
     pub fn flush(&mut self, now_ms: i64) -> Option<FlushJob> {
         self.flush_up_to(self.log_end_offset(), now_ms)
     }
 
-    /// What brings all but the active segment onto the disk, for after a roll; `None` if it is
-    /// there.
+    /// Returns a job that flushes the closed segments after a roll; `None` if they are flushed
+    /// already.
     pub fn flush_rolled(&mut self, now_ms: i64) -> Option<FlushJob> {
         self.flush_up_to(self.active_segment().base_offset.min(self.log_end_offset()), now_ms)
     }
@@ -239,7 +238,7 @@ impl Log {
         })
     }
 
-    /// A job for the records of `segments`, and the names of files that are new.
+    /// A job for the records of `segments`, and the directory entries of new files.
     fn job(
         &mut self,
         segments: Vec<Arc<Segment>>,
@@ -266,14 +265,14 @@ impl Log {
         }
     }
 
-    /// Whether it is this log that a job flushes, and not one that it took the place of
+    /// Whether a job flushes this log, and not one that this log replaced
     /// ([`LogDirs::promote`](crate::LogDirs::promote)).
     pub fn is_of_this_log(&self, job: &FlushJob) -> bool {
         Arc::ptr_eq(&job.home, self.home())
     }
 
-    /// Takes note of a job that succeeded: moves the recovery point, if indexes were flushed too,
-    /// and gives back memory that only the unflushed part needed.
+    /// Records a successful flush: moves the recovery point, if indexes were flushed too, and frees
+    /// memory that only the unflushed part needed.
     pub fn flushed(&mut self, job: &FlushJob) {
         if !self.is_of_this_log(job) {
             return;
@@ -300,7 +299,7 @@ impl Log {
         producer_snapshot::remove_old(self);
     }
 
-    /// Takes note of a job that found no room on the disk: a later one does what it left undone.
+    /// Records a flush that failed on a full disk, so that a later one completes its work.
     pub fn flush_postponed(&mut self, job: FlushJob) {
         self.metadata_changed |= job.metadata_changed;
         self.directory_changed |= job.directory_changed;
@@ -312,11 +311,11 @@ impl Log {
         }
     }
 
-    /// Puts the log onto the disk and ends its use. Waits for the disk. Afterwards the recovery
-    /// point is the log end, and the directory is as Kafka leaves it after a clean stop.
+    /// Flushes and closes the log. Blocks on disk I/O. Afterwards the recovery point is the log
+    /// end, and the directory is as Kafka leaves it after a clean shutdown.
     ///
     /// # Errors
-    /// [`Error::Io`]: the log directory is offline; its stop does not count as clean.
+    /// [`Error::Io`]: the log directory is offline; its shutdown does not count as clean.
     pub fn close(&mut self, now_ms: i64) -> Result<(), Error> {
         self.home().check_open()?;
         let segment = self.active_segment();
@@ -334,7 +333,7 @@ impl Log {
             self.directory_changed = true;
         }
         if self.jobs.as_ref().is_some_and(|jobs| Arc::strong_count(jobs) > 1) {
-            // A job that is on its way may find the log closed, so all that it took is done again.
+            // An in-flight job may find the log closed, so all its work is repeated.
             let end = self.log_end_offset();
             self.snapshots.split_off(end);
             (self.epochs_changed, self.directory_changed) = (true, true);

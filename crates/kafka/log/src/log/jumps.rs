@@ -1,7 +1,7 @@
 //! Offset jumps: the large gaps with which a restore keeps offsets from being used twice.
 //!
 //! An empty segment spans each jump. Its name records where the records before it end, so recovery
-//! can tell a jump from lost records, and an empty log keeps its start offset.
+//! can distinguish a jump from lost records, and an empty log keeps its start offset.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -11,8 +11,8 @@ use crate::dir::home::Home;
 use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::{Error, Log, LogDir, LogSettings, SegmentFile, SegmentFileName};
 
-/// Gives a log its key if it has one, or is empty and is to have one. This comes before anything
-/// looks at its segments, which would seem corrupt without the key.
+/// Attaches the data key to an encrypted log, or to an empty one that is to be encrypted. This must
+/// happen before anything reads its segments, which would seem corrupt without the key.
 pub(crate) fn attach(home: &Home, settings: &LogSettings) -> Result<(), Error> {
     let (dir, files) = (&home.dir, home.dir.files());
     if settings.encryption_key.is_none() && !*dir.encryption().is_marked() {
@@ -34,7 +34,7 @@ pub(crate) fn attach(home: &Home, settings: &LogSettings) -> Result<(), Error> {
             let wrapped = encryption_metadata::decode(&home.checked(&path, bytes)?);
             let wrapped = wrapped.map_err(|malformed| Error::undecryptable(&path, malformed))?;
             let key = in_keyring(dir, &home.path(), Wanted::Wrapped(wrapped))?;
-            // A process that was killed may have left the name unsynced.
+            // A process that was killed may have left the directory entry unsynced.
             if !dir.was_clean() {
                 home.checked(&path, files.sync_dir(home.path()))?;
             }
@@ -106,8 +106,8 @@ impl Log {
         Err(Error::undecryptable(self.path(), reason))
     }
 
-    /// Returns the work of storing the data key in its newest wrapping, if its key was rotated. The
-    /// work waits for the disk, and needs no lock.
+    /// Returns a job that stores the data key in its newest wrapping, if its key was rotated. The
+    /// job blocks on disk I/O, and needs no lock.
     pub fn rewrap(&self) -> Option<impl FnOnce() -> Result<(), Error> + use<>> {
         let key = self.data_key().filter(DataKey::is_rotated)?.newest().clone();
         let home = Arc::clone(self.home());

@@ -1,4 +1,4 @@
-//! What is in a replica directory, after what a crash left behind was put in order.
+//! Lists a replica directory, after cleaning up the files left by a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -25,8 +25,8 @@ pub(crate) struct Listing {
 }
 
 impl Listing {
-    /// Looks at a replica directory: removes what was to be removed, finishes or undoes what the
-    /// cleaner was at (kafka-storage 3.6), removes indexes without a log.
+    /// Lists a replica directory: removes files marked for deletion, completes or rolls back an
+    /// interrupted cleaning (kafka-storage 3.6), removes indexes without a log.
     pub(crate) fn read(home: &std::sync::Arc<Home>) -> Result<Self, Error> {
         let mut listing = Self::default();
         let mut names = Vec::new();
@@ -66,7 +66,7 @@ impl Listing {
     }
 }
 
-/// Brings the files of an interrupted cleaning to an end; what remains is live.
+/// Completes or rolls back an interrupted cleaning. The remaining files are live.
 fn finish_cleaning(
     home: &std::sync::Arc<Home>,
     files: Vec<SegmentFileName>,
@@ -79,7 +79,7 @@ fn finish_cleaning(
     for file in in_stage(Deleted).chain(in_stage(Cleaned)) {
         remove(home, &name(file))?;
     }
-    // A swap at or above a file that was still being cleaned belongs to what was not finished.
+    // A swap at or above a file that was still being cleaned belongs to an unfinished cleaning.
     let unfinished = in_stage(Cleaned).map(|file| file.base_offset).min().unwrap_or(i64::MAX);
     let mut live: Vec<SegmentFileName> = in_stage(Live).copied().collect();
     let mut swaps = Vec::new();
@@ -118,7 +118,7 @@ fn finish_cleaning(
     Ok(live)
 }
 
-/// The offset after the last batch of a `.swap` log, as far as it holds together.
+/// The offset after the last well-formed batch of a `.swap` log.
 fn end_of_swap(home: &std::sync::Arc<Home>, base_offset: i64) -> Result<i64, Error> {
     let path = home.segment_file(SegmentFile::Log, base_offset);
     let mut swap = path.into_os_string();

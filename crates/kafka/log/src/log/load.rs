@@ -38,7 +38,7 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
             let base_offset = known.log_start_offset;
             let segment = Arc::new(Segment::new(home.clone(), base_offset));
             if base_offset > 0 {
-                // Nothing but the name of a file tells where an empty log starts.
+                // Only the segment's file name records where an empty log starts.
                 segment.create_files()?;
             }
             segments.push(segment);
@@ -80,7 +80,7 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     log.producers = state.producers;
     log.snapshots = Snapshots::new(state.snapshots, state.pending_snapshots);
     log.rolled = state.rolled;
-    // Whether what was written before a crash is on the disk is not known.
+    // Writes from before a crash may not be durable yet.
     log.metadata_changed = !known.clean && topic_id.is_some();
     log.doubt_directory(!whole);
     Ok(log)
@@ -127,8 +127,8 @@ fn read_topic_id(home: &Home, known: &Known) -> Result<Option<Uuid>, Error> {
     }
 }
 
-/// Opens the segments by their sizes, and rebuilds indexes that are not there. Of the segments
-/// that recovery goes through, that one does it.
+/// Opens the segments by their sizes, and rebuilds indexes that are missing. Recovery rebuilds
+/// those of the segments that it scans.
 fn open_segments(
     home: &Arc<Home>,
     listing: &Listing,
@@ -150,7 +150,8 @@ fn open_segments(
             return Err(Error::corrupt(path, 0, "the segment is larger than 2^31 bytes"));
         };
         if size == 0 {
-            // A power loss may take the records and leave this. Nobody would write over it.
+            // A power loss may drop the records but leave the transaction index, which would never
+            // be overwritten.
             if files.contains(&SegmentFile::TxnIndex) {
                 listing::remove(home, &SegmentFile::TxnIndex.name(base_offset))?;
             }
@@ -172,7 +173,7 @@ fn open_segments(
     Ok(segments)
 }
 
-/// Reads the leader epochs; a file that is no good is replaced by what the batches say.
+/// Reads the leader epoch checkpoint. An invalid one is rebuilt from the batches.
 fn read_leader_epochs(home: &Home, segments: &[Arc<Segment>]) -> Result<LeaderEpochs, Error> {
     let path = home.path().join(LEADER_EPOCH_CHECKPOINT);
     let bytes = home.checked(&path, home.dir.files().read(&path))?;

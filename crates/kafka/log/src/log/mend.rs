@@ -1,4 +1,4 @@
-//! Putting back what rotted on the disk, from a replica that still has it.
+//! Repairs corrupt batches from another replica.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::segment::rot::{RottenBatch, Stretch};
 use crate::{Error, SegmentFile};
 
 impl Log {
-    /// Writes batches in the place of a rotten one. Returns false if they are others than those that
-    /// were there, as after a compaction, or if the segment is not there any more.
+    /// Overwrites a corrupt range with `batches`. Returns false if they differ from the original
+    /// batches, as after a compaction, or if the segment no longer exists.
     ///
     /// # Errors
     /// [`Error::Io`]: the log directory is offline.
@@ -32,7 +32,7 @@ impl Log {
     }
 }
 
-/// Whether sound batches fill the gap between the batch before and the one after.
+/// Whether valid batches fill the gap between the batch before and the one after.
 fn are_missing(
     segment: &Arc<Segment>,
     rotten: &RottenBatch,
@@ -42,7 +42,7 @@ fn are_missing(
     let end = match segment.batch_at(rotten.end as u32, segment.size()) {
         Ok(Some(next)) => next.base_offset,
         Ok(None) => next_segment,
-        // What follows is rotten, too.
+        // The next batch is corrupt too.
         Err(Error::Corrupt { .. }) => next_segment,
         Err(error) => return Err(error),
     };

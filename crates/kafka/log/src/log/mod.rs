@@ -45,11 +45,11 @@ use crate::segment::active::Active;
 use crate::segment::list::Segments;
 use crate::{Error, LogSettings, TopicPartition};
 
-/// The log of one partition, for its one writer. Readers use a [`LogReader`].
+/// The log of one partition, for its single writer. Readers use a [`LogReader`].
 ///
-/// Methods that take `&mut self` are short and do not wait for a disk, apart from what page-cached
-/// writes may cost; what can stall is handed out as a job ([`FlushJob`](crate::FlushJob)) to be run
-/// elsewhere.
+/// Methods that take `&mut self` are short and do not block on disk I/O, apart from what
+/// page-cached writes may cost; what can stall is handed out as a job
+/// ([`FlushJob`](crate::FlushJob)) to be run elsewhere.
 ///
 /// ```text
 ///   log_start_offset           recovery_point              log_end_offset
@@ -63,26 +63,26 @@ pub struct Log {
     pub(crate) topic_id: Option<Uuid>,
     pub(crate) settings: Arc<LogSettings>,
     pub(crate) active: Active,
-    /// Everything below this offset is on the disk, with its indexes.
+    /// Everything below this offset is durable, with its indexes.
     pub(crate) recovery_point: i64,
-    /// The records below this offset are on the disk.
+    /// The records below this offset are durable.
     pub(crate) synced_offset: i64,
-    /// Bytes that recovery would have to look at after a crash, roughly.
+    /// Bytes that recovery would have to scan after a crash, roughly.
     pub(crate) unflushed_bytes: u64,
-    /// When everything was last known to be on the disk.
+    /// When the log was last known to be fully flushed.
     pub(crate) flushed_ms: i64,
-    /// Counts the leader epochs handed out to be written.
+    /// The sequence number of the last leader epoch checkpoint handed out for writing.
     pub(crate) epochs_number: u64,
-    /// Shared with flushes that have not ended; made for the first one.
+    /// Shared with in-flight flushes; allocated for the first one.
     pub(crate) jobs: Option<Arc<()>>,
-    /// What the recovery point checkpoint had for this log at start-up: after a clean stop, or a
-    /// truncation that was not checkpointed, more than is flushed.
+    /// What the recovery point checkpoint had for this log at start-up: after a clean shutdown, or
+    /// a truncation that was not checkpointed, more than is flushed.
     pub(crate) checkpointed: i64,
     /// Closed segments whose indexes have entries in memory.
     pub(crate) rolled: Vec<Arc<Segment>>,
     /// Whether `partition.metadata` was written since the last flush.
     pub(crate) metadata_changed: bool,
-    /// Whether files came since the directory was last synced.
+    /// Whether files were created since the directory was last synced.
     pub(crate) directory_changed: bool,
     /// The first offset that a segment on the disk may have after a power loss: names of removed
     /// segments come back as long as the directory was not synced.
@@ -97,7 +97,7 @@ pub struct Log {
     pub(crate) snapshots: Snapshots,
 }
 
-/// What a log is made from, after its files were looked at.
+/// The parts of a log, as loaded from its files.
 pub(crate) struct Parts {
     pub(crate) home: Arc<Home>,
     pub(crate) topic_partition: TopicPartition,
@@ -153,8 +153,8 @@ impl Log {
         }
     }
 
-    /// Whether the names in the directory may not be on the disk, so that a power loss may take new
-    /// ones and bring back removed ones.
+    /// Sets whether the directory entries may be unsynced, so that a power loss may drop new files
+    /// and restore removed ones.
     pub(crate) fn doubt_directory(&mut self, is_doubtful: bool) {
         self.directory_changed = is_doubtful;
         if is_doubtful {
@@ -162,7 +162,6 @@ impl Log {
         }
     }
 
-    /// Topic and partition.
     pub fn topic_partition(&self) -> &TopicPartition {
         &self.topic_partition
     }
@@ -172,11 +171,11 @@ impl Log {
         self.topic_id
     }
 
-    /// Records the id of the topic, for a replica directory that has none. It is on the disk after
-    /// the next flush, before any record counts as flushed.
+    /// Records the id of the topic, for a replica directory that has none. It is durable after the
+    /// next flush, before any record counts as flushed.
     ///
     /// # Errors
-    /// The file cannot be written; [`Error::NoSpace`]: yet.
+    /// The file cannot be written; [`Error::NoSpace`] is retriable.
     pub fn assign_topic_id(&mut self, topic_id: Uuid) -> Result<(), Error> {
         let path = self.path().join(PARTITION_METADATA_FILE);
         let written = self
@@ -191,12 +190,12 @@ impl Log {
         Ok(())
     }
 
-    /// The log directory it is in.
+    /// The log directory that holds this log.
     pub fn dir(&self) -> &LogDir {
         &self.home().dir
     }
 
-    /// Its replica directory.
+    /// The replica directory.
     pub fn path(&self) -> PathBuf {
         self.home().path()
     }
@@ -206,8 +205,8 @@ impl Log {
         &self.settings
     }
 
-    /// Puts other settings in force, from the next append on. A log that is no longer tiered starts
-    /// at its first segment. Its `encryption_key` stays.
+    /// Applies new settings, from the next append on. A log that is no longer tiered starts at its
+    /// first segment. Its `encryption_key` stays.
     pub fn set_settings(&mut self, mut settings: Arc<LogSettings>) {
         if settings.encryption_key != self.settings.encryption_key {
             Arc::make_mut(&mut settings).encryption_key.clone_from(&self.settings.encryption_key);
@@ -219,7 +218,6 @@ impl Log {
         self.settings = settings;
     }
 
-    /// A reader of this log.
     pub fn reader(&self) -> Arc<LogReader> {
         self.shared.clone()
     }
@@ -240,27 +238,27 @@ impl Log {
         self.recovery_point
     }
 
-    /// The records below this offset survive a power cut: at or above the recovery point, since
-    /// indexes can be made anew from records.
+    /// The records below this offset survive a power loss: at or above the recovery point, since
+    /// indexes can be rebuilt from records.
     pub fn synced_offset(&self) -> i64 {
         self.synced_offset.max(self.recovery_point)
     }
 
-    /// Bytes above the recovery point, roughly: what recovery would have to look at after a crash.
+    /// Bytes above the recovery point, roughly: what recovery would have to scan after a crash.
     pub fn unflushed_bytes(&self) -> u64 {
         self.unflushed_bytes
     }
 
-    /// Whether its directory can be used.
+    /// Checks that the log is open and its directory is online.
     ///
     /// # Errors
-    /// [`Error::Offline`] when it failed; [`Error::Closed`] when the log was closed.
+    /// [`Error::Offline`] when the directory failed; [`Error::Closed`] when the log was closed.
     pub fn check_online(&self) -> Result<(), Error> {
         self.home().check_open()
     }
 
-    /// The log start offset, if the checkpoint of the log directory is to hold it: when the
-    /// segments alone do not tell, as they may be after a power loss.
+    /// The log start offset, if it must be checkpointed because it could not be derived from the
+    /// segments after a power loss.
     pub fn log_start_offset_to_checkpoint(&self) -> Option<i64> {
         let offset = self.log_start_offset();
         (offset > self.first_on_disk || self.settings.tiered).then_some(offset)
@@ -271,24 +269,25 @@ impl Log {
         self.cleaned_up_to.get()
     }
 
-    /// Which leader epoch began where.
+    /// The start offset of each leader epoch.
     pub fn leader_epochs(&self) -> &LeaderEpochs {
         &self.epochs
     }
 
-    /// Notes that a leader epoch begins at the log end, as a new leader does before it appends. The
-    /// disk learns of it with the first record: leaders of thousands of silent partitions have
-    /// nothing to write whenever the broker stops.
+    /// Records that a leader epoch begins at the log end, as a new leader does before it appends.
+    /// The epoch is checkpointed only with the first record: leaders of thousands of idle
+    /// partitions have nothing to write whenever the broker stops.
     pub fn begin_leader_epoch(&mut self, leader_epoch: i32) {
         self.epochs.assign(leader_epoch, self.log_end_offset());
     }
 
-    /// What is known of the producers: whether one may append is asked here, before.
+    /// The producer state, against which a batch is checked before it is appended.
     pub fn producers(&self) -> &ProducerStates {
         &self.producers
     }
 
-    /// The producers, for what does not come through the log: the high watermark, expiry.
+    /// The producer state, for updates that do not come through the log: the high watermark,
+    /// expiry.
     pub fn producers_mut(&mut self) -> &mut ProducerStates {
         &mut self.producers
     }

@@ -17,7 +17,7 @@ pub struct TimestampOffset {
     pub timestamp: i64,
     /// Offset of the record.
     pub offset: i64,
-    /// Epoch of the leader that appended it, -1 when the batch does not say.
+    /// Epoch of the leader that appended it, -1 when the batch has none.
     pub leader_epoch: i32,
 }
 
@@ -55,7 +55,7 @@ impl LogReader {
                 if segment.base_offset < log_start_offset
                     && find(segment, timestamp, log_start_offset)?.is_none()
                 {
-                    // A record has it that is not in the log any more.
+                    // The record with that timestamp is below the log start offset.
                     timestamp = largest_from(segment, log_start_offset)?;
                 }
                 if timestamp >= 0 && largest.is_none_or(|(known, _)| timestamp > known) {

@@ -1,4 +1,4 @@
-//! Producer snapshots: what is known of producers at an offset (kafka-storage 3.5).
+//! Producer snapshots: the producer state at an offset (kafka-storage 3.5).
 
 use std::io;
 
@@ -43,7 +43,7 @@ pub fn encode(producers: impl ExactSizeIterator<Item = ProducerSnapshotEntry>) -
 /// Reads a snapshot file's bytes.
 ///
 /// # Errors
-/// Why they are not those of a snapshot: another version, a wrong checksum, a wrong length.
+/// The snapshot is invalid: another version, a wrong checksum, a wrong length.
 pub fn decode(bytes: &[u8]) -> Result<Vec<ProducerSnapshotEntry>, String> {
     let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
     let version = reader.i16().map_err(|error| error.to_string())?;
@@ -73,13 +73,13 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<ProducerSnapshotEntry>, String> {
         .collect())
 }
 
-/// Puts a snapshot onto the disk, whole or not at all.
+/// Writes a snapshot atomically and durably.
 pub(crate) fn write(home: &Home, offset: i64, bytes: &[u8]) -> Result<(), Error> {
     let path = home.segment_file(SegmentFile::ProducerSnapshot, offset);
     home.written_to(&path, home.dir.files().write_atomically(&path, bytes))
 }
 
-/// Removes the snapshot at an offset; fine if there is none.
+/// Removes the snapshot at an offset, if it exists.
 pub(crate) fn remove(home: &Home, offset: i64) -> Result<(), Error> {
     let path = home.segment_file(SegmentFile::ProducerSnapshot, offset);
     let removed = match home.dir.files().remove_file(&path) {
@@ -89,9 +89,8 @@ pub(crate) fn remove(home: &Home, offset: i64) -> Result<(), Error> {
     home.checked(&path, removed)
 }
 
-/// The producers of the newest snapshot in `snapshots` (ascending) that is good; bad ones are
-/// removed, from the disk and from the list. Without one, the producers known at
-/// `log_start_offset`: none.
+/// Loads the newest valid snapshot in `snapshots` (ascending). Invalid ones are removed from disk
+/// and from the list. Without one, returns an empty state at `log_start_offset`.
 pub(crate) fn load_newest(
     home: &Home,
     snapshots: &mut Vec<i64>,
@@ -100,7 +99,7 @@ pub(crate) fn load_newest(
     while let Some(&offset) = snapshots.last() {
         let path = home.segment_file(SegmentFile::ProducerSnapshot, offset);
         let bytes = match home.dir.files().read(&path) {
-            // A flush was to write it, and a truncation came first.
+            // A truncation preempted the flush that was to write this snapshot.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 snapshots.pop();
                 continue;
@@ -131,9 +130,9 @@ pub(crate) struct Snapshots {
 
 #[derive(Debug, Default)]
 struct Lists {
-    /// Offsets of those on the disk or on their way to it, ascending.
+    /// The offsets of written and pending snapshots, ascending.
     offsets: Vec<i64>,
-    /// Those that the next flush writes.
+    /// The snapshots that the next flush writes.
     pending: Vec<(i64, Vec<u8>)>,
 }
 
@@ -159,7 +158,7 @@ impl Snapshots {
         self.lists.as_mut().map_or_else(Vec::new, |lists| std::mem::take(&mut lists.pending))
     }
 
-    /// Takes back what a flush has not written.
+    /// Requeues the snapshots that a flush did not write.
     pub(crate) fn put_back(&mut self, pending: Vec<(i64, Vec<u8>)>) {
         if !pending.is_empty() {
             self.lists.get_or_insert_default().pending.splice(0..0, pending);
@@ -186,8 +185,8 @@ pub(crate) fn take(log: &mut Log) {
     lists.offsets.push(offset);
 }
 
-/// Removes snapshots that no start-up would look at: of those on the disk the newest and those
-/// at the base of a segment stay. One that cannot be removed is left to the next start.
+/// Removes snapshots that no start-up would read: of those on the disk the newest and those at the
+/// base of a segment stay. One that cannot be removed is left to the next start.
 pub(crate) fn remove_old(log: &mut Log) {
     let Some(lists) = &mut log.snapshots.lists else { return };
     let segments = log.shared.segments.load();

@@ -1,4 +1,4 @@
-//! Reading: offsets become ranges of files.
+//! Reads a log by mapping offsets to file ranges.
 
 use std::io;
 use std::sync::Arc;
@@ -15,14 +15,14 @@ use crate::segment::list::Segments;
 use crate::segment::txn_index;
 use crate::segment::{Located, Segment};
 
-/// After a first batch of this size a read ends with a whole batch. Readers throw away one that is cut
-/// off and ask for it again, which costs more than a look into the index.
+/// After a first batch of this size a read ends with a whole batch. Readers discard a partial batch
+/// and fetch it again, which costs more than an index lookup.
 const LARGE_BATCH: u32 = 64 << 10;
 
-/// Reads a log while it is written to. The writer and all readers share it; a read takes no lock and
-/// holds up no writer.
+/// Reads a log while it is written to. The writer and all readers share it; a read takes no lock
+/// and never blocks the writer.
 ///
-/// Everything here looks at page-cached files and memory; on cold data it waits for the disk.
+/// Reads use memory and the page cache; on cold data they block on disk I/O.
 #[derive(Debug)]
 pub struct LogReader {
     pub(crate) home: Arc<Home>,
@@ -40,18 +40,18 @@ pub struct ReadRequest {
     /// The offset to stop before: high watermark, last stable offset or log end offset. The start
     /// of a batch, or else the batch around it is left out.
     pub bound: i64,
-    /// Bytes wanted at most.
+    /// The maximum number of bytes to return.
     pub max_bytes: u32,
-    /// Give the first batch whole even if it is larger than `max_bytes`.
+    /// Return the first batch whole even if it is larger than `max_bytes`.
     pub at_least_one_batch: bool,
 }
 
 /// What [`LogReader::read`] found.
 #[derive(Debug, Clone)]
 pub struct ReadResult {
-    /// The file range with whole batches, the first of which may start before the offset asked for, and the last of
-    /// which may be cut off (kafka-semantics 76, 77). `None` when there is nothing below the
-    /// bound, or not even the first batch fits.
+    /// The file range with whole batches, the first of which may start before the requested offset,
+    /// and the last of which may be partial (kafka-semantics 76, 77). `None` when there is nothing
+    /// below the bound, or not even the first batch fits.
     pub range: Option<FileRange>,
     /// Bytes that were allowed, and are not in the range since they end within a large batch.
     pub left_out: u32,
@@ -61,7 +61,7 @@ pub struct ReadResult {
     pub segment_base_offset: i64,
     /// Where in that segment the data starts or would start.
     pub position: u32,
-    /// The segments it was read from, which compaction may have replaced since: which transactions
+    /// The segments that were read, which compaction may have replaced since: which transactions
     /// were aborted among the records is looked up in the same ones.
     segments: Option<Arc<Segments>>,
 }
@@ -77,7 +77,8 @@ impl ReadResult {
         self.range.is_none()
     }
 
-    /// The bytes themselves, read now: for those who look at records, not for sockets.
+    /// Reads the range into memory, for callers that inspect records rather than send them to a
+    /// socket.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -121,7 +122,7 @@ impl LogReader {
     /// (kafka-semantics 74); [`Error::Corrupt`] when what is stored there is not a batch;
     /// [`Error::MovedToTieredStorage`] below the local log start.
     pub fn read(&self, request: ReadRequest) -> Result<ReadResult, Error> {
-        // The range first: segments seen after it hold all that is below its end.
+        // Check the range first: a segment list loaded afterwards covers all offsets below its end.
         self.check_range(request.offset)?;
         self.with_segments(|segments| {
             self.check_local(segments, request.offset)?;
@@ -129,8 +130,8 @@ impl LogReader {
         })
     }
 
-    /// Does something with the segments as they are now; once more if they were cut or removed
-    /// meanwhile, which shows as files that are gone or end too early.
+    /// Runs an operation on the current segments. Retries if they were truncated or removed
+    /// concurrently, which shows as missing or short files.
     pub(crate) fn with_segments<T>(
         &self,
         act: impl Fn(&Arc<Segments>) -> Result<T, Error>,
@@ -146,7 +147,7 @@ impl LogReader {
         }
     }
 
-    /// The transactions aborted among the records from `offset` on that `read` gave, and those
+    /// The transactions aborted among the records from `offset` on that `read` returned, and those
     /// that a reader of just these records must know of (kafka-semantics 78).
     ///
     /// # Errors
@@ -176,7 +177,7 @@ impl LogReader {
         let next = || following.get(1).map_or_else(|| self.log_end_offset(), |s| s.base_offset);
         let upper_bound = match following.first() {
             Some(segment) => match segment.upper_bound_offset(read.position, read.len()) {
-                // Compaction took its place; its index may be gone, what it told is not needed.
+                // Compaction replaced the segment. Its index may be gone, but is not needed.
                 Err(Error::Closed { .. }) => next(),
                 bound => bound?.unwrap_or_else(next),
             },
@@ -216,7 +217,7 @@ fn read(segments: &Segments, request: &ReadRequest) -> Result<ReadResult, Error>
 
 /// Where a read starts in a segment.
 enum Start {
-    /// At a batch not looked at: its base offset is the one asked for.
+    /// At a batch whose header was not read: its base offset is the requested offset.
     Recent(u32),
     /// At a batch whose header was read.
     Batch(Located),
@@ -251,7 +252,7 @@ impl Start {
         }
         let (mut len, mut left_out) = (available.min(request.max_bytes), 0);
         if len < available {
-            // The limit cuts: at least the first batch must be whole, or nothing is given.
+            // The size limit applies: nothing is returned unless the first batch is complete.
             let first = match self {
                 Self::Batch(batch) => batch.size,
                 Self::Recent(_) => {
@@ -288,8 +289,8 @@ fn nothing(segment: &Segment, position: u32) -> ReadResult {
     }
 }
 
-/// Where in `segment` the data below `bound` ends. `end` is one look at the end of the segment:
-/// what is appended after it is not served, for it may lie above the bound.
+/// Where in `segment` the data below `bound` ends. `end` is a single read of the end of the
+/// segment: what is appended after it is not served, since it may lie above the bound.
 fn end_position(
     segment: &Arc<Segment>,
     end: (Option<i64>, u32),
@@ -302,7 +303,7 @@ fn end_position(
     }
     match segment.recent(bound) {
         Some(position) => Ok(position.min(size)),
-        // Whatever is given ends before what is rotten, and so below the bound.
+        // The returned range ends before the corruption, and so below the bound.
         None if !segment.rot.is_empty() => match segment.locate(bound, size) {
             Err(Error::Corrupt { .. }) => Ok(size),
             found => Ok(found?.map_or(size, |batch| batch.position)),

@@ -1,5 +1,5 @@
-//! From the files of a log to its state: quickly after a clean stop, and after any other by going
-//! through everything that was not flushed (kafka-storage §4).
+//! Log recovery restores a log's state from its files: quickly after a clean shutdown, and
+//! otherwise by scanning everything that was not flushed (kafka-storage §4).
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ use crate::segment::time_index::TimeEntry;
 use crate::segment::txn_index;
 use crate::{Error, LogSettings, SegmentFile, TopicPartition};
 
-/// What is known of a log before its files are looked at.
+/// What is known of a log before its files are read.
 #[derive(Clone, Debug)]
 pub(crate) struct Known {
     pub(crate) topic_partition: TopicPartition,
@@ -35,9 +35,9 @@ pub(crate) struct Known {
     pub(crate) recovery_point: i64,
     /// From the checkpoints of the log directory, 0 if not there.
     pub(crate) log_start_offset: i64,
-    /// Up to where it was compacted, if it ever was.
+    /// The offset up to which the log was compacted, if it ever was.
     pub(crate) cleaned_up_to: Option<i64>,
-    /// Whether the log directory was closed properly.
+    /// Whether the log directory was shut down cleanly.
     pub(crate) clean: bool,
     pub(crate) now_ms: i64,
 }
@@ -63,11 +63,11 @@ pub(crate) struct Recovery<'a> {
     jump_start: Option<i64>,
     snapshots: Vec<i64>,
     pending_snapshots: Vec<(i64, Vec<u8>)>,
-    /// Producers at the point reached, once recovery goes through batches.
+    /// The producer state at the scan position, once recovery scans batches.
     producers: Option<ProducerStates>,
     /// Segments whose indexes were rebuilt and are not in their files yet.
     rolled: Vec<Arc<Segment>>,
-    /// Whether bytes were found that are no batches.
+    /// Whether bytes were found that are not valid batches.
     pub(crate) damaged: bool,
 }
 
@@ -102,8 +102,8 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Opens the last segment after a clean stop: finds the log end behind its last index entry.
-    /// A segment that was damaged all the same is gone through.
+    /// Opens the last segment after a clean shutdown: finds the log end after its last index entry.
+    /// A segment that is corrupt nevertheless is recovered.
     pub(crate) fn reopen(
         &mut self,
         segments: &mut Vec<Arc<Segment>>,
@@ -128,8 +128,7 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Goes through all that lies above the recovery point. What follows the first bad batch is
-    /// removed.
+    /// Scans everything above the recovery point, and truncates the log at the first invalid batch.
     pub(crate) fn recover(
         &mut self,
         segments: &mut Vec<Arc<Segment>>,
@@ -182,8 +181,8 @@ impl<'a> Recovery<'a> {
             let (recovered, active, end_offset, whole) =
                 self.recover_segment(&segment, before.as_ref(), recovery_point)?;
             segments[index] = recovered.clone();
-            // Where offsets follow each other, a segment that ends early lost its end; not so in a
-            // log that is compacted, or once was.
+            // With contiguous offsets, a segment that ends early has lost its tail. This does not
+            // hold for a log that is or was compacted.
             let compacted = self.known.settings.compact || self.known.cleaned_up_to.is_some();
             let is_short = |next| end_offset < next && !is_jump(&recovered, next);
             let gap = next.is_some_and(is_short) && !compacted;
@@ -197,7 +196,7 @@ impl<'a> Recovery<'a> {
                 for segment in segments.drain(index + 1..) {
                     self.remove(&segment)?;
                 }
-                // What is appended next must not find it back after a power loss.
+                // The truncated data must not reappear behind later appends after a power loss.
                 recovered.log().sync()?;
                 let path = self.home.path();
                 self.home.checked(&path, self.home.dir.files().sync_dir(&path))?;
@@ -209,7 +208,7 @@ impl<'a> Recovery<'a> {
         Ok(end)
     }
 
-    /// What a roll does.
+    /// Closes a segment as a roll does.
     fn close_segment(
         &mut self,
         segment: &Arc<Segment>,
@@ -228,9 +227,8 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Goes through a segment from about `recovery_point`, rebuilding its indexes from there.
-    /// Returns the segment anew, what the writer has to know of it, its end offset, and whether
-    /// all of it was good.
+    /// Scans a segment from about `recovery_point`, rebuilding its indexes from there. Returns the
+    /// recovered segment, its writer state, its end offset, and whether all of it was valid.
     fn recover_segment(
         &mut self,
         segment: &Arc<Segment>,
@@ -260,7 +258,7 @@ impl<'a> Recovery<'a> {
         Ok((recovered, active, end_offset, whole))
     }
 
-    /// Knows of leader epochs and producers what the log up to `start` says, the first time.
+    /// Loads the leader epochs and producer state up to `start`, on the first call only.
     fn load_state(
         &mut self,
         segment: &Arc<Segment>,
@@ -270,7 +268,7 @@ impl<'a> Recovery<'a> {
         if self.producers.is_some() {
             return Ok(());
         }
-        // The batches from here on tell their epochs themselves; the file may be older than they.
+        // Later epochs are rebuilt from the batches, since the checkpoint may be stale.
         self.epochs_changed |= self.epochs.truncate_from_end(start);
         // A snapshot above was taken of records that were not flushed.
         let kept = self.snapshots.partition_point(|offset| *offset <= start);
@@ -330,7 +328,7 @@ impl<'a> Recovery<'a> {
         self.remove_stray_snapshots(segments, end_offset)?;
         let producers = match self.producers.take() {
             Some(producers) => producers,
-            // After a clean stop, no snapshot means no producers.
+            // After a clean shutdown, no snapshot means no producers.
             None if self.snapshots.is_empty() => ProducerStates::new(end_offset),
             None => {
                 let mut producers = producer_snapshot::load_newest(
@@ -373,7 +371,7 @@ impl<'a> Recovery<'a> {
     }
 }
 
-/// One walk over a segment.
+/// One recovery pass over a segment.
 struct Pass<'a> {
     old: &'a Arc<Segment>,
     segment: Arc<Segment>,
@@ -429,7 +427,7 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// Takes in batch after batch; whether all bytes of the segment were batches.
+    /// Applies each batch. Returns whether the whole segment was valid.
     fn run(&mut self, state: &mut Recovery<'_>) -> Result<bool, Error> {
         let size = self.old.size();
         let mut scanner = Scanner::new(self.old.log(), self.position, size, SCAN_CHUNK);
@@ -464,7 +462,7 @@ impl<'a> Pass<'a> {
             ));
         }
         // The checksum does not cover the base offset. Where a batch leaves a gap and the next one
-        // lies before it, the gap is no work of compaction.
+        // lies before it, the gap was not caused by compaction.
         if base_offset > self.next_offset
             && let Ok(Some(next)) =
                 self.old.batch_at(self.position + batch.size() as u32, self.old.size())
@@ -475,8 +473,8 @@ impl<'a> Pass<'a> {
                 next.base_offset
             ));
         }
-        // A lower epoch after a higher one is what a truncation removed and a power loss brought
-        // back behind what was written in its place.
+        // A lower epoch after a higher one is truncated data that a power loss restored after newer
+        // writes.
         let epoch = batch.partition_leader_epoch();
         if epoch < self.epoch {
             return Err(format!(
@@ -534,7 +532,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Cuts an index file that is longer than what counts of it.
+/// Truncates an index file to its valid length.
 pub(crate) fn cut_file(segment: &Arc<Segment>, file: SegmentFile, len: u64) -> Result<(), Error> {
     let io = segment.io(file);
     let path = io.path();

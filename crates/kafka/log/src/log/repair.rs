@@ -1,4 +1,4 @@
-//! Rebuilding indexes that were seen to contradict their log.
+//! Rebuilds indexes that are inconsistent with their log.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::segment::list::Segments;
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
 use crate::{Error, LogSettings, SegmentFile};
 
-/// Work for the disk: [`run`](Self::run) it where waiting does no harm, then hand what it gives to
+/// An index rebuild: [`run`](Self::run) it on a thread that may block, then pass the result to
 /// [`Repaired::put_in_place`].
 #[derive(Debug)]
 #[must_use]
@@ -29,8 +29,8 @@ pub struct Repaired {
 }
 
 impl RepairJob {
-    /// What is to be done about the first closed segment whose indexes contradict the log: reads go
-    /// on without them meanwhile, slowly. `None` if all is well.
+    /// Returns a job for the first closed segment with inconsistent indexes, if any. Until it
+    /// completes, reads bypass those indexes and are slower.
     pub fn of(log: &Log) -> Option<Self> {
         let segments = log.shared.segments.load();
         let (_, closed) = segments.all().split_last()?;
@@ -38,7 +38,7 @@ impl RepairJob {
         Some(Self { segment, settings: log.settings.clone() })
     }
 
-    /// Reads the segment and makes its indexes anew, in memory.
+    /// Reads the segment and rebuilds its indexes in memory.
     ///
     /// # Errors
     /// [`Error::Io`]: the log directory is offline.
@@ -49,8 +49,8 @@ impl RepairJob {
 }
 
 impl Log {
-    /// Has the log directory tell again that an index contradicts its log, if one still does: it
-    /// could not be made anew yet, or is that of the active segment.
+    /// Flags the log directory again if an index is still inconsistent: it could not be rebuilt
+    /// yet, or belongs to the active segment.
     pub fn keep_distrusted(&self) {
         if self.shared.segments.load().all().iter().any(|segment| segment.is_suspect()) {
             self.dir().note_distrusted();
@@ -63,7 +63,7 @@ impl Repaired {
     /// still there: else the files may belong to its successor by now.
     ///
     /// # Errors
-    /// [`Error::Io`]: the log directory is offline, or has no room.
+    /// [`Error::Io`]: the log directory is offline, or full.
     pub fn put_in_place(self, log: &mut Log) -> Result<(), Error> {
         let Self { old, new } = self;
         let segments = log.shared.segments.load_full();
@@ -77,7 +77,7 @@ impl Repaired {
     }
 }
 
-/// Makes the indexes of a closed segment anew from its batches.
+/// Rebuilds the indexes of a closed segment from its batches.
 pub(crate) fn rebuild_indexes(
     segment: &Arc<Segment>,
     settings: &LogSettings,
@@ -87,8 +87,8 @@ pub(crate) fn rebuild_indexes(
     Ok(reindexed)
 }
 
-/// The segment with indexes made from its batches, which are in memory only. One that does not hold
-/// together is indexed as far as it does.
+/// Returns the segment with its indexes rebuilt in memory. A corrupt segment is indexed as far as
+/// it is readable.
 fn reindex(segment: &Arc<Segment>, settings: &LogSettings) -> Result<Arc<Segment>, Error> {
     scrub::find(segment)?;
     let rebuilt = Arc::new(segment.reindexed());
@@ -119,7 +119,7 @@ fn reindex(segment: &Arc<Segment>, settings: &LogSettings) -> Result<Arc<Segment
     Ok(rebuilt)
 }
 
-/// Brings the indexes of a segment that was read anew into the files of the old ones.
+/// Overwrites the old index files with the rebuilt indexes.
 fn write_indexes(segment: &Arc<Segment>, reindexed: &Arc<Segment>) -> Result<(), Error> {
     segment.unshare_indexes()?;
     cut_file(segment, SegmentFile::OffsetIndex, 0)?;

@@ -1,4 +1,4 @@
-//! Rebuilding what is known of producers from the log.
+//! Rebuilds the producer state from the log.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::segment::Segment;
 use crate::segment::list::Segments;
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
 
-/// Takes the batches from where `producers` ends (but not below `from`) up to `to` into it. Where a
-/// segment is corrupt, the rest of it is left out.
+/// Replays batches into `producers`, from its end offset (at least `from`) up to `to`. The rest of
+/// a corrupt segment is skipped.
 pub(crate) fn producers(
     producers: &mut ProducerStates,
     segments: &Segments,

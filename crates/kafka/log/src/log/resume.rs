@@ -1,5 +1,5 @@
-//! Where the recovery of a segment can begin, and where a segment ends after a clean stop: its
-//! indexes tell, as far as the log agrees with them.
+//! Finds where the recovery of a segment can begin, and where a segment ends after a clean
+//! shutdown. Both come from its indexes, validated against the log.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::segment::scan::{SCAN_CHUNK, Scanner};
 use crate::segment::{rot, txn_index};
 use crate::{Error, SegmentFile};
 
-/// Where going through a segment begins.
+/// The starting point of a segment's recovery.
 pub(super) struct Resume {
     pub(super) position: u32,
     /// Entries of the indexes up to and including the one for the batch at `position`.
@@ -18,8 +18,8 @@ pub(super) struct Resume {
     pub(super) largest: Largest,
 }
 
-/// The last index entry below the recovery point, if the batch it points to agrees: what lies
-/// before it was flushed together with the indexes and need not be looked at.
+/// The last index entry below the recovery point, if the batch it points to matches: what lies
+/// before it was flushed together with the indexes and need not be scanned.
 pub(super) fn find_resume(
     segment: &Arc<Segment>,
     recovery_point: i64,
@@ -46,8 +46,8 @@ fn resume_at(segment: &Arc<Segment>, recovery_point: i64) -> Result<Option<Resum
             return Ok(None);
         }
     }
-    // A power loss may have torn its end; which entries were there below the recovery point the
-    // records tell.
+    // A power loss may have torn the transaction index. Its entries below the recovery point must
+    // then be rebuilt from the records.
     txn_index::read(segment)?;
     let relative = segment.relative(recovery_point);
     let (offsets, entry) = segment.offsets.search(offsets_io, |entry| entry.offset < relative)?;
@@ -65,7 +65,7 @@ fn resume_at(segment: &Arc<Segment>, recovery_point: i64) -> Result<Option<Resum
     Ok(Some(Resume { position: entry.position, offsets, times, largest }))
 }
 
-/// The offset after the last batch of a segment, found behind its last index entry.
+/// The offset after the last batch of a segment, found after its last index entry.
 pub(super) fn end_offset(segment: &Arc<Segment>) -> Result<i64, Error> {
     let size = segment.size();
     if size == 0 {

@@ -13,7 +13,6 @@ use crate::{Error, SegmentFile};
 /// Segments that were removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Expired {
-    /// How many.
     pub segments: usize,
     /// Bytes of records in them.
     pub bytes: u64,
@@ -22,11 +21,11 @@ pub struct Expired {
 /// Which rule removes a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Rule {
-    /// It lies below the log start, which DeleteRecords or the leader moved.
+    /// The segment is below the log start, which DeleteRecords or the leader moved.
     LogStart,
     /// The log is larger than `retention.bytes`.
     Size,
-    /// Its largest timestamp is older than `retention.ms`.
+    /// The segment's largest timestamp is older than `retention.ms`.
     Time,
 }
 
@@ -40,7 +39,7 @@ impl fmt::Display for Rule {
     }
 }
 
-/// What a rule looks at.
+/// The properties of a segment that the retention rules evaluate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Facts {
     size: u64,
@@ -49,8 +48,8 @@ struct Facts {
     is_active: bool,
 }
 
-/// How many segments from the front may go: those for which `breaches` holds, as long as all of
-/// it is below the high watermark. An empty active segment stays.
+/// Counts the oldest segments for which `breaches` holds and that are entirely below the high
+/// watermark. An empty active segment is never deleted.
 fn deletable(
     segments: impl IntoIterator<Item = Facts>,
     high_watermark: i64,
@@ -76,15 +75,15 @@ fn facts(segments: &Segments, log_end_offset: i64) -> impl Iterator<Item = Facts
     })
 }
 
-/// The age a segment has by its largest timestamp, or by its file where no record has one that can
-/// be read: bit rot must not keep the log from ever being shortened.
-/// Negative for timestamps in the future, which keep a segment until they have passed.
+/// The age of a segment by its largest timestamp, or by its modification time if no record has one
+/// that can be read: bit rot must not block retention forever. Negative for timestamps in the
+/// future, which keep a segment until they have passed.
 fn age_ms(segment: &Arc<Segment>, now_ms: i64) -> Result<i64, Error> {
     let largest = match segment.largest_timestamp() {
         Err(Error::Corrupt { .. }) => -1,
         largest => largest?,
     };
-    // Until its indexes are made anew nobody knows whether the batches there are what was written.
+    // Until the indexes are rebuilt, the segment's batches may be corrupt.
     let latest = match largest {
         0.. if segment.is_suspect() => largest.max(modified_ms(segment)?),
         0.. => largest,
@@ -98,15 +97,14 @@ pub(crate) fn modified_ms(segment: &Arc<Segment>) -> Result<i64, Error> {
     let path = segment.path(SegmentFile::Log);
     let metadata = segment.home.dir.files().metadata(&path);
     match metadata {
-        // Its file comes with its first write.
+        // The file is created on the first write.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(i64::MAX),
         metadata => Ok(segment.home.checked(&path, metadata)?.modified_ms),
     }
 }
 
 impl LogReader {
-    /// Reads what [`Log::delete_old_segments`] will have to know, so that it need not wait for the
-    /// disk.
+    /// Preloads what [`Log::delete_old_segments`] needs, so that it does not block on disk I/O.
     ///
     /// # Errors
     /// A file cannot be read.
@@ -115,7 +113,7 @@ impl LogReader {
             return Ok(());
         }
         self.with_segments(|segments| {
-            // Most idle logs have only an empty segment, whose age would cost a call to the system.
+            // Most idle logs have only an empty segment, whose age would cost a system call.
             for segment in segments.all().iter().filter(|segment| segment.size() > 0) {
                 let age_ms = age_ms(segment, now_ms)?;
                 if age_ms < 0 {
@@ -136,9 +134,9 @@ impl LogReader {
 }
 
 impl Log {
-    /// Removes the segments that the rules let go, whole and from the front; the log then starts
-    /// at the first one that stays. When all of them may go a new one begins first. Files are
-    /// renamed now and removed after `file.delete.delay.ms`.
+    /// Removes the expired segments, whole and oldest first; the log then starts at the first one
+    /// that stays. If all have expired, the log rolls first. Files are renamed now and removed
+    /// after `file.delete.delay.ms`.
     ///
     /// # Errors
     /// A file cannot be read or renamed.
@@ -196,7 +194,7 @@ impl Log {
         }
         let active = self.active_segment();
         if active.size() == 0 {
-            // Perhaps nothing but the name of its file will tell where the log ends.
+            // The active segment's file name may become the only record of the log end offset.
             active.create_files()?;
         }
         self.directory_changed = true;

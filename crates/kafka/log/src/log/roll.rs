@@ -1,4 +1,4 @@
-//! When a segment is full, and what comes after it (kafka-storage 3.6).
+//! Segment rolling (kafka-storage 3.6).
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub(crate) struct Incoming {
 }
 
 impl Log {
-    /// Starts a new segment if the active one cannot or should not take what comes.
+    /// Starts a new segment if the active one cannot or should not take the incoming batches.
     pub(crate) fn roll_if_due(&mut self, incoming: &Incoming, now_ms: i64) -> Result<bool, Error> {
         if incoming.base_offset - self.log_end_offset() >= JUMP_MIN {
             return self.jump_to(incoming.base_offset, now_ms).map(|()| true);
@@ -102,7 +102,7 @@ impl Log {
         let closed = segments.active();
         let next = Arc::new(Segment::new(self.home().clone(), base_offset));
         if closed.size() == 0 {
-            // Nothing was written that could hold the place of a segment.
+            // The active segment is empty, so it is replaced instead of closed.
             return self.replace_active(next, now_ms);
         }
         self.active.index_time(closed)?;
@@ -114,9 +114,9 @@ impl Log {
         Ok(())
     }
 
-    /// Puts an empty segment in the place of the active one, which holds no records.
+    /// Replaces the empty active segment with another empty one.
     fn replace_active(&mut self, next: Arc<Segment>, now_ms: i64) -> Result<(), Error> {
-        // The name of its file is all that tells where an empty log ends.
+        // Only the segment's file name records where an empty log ends.
         next.create_files()?;
         self.directory_changed = true;
         let segments = self.shared.segments.load_full();
@@ -132,8 +132,8 @@ impl Log {
         Ok(())
     }
 
-    /// What this segment rolls earlier than `segment.ms` says: the same for a segment whenever it
-    /// is asked, and spread over partitions and segments.
+    /// The jitter subtracted from `segment.ms`. It is deterministic for a segment, and varies
+    /// across partitions and segments.
     pub(crate) fn jitter_ms(&self, base_offset: i64) -> i64 {
         jitter_ms(&self.topic_partition, base_offset, self.settings.segment_jitter_ms)
     }

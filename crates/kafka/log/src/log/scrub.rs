@@ -1,4 +1,4 @@
-//! Looking for bit rot: every checksum of closed segments.
+//! Scrubbing: verifies every checksum of the closed segments to detect bit rot.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::segment::rot::{RottenBatch, note};
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
 
-/// Takes note of what is rotten in a closed segment, as long as the old index tells where it goes
-/// on: an entry made from a header that is not what was written would lead astray.
+/// Records the corrupt ranges of a closed segment while the old index can still locate the batches
+/// after them. An index entry built from a corrupt header would misdirect reads.
 pub(crate) fn find(segment: &Arc<Segment>) -> Result<(), Error> {
     let mut scrubbing = Scrubbing::of(vec![segment.clone()]);
     while let Some(scrubbed) = scrubbing.step()? {
@@ -18,7 +18,7 @@ pub(crate) fn find(segment: &Arc<Segment>) -> Result<(), Error> {
     Ok(())
 }
 
-/// A walk over the closed segments of a log that looks at every checksum.
+/// A scan that verifies every checksum in the closed segments of a log.
 #[derive(Debug)]
 pub struct Scrubbing {
     segments: Vec<Arc<Segment>>,
@@ -32,22 +32,22 @@ pub struct Scrubbing {
 pub struct Scrubbed {
     /// Bytes that were read.
     pub bytes: u64,
-    /// What was found that was not known.
+    /// The newly found corrupt batches.
     pub found: Vec<RottenBatch>,
-    /// All that is rotten, with what was known before.
+    /// All corrupt batches, including those already known.
     pub rotten: Vec<RottenBatch>,
 }
 
 impl LogReader {
-    /// Begins to look at the closed segments there are now.
+    /// Starts to scrub the segments that are closed now.
     pub fn scrub(&self) -> Scrubbing {
         let segments = self.segments.load();
         let closed = segments.all().split_last().map_or(&[][..], |(_, closed)| closed);
         Scrubbing::of(closed.to_vec())
     }
 
-    /// Where reading can go on when a read from `offset` came upon [`Error::Corrupt`]: the first
-    /// offset behind the rotten batch. `None` when it is not known yet how far that goes.
+    /// Returns where to resume after a read from `offset` failed with [`Error::Corrupt`]: the first
+    /// offset after the corrupt batch. `None` if the extent of the corruption is not known yet.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -64,7 +64,7 @@ impl LogReader {
                             Some(next) => next.base_offset,
                             None => self.log_end_offset(),
                         },
-                        // The next one is rotten, too.
+                        // The next batch is corrupt too.
                         Err(Error::Corrupt { .. }) => continue,
                         Err(error) => return Err(error),
                     };
@@ -83,10 +83,10 @@ impl Scrubbing {
         Self { segments, nth: 0, position: 0, next_offset: i64::MIN }
     }
 
-    /// Reads on for a while; `None` at the end.
+    /// Scrubs the next chunk; `None` at the end.
     ///
     /// # Errors
-    /// The log directory is offline. A segment that was removed is passed over.
+    /// The log directory is offline. A segment that was removed is skipped.
     pub fn step(&mut self) -> Result<Option<Scrubbed>, Error> {
         loop {
             let Some(segment) = self.segments.get(self.nth).cloned() else { return Ok(None) };
@@ -95,7 +95,7 @@ impl Scrubbing {
                     return Ok(Some(scrubbed));
                 }
                 Ok(_) | Err(Error::Closed { .. }) => {}
-                // What was cut off or replaced meanwhile is none of ours.
+                // Ignore data that was truncated or replaced meanwhile.
                 Err(Error::Corrupt { .. }) => {}
                 Err(error) => return Err(error),
             }

@@ -30,9 +30,9 @@ pub struct LocalSegment {
     /// The base offset of the next segment, or the log end.
     pub end_offset: i64,
     pub size: u32,
-    /// Its largest timestamp, or the time of its file if it has none.
+    /// The segment's largest timestamp, or its modification time if it has none.
     pub timestamp_ms: i64,
-    /// The same, but the time of its file if the timestamp is in the future.
+    /// Like `timestamp_ms`, but the modification time if the timestamp is in the future.
     pub local_timestamp_ms: i64,
 }
 
@@ -175,7 +175,7 @@ impl Log {
     }
 
     /// Removes everything and continues at an offset with the state that the log had there. A crash
-    /// leaves either that or an empty log at the log start. Waits for the disk.
+    /// leaves either that or an empty log at the log start. Blocks on disk I/O.
     pub fn start_from_tiered(&mut self, state: &TieredState, now_ms: i64) -> Result<(), Error> {
         let offset = state.offset;
         let log_start_offset = state.log_start_offset.max(self.log_start_offset()).min(offset);

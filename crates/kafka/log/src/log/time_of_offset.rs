@@ -1,4 +1,4 @@
-//! When the record at an offset was written, as its batch tells.
+//! Estimates the timestamp of the record at an offset from its batch header.
 
 use std::sync::Arc;
 
@@ -10,9 +10,9 @@ use crate::segment::Segment;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 
 impl LogReader {
-    /// The timestamp of the first record at or above an offset, from the header of its batch: within
-    /// a batch of several it lies between the first and the largest timestamp, in proportion.
-    /// `None` when there is no such record or it has no timestamp.
+    /// The timestamp of the first record at or above an offset, from the header of its batch:
+    /// within a batch of several records it is interpolated between the first and the largest
+    /// timestamp. `None` when there is no such record or it has no timestamp.
     ///
     /// # Errors
     /// A file cannot be read, or a batch is corrupt.
@@ -36,7 +36,7 @@ fn time_at(segment: &Arc<Segment>, offset: i64) -> Result<Option<i64>, Error> {
     let mut scanner = Scanner::new(segment.log(), found.position, size, LOOKUP_CHUNK);
     let Some((_, header)) = scanner.next_header()? else { return Ok(None) };
     let (first, largest) = (header.base_timestamp(), header.max_timestamp());
-    // Old message sets do not tell when the first was written, nor do batches with a delete horizon.
+    // Legacy message sets and batches with a delete horizon do not store the first timestamp.
     let has_first = header.is_v2() && header.delete_horizon_ms().is_none();
     if header.timestamp_type() == TimestampType::LogAppendTime || !has_first {
         return Ok(Some(largest));

@@ -1,4 +1,4 @@
-//! Cutting a log at either end.
+//! Truncates a log at either end.
 
 use std::sync::Arc;
 
@@ -17,12 +17,12 @@ use crate::segment::txn_index;
 use crate::{Error, OffsetCheckpoint, SegmentFile, SegmentFileStage};
 
 impl Log {
-    /// Removes all records at and above `offset`, and what is known of them; nothing if the log
-    /// ends before (but leader epochs that begin there go all the same). A batch that begins below
-    /// `offset` and ends above goes as a whole, and the log then ends where it began: see
+    /// Removes all records at and above `offset`, and their derived state; nothing if the log ends
+    /// before (but leader epochs that begin there are still removed). A batch that begins below
+    /// `offset` and ends above is removed as a whole, and the log then ends where it began: see
     /// [`Log::log_end_offset`].
     ///
-    /// Waits for the disk.
+    /// Blocks on disk I/O.
     ///
     /// # Errors
     /// A file cannot be read or written.
@@ -34,7 +34,7 @@ impl Log {
         }
         let segments = self.shared.segments.load_full();
         if offset < segments.first().base_offset {
-            // A tiered log must not forget the records below `offset`: it fetches them anew, or
+            // A tiered log must not forget the records below `offset`: it fetches them again, or
             // takes their state from remote storage.
             let start = if self.settings.tiered { self.log_start_offset() } else { offset };
             return self.truncate_fully_and_start_at(start.min(offset), now_ms);
@@ -60,14 +60,14 @@ impl Log {
             self.active.largest = Some(largest);
         }
         let remaining = kept.iter().cloned().chain([cut.clone()]).collect();
-        // Readers first: who has the old list and finds a file too short looks at the new one.
+        // Publish the list first: a reader that finds a file too short retries with the new list.
         self.shared.segments.store(Arc::new(Segments::new(remaining)));
         self.set_log_end_offset(offset);
         self.set_log_start_offset(self.log_start_offset().min(offset));
         self.recovery_point = self.recovery_point.min(offset);
         self.synced_offset = self.synced_offset.min(offset);
-        // What is removed first is gone for good before the rest is cut: a power loss must not
-        // bring back a segment behind a gap.
+        // The removal of later segments must be durable before this one is truncated: a power loss
+        // must not restore a segment after a gap.
         gone.iter().try_for_each(|segment| self.discard(segment, now_ms))?;
         self.sync_removal(gone)?;
         self.cut_files(last, &cut)?;
@@ -76,7 +76,7 @@ impl Log {
     }
 
     /// Removes all records at and above `offset`, and ends the log right after the last one that is
-    /// left. Returns that end. Waits for the disk.
+    /// left. Returns that end. Blocks on disk I/O.
     ///
     /// No checksum covers the offset of a batch. If damage has moved the last batch up, this ends the
     /// log where the batch was, and not at `offset` with a hole before it.
@@ -100,14 +100,15 @@ impl Log {
     }
 
     /// Whether records from `offset` on may have replaced earlier ones. The cleaner's checkpoint
-    /// alone cannot tell: it lacks interrupted cleanings, and those of the replica that was copied.
+    /// alone is not enough: it lacks interrupted cleanings, and those of the replica that was
+    /// copied.
     pub fn may_be_compacted_past(&self, offset: i64) -> bool {
         self.cleaned_up_to() > Some(offset)
             || (self.settings.compact && self.active_segment_base_offset() > offset)
     }
 
-    /// Lowers the checkpointed high watermark, before committed records are removed. Waits for the
-    /// disk.
+    /// Lowers the checkpointed high watermark, before committed records are removed. Blocks on disk
+    /// I/O.
     ///
     /// # Errors
     /// The checkpoint cannot be read or written.
@@ -115,7 +116,7 @@ impl Log {
         self.dir().lower_offset(OffsetCheckpoint::HighWatermark, &self.topic_partition, offset)
     }
 
-    /// Removes everything and starts over, empty, at `offset`. Waits for the disk.
+    /// Removes everything and starts over, empty, at `offset`. Blocks on disk I/O.
     ///
     /// # Errors
     /// A file cannot be written.
@@ -152,7 +153,7 @@ impl Log {
         Ok(())
     }
 
-    /// Makes the log start at `offset`, if that is further on; whether it is. Segments that lie
+    /// Advances the log start offset to `offset`, and returns whether it moved. Segments that lie
     /// below stay until retention removes them.
     ///
     /// # Errors
@@ -177,7 +178,7 @@ impl Log {
         true
     }
 
-    /// A segment that ends at `offset`, which is at `position`, on the files of one that goes on.
+    /// Returns a segment that ends at `offset` and `position`, backed by the files of a longer one.
     fn shortened(
         &self,
         segment: &Arc<Segment>,
@@ -186,7 +187,7 @@ impl Log {
     ) -> Result<Arc<Segment>, Error> {
         let relative = segment.relative(offset);
         let (mut offsets, mut times) = (0, 0);
-        // Of indexes that are no good nothing is kept: the log is gone through without.
+        // Inconsistent indexes are dropped entirely; reads scan the log instead.
         if !segment.is_suspect() {
             let (offsets_io, times_io) =
                 (segment.io(SegmentFile::OffsetIndex), segment.io(SegmentFile::TimeIndex));
@@ -202,11 +203,11 @@ impl Log {
         Ok(Arc::new(shortened))
     }
 
-    /// Cuts the files of `segment` to what `cut` has, and takes `segment` out of use.
+    /// Truncates the files of `segment` to the sizes of `cut`, and takes `segment` out of use.
     fn cut_files(&self, segment: &Arc<Segment>, cut: &Arc<Segment>) -> Result<(), Error> {
         let (end, position) = cut.end();
         let mut aborted = match txn_index::read(segment) {
-            // Whoever reads it is told so; nothing is made of it here.
+            // The corruption is reported to readers, and ignored here.
             Err(Error::Corrupt { .. }) => Vec::new(),
             aborted => aborted?,
         };
@@ -221,8 +222,8 @@ impl Log {
             (SegmentFile::TimeIndex, u64::from(times) * TimeEntry::SIZE as u64),
             (SegmentFile::Log, position.into()),
         ] {
-            // What a power loss brought back would lie between this and what is appended next.
-            // Through `cut`: a reader of `segment` may have opened a file that a branch shares.
+            // Sync, or a power loss could restore truncated data before the next append. Use `cut`:
+            // a reader of `segment` may have opened a file that a branch shares.
             cut.io(file).set_len(len)?;
             cut.io(file).sync()?;
         }
@@ -231,8 +232,8 @@ impl Log {
         Ok(())
     }
 
-    /// Takes care that the checkpoint of the log directory does not vouch for what is cut: after a
-    /// crash it would for what is appended there next.
+    /// Lowers the checkpointed recovery point to exclude truncated offsets. Otherwise crash
+    /// recovery would treat the records appended there next as flushed.
     fn lower_checkpointed(&mut self, offset: i64) -> Result<(), Error> {
         if offset < self.checkpointed.max(self.recovery_point) {
             self.dir().lower_recovery_point(&self.topic_partition, offset)?;
@@ -273,9 +274,9 @@ impl Log {
         Ok(())
     }
 
-    /// Knows of producers what the log up to `offset` says.
+    /// Rebuilds the producer state from the log up to `offset`.
     fn reload_producers(&mut self, offset: i64, now_ms: i64) -> Result<(), Error> {
-        // Snapshots that were not written yet are good for what is left of the log.
+        // Pending snapshots remain valid for the rest of the log.
         for (at, snapshot) in self.snapshots.take_pending() {
             if at <= offset {
                 producer_snapshot::write(self.home(), at, &snapshot)?;

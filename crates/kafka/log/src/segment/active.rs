@@ -1,4 +1,4 @@
-//! What the writer knows of the active segment and readers need not.
+//! The writer's private state of the active segment.
 
 use std::sync::Arc;
 
@@ -13,12 +13,12 @@ use crate::{Error, SegmentFile};
 
 const NO_TIMESTAMP: i64 = -1;
 
-/// A segment of this size gets disk space ahead of its end, in steps of [`RESERVED`]. So no log takes
-/// half as much again as it holds.
+/// From this segment size on, disk space is preallocated in steps of [`RESERVED`]. The overhead
+/// thus stays below 50% of the log's size.
 const RESERVE_FROM: u32 = 32 << 20;
 const RESERVED: u32 = 16 << 20;
-/// What is left of the last step when a segment is closed stays until the segment is deleted, if it is
-/// no more than this: to give it back may wait for the disk.
+/// A closed segment keeps up to this much unused preallocated space until it is deleted, since
+/// releasing it may block on disk I/O.
 const KEPT: u32 = 1 << 20;
 
 /// Bookkeeping for indexes and for the time of the next roll.
@@ -30,16 +30,16 @@ pub(crate) struct Active {
     pub(crate) largest: Option<Largest>,
     /// Largest timestamp of the first batch: what `segment.ms` counts from.
     pub(crate) first_timestamp: Option<i64>,
-    /// When this process made or opened the segment.
+    /// When this process created or opened the segment.
     pub(crate) created_ms: i64,
-    /// What is taken off `segment.ms` for this segment.
+    /// The jitter subtracted from `segment.ms` for this segment.
     pub(crate) jitter_ms: i64,
-    /// Up to here the file has disk space; 0 where that was not asked for.
+    /// The end of the preallocated space; 0 if there is none.
     reserved: u32,
 }
 
 impl Active {
-    /// Of a segment without records.
+    /// Creates the state of an empty segment.
     pub(crate) fn new(created_ms: i64, jitter_ms: i64) -> Self {
         Self {
             bytes_since_index_entry: 0,
@@ -51,12 +51,12 @@ impl Active {
         }
     }
 
-    /// Of a segment with records that were not looked at.
+    /// Creates the state of a segment whose records have not been read.
     pub(crate) fn unread(created_ms: i64, jitter_ms: i64) -> Self {
         Self { largest: None, ..Self::new(created_ms, jitter_ms) }
     }
 
-    /// Has disk space set aside for what is about to be written at `position`, and for what follows.
+    /// Preallocates disk space for the write at `position` and later ones.
     pub(crate) fn reserve(
         &mut self,
         segment: &Arc<Segment>,
@@ -72,7 +72,7 @@ impl Active {
         segment.log().reserve(position.into(), (self.reserved - position).into())
     }
 
-    /// Gives back disk space that a segment does not need once it is closed.
+    /// Releases the unused preallocated space of a closed segment.
     pub(crate) fn give_back(&self, segment: &Arc<Segment>) -> Result<(), Error> {
         let size = segment.size();
         if self.reserved <= size.saturating_add(KEPT) {
@@ -81,7 +81,7 @@ impl Active {
         segment.log().set_len(size.into())
     }
 
-    /// Takes note of a batch at `position` and adds what is due to the indexes (kafka-storage 3.3,
+    /// Records a batch at `position` and adds the index entries that are due (kafka-storage 3.3,
     /// 3.4). An entry is due once the batches since the last one have more than
     /// `index_interval_bytes`.
     pub(crate) fn appended(
@@ -112,8 +112,8 @@ impl Active {
         Ok(())
     }
 
-    /// Adds the largest timestamp to the time index if it grew since the last entry; whether it
-    /// did.
+    /// Adds the largest timestamp to the time index if it grew since the last entry. Returns
+    /// whether it did.
     pub(crate) fn index_time(&mut self, segment: &Arc<Segment>) -> Result<bool, Error> {
         let largest = self.largest(segment)?;
         let io = segment.io(SegmentFile::TimeIndex);
@@ -158,7 +158,7 @@ impl Active {
     }
 }
 
-/// What is rotten before the end of a log must not keep anybody from writing to it.
+/// Corruption earlier in the log must not block appends.
 fn unless_rotten<T>(found: Result<T, Error>, otherwise: T) -> Result<T, Error> {
     match found {
         Err(Error::Corrupt { .. }) => Ok(otherwise),

@@ -15,7 +15,7 @@ use crate::{Error, SegmentFile};
 const COPY_BYTES: u64 = 1 << 20;
 
 impl Segment {
-    /// The batches in a handle of the `.log` file.
+    /// Wraps a handle of the `.log` file to expose its plaintext batches.
     pub(crate) fn content_of(&self, stored: File) -> File {
         match &*self.cipher.load() {
             Some(cipher) => cipher.over(stored),
@@ -37,7 +37,7 @@ impl Segment {
     }
 
     /// Replaces the file of a closed segment by one under a new key stream, with `patch` at
-    /// `position`: nothing proves that these are the bytes that were there. Waits for the disk.
+    /// `position`: nothing proves that these are the bytes that were there. Blocks on disk I/O.
     fn rewrite_with(
         self: &Arc<Self>,
         cipher: &Arc<FileCipher>,
@@ -46,7 +46,7 @@ impl Segment {
     ) -> Result<(), Error> {
         let (files, path) = (self.home.dir.files(), self.path(SegmentFile::Log));
         let from = self.log().shared()?;
-        // The next start removes what a crash leaves of it.
+        // After a crash, the next start removes the temporary file.
         let temporary = path.with_added_extension("tmp");
         let replaced = files.open(&temporary, OpenOptions::truncate()).and_then(|to| {
             let to = cipher.over(to);

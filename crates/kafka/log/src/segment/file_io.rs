@@ -1,4 +1,4 @@
-//! Reading and writing one file of a segment, which is opened when need be.
+//! Reading and writing one file of a segment, which is opened on demand.
 
 use std::io::{self, IoSlice};
 use std::ops::Deref;
@@ -23,12 +23,12 @@ impl SegmentIo<'_> {
         self.segment.path(self.file)
     }
 
-    /// The file, open; it is made if it is not there.
+    /// Opens the file, creating it if it is missing.
     pub(crate) fn create(&self) -> Result<(), Error> {
         self.with(OpenOptions::create(), |_| Ok(()))
     }
 
-    /// The file, for a reader who keeps it.
+    /// Returns a file handle that a reader can keep.
     pub(crate) fn shared(&self) -> Result<Arc<File>, Error> {
         let open = self.segment.handle(self.file).and_then(|handle| handle.get());
         match open.as_ref().and_then(|guard| guard.deref().clone()) {
@@ -73,7 +73,7 @@ impl SegmentIo<'_> {
         }
     }
 
-    /// Fills `buf` from `position` on. A file that ends before is corrupt, not broken.
+    /// Fills `buf` from `position` on. A short file counts as corruption, not as a disk failure.
     pub(crate) fn read_exact_at(&self, buf: &mut [u8], position: u64) -> Result<(), Error> {
         let read =
             self.with(OpenOptions::write(), |file| match file.read_exact_at(buf, position) {
@@ -127,7 +127,7 @@ impl SegmentIo<'_> {
     }
 
     pub(crate) fn sync(&self) -> Result<(), Error> {
-        // What a sync could not bring onto the disk is lost, for want of room or else.
+        // A failed sync loses data, even if the cause is a full disk.
         let synced = self.with(OpenOptions::create(), |file| Ok(file.sync_data()))?;
         self.segment.home.checked(&self.path(), synced)
     }

@@ -21,7 +21,7 @@ use crate::Error;
 use crate::dir::open_files::Handle;
 use crate::segment::file_io::SegmentIo;
 
-/// Entries a new tail has room for.
+/// The initial capacity of a tail, in entries.
 const TAIL_MIN: usize = 16;
 /// Entries after which a tail is written out rather than enlarged: 4 KiB of offset index, 2 MiB
 /// of records at the default interval.
@@ -49,9 +49,9 @@ pub(crate) trait IndexEntry: Copy {
 pub(crate) struct Index<E> {
     pub(crate) handle: Handle,
     tail: ArcSwapOption<Tail>,
-    /// Entries of the file that count.
+    /// The number of valid entries in the file.
     in_file: AtomicU32,
-    /// Entries that are on the disk, 0 if that is not known.
+    /// The number of synced entries; 0 if unknown.
     synced: AtomicU32,
     /// Held while entries go to the file: by the writer, or by a flush.
     writing: Mutex<()>,
@@ -109,7 +109,7 @@ impl<E: IndexEntry> Index<E> {
         Self::with_entries(0)
     }
 
-    /// An index of whose file the first `entries` count.
+    /// An index whose file starts with `entries` valid entries.
     pub(crate) fn with_entries(entries: u32) -> Self {
         Self {
             handle: Handle::default(),
@@ -132,7 +132,7 @@ impl<E: IndexEntry> Index<E> {
         Self::with_entries(if is_there { NOT_COUNTED } else { 0 })
     }
 
-    /// How many entries there are.
+    /// The number of entries.
     pub(crate) fn len(&self, io: SegmentIo<'_>) -> Result<u32, Error> {
         match &*self.tail.load() {
             Some(tail) => Ok(tail.end()),
@@ -140,7 +140,7 @@ impl<E: IndexEntry> Index<E> {
         }
     }
 
-    /// Adds an entry. For the one writer.
+    /// Adds an entry. Only the writer may call this.
     pub(crate) fn append(&self, io: SegmentIo<'_>, entry: E) -> Result<(), Error> {
         let tail = self.tail.load_full();
         let max = if self.gathers.load(Ordering::Relaxed) { usize::MAX } else { TAIL_MAX };
@@ -164,7 +164,7 @@ impl<E: IndexEntry> Index<E> {
         tail
     }
 
-    /// Brings all entries into the file (not: onto the disk).
+    /// Writes all entries to the file, without syncing.
     pub(crate) fn write_out(&self, io: SegmentIo<'_>) -> Result<(), Error> {
         let _writing = self.writing.lock();
         self.gathers.store(false, Ordering::Relaxed);
@@ -182,7 +182,7 @@ impl<E: IndexEntry> Index<E> {
         Ok(())
     }
 
-    /// Brings all entries onto the disk, which costs nothing if they are there.
+    /// Writes and syncs all entries. Does nothing if they are synced already.
     pub(crate) fn sync(&self, io: SegmentIo<'_>) -> Result<(), Error> {
         self.write_out(io)?;
         let written = self.in_file.load(Ordering::Acquire);
@@ -194,14 +194,14 @@ impl<E: IndexEntry> Index<E> {
         Ok(())
     }
 
-    /// Cuts what the file has behind the entries that count. For a segment that is closed.
+    /// Truncates the index file of a closed segment to its valid entries.
     pub(crate) fn trim(&self, io: SegmentIo<'_>) -> Result<(), Error> {
         let entries = self.in_file.load(Ordering::Acquire);
         let len = u64::from(entries) * E::SIZE as u64;
         if entries == NOT_COUNTED || io.len()? <= len { Ok(()) } else { io.set_len(len) }
     }
 
-    /// Gives back the memory of the tail if all of it is in the file. For the one writer.
+    /// Frees the memory of the tail if all of it is in the file. Only the writer may call this.
     pub(crate) fn release(&self) {
         let written = match &*self.tail.load() {
             Some(tail) => self.in_file.load(Ordering::Acquire) == tail.end(),
@@ -225,7 +225,6 @@ impl<E: IndexEntry> Index<E> {
         if index >= entries { Ok(None) } else { read(io, index).map(Some) }
     }
 
-    /// The last entry.
     pub(crate) fn last(&self, io: SegmentIo<'_>) -> Result<Option<E>, Error> {
         match self.len(io)? {
             0 => Ok(None),
@@ -289,7 +288,7 @@ fn search_file<E: IndexEntry>(
             high = middle;
         }
     }
-    // One entry more to the front: the last for which it holds may lie before what is left.
+    // Include one earlier entry: the last match may precede the remaining range.
     let from = low.saturating_sub(1);
     let mut page = [0; PAGE + 16];
     let page = &mut page[..(high - from) as usize * E::SIZE];

@@ -15,10 +15,10 @@ pub(crate) struct Largest {
 }
 
 impl Largest {
-    /// Of no records, or none with a timestamp.
+    /// The value if there is no record with a timestamp.
     pub(crate) const NONE: Self = Self { timestamp: -1, offset: -1 };
 
-    /// What an entry of the time index says.
+    /// Converts a time index entry.
     pub(crate) fn of_entry(segment: &Segment, entry: Option<TimeEntry>) -> Self {
         entry.map_or(Self::NONE, |TimeEntry { timestamp, offset }| Self {
             timestamp,
@@ -26,8 +26,8 @@ impl Largest {
         })
     }
 
-    /// Of a segment that was closed: the last entry of its time index, if the log agrees with it.
-    /// An index that it contradicts is not used any more.
+    /// The largest timestamp of a closed segment: the last time index entry, if it matches the log.
+    /// An inconsistent index is no longer used.
     pub(crate) fn of_closed(segment: &Arc<Segment>) -> Result<Self, Error> {
         if !segment.is_suspect() {
             match last_entry(segment) {
@@ -39,8 +39,9 @@ impl Largest {
         Self::NONE.and_batches(segment, 0)
     }
 
-    /// Of a segment that was written: its time index, and the batches after the last entry of the
-    /// offset index, with every one of which the time index was brought up to date.
+    /// The largest timestamp of a segment that was being written. It comes from the time index and
+    /// the batches after the last offset index entry, since each such entry also updated the time
+    /// index.
     pub(crate) fn of_open(segment: &Arc<Segment>) -> Result<Self, Error> {
         let last = segment.times.last(segment.io(SegmentFile::TimeIndex))?;
         let indexed = segment.offsets.last(segment.io(SegmentFile::OffsetIndex))?;
@@ -48,7 +49,7 @@ impl Largest {
         Self::of_entry(segment, last).and_batches(segment, from)
     }
 
-    /// This, or what the batches from `position` on have.
+    /// The maximum of this timestamp and those of the batches from `position` on.
     fn and_batches(mut self, segment: &Arc<Segment>, position: u32) -> Result<Self, Error> {
         let mut scanner = Scanner::new(segment.log(), position, segment.size(), SCAN_CHUNK);
         loop {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::segment::Segment;
 
-/// Segments by base offset, never none. Immutable: the writer replaces it when a segment comes or
-/// goes. The last one is the active one, which still grows.
+/// Segments by base offset, never empty. Immutable: the writer replaces it when a segment is added
+/// or removed. The last one is the active one, which still grows.
 #[derive(Debug, Clone)]
 pub(crate) struct Segments(Box<[Arc<Segment>]>);
 
@@ -19,7 +19,7 @@ impl Segments {
         Self(segments.into())
     }
 
-    /// Of a slice, if it is not empty.
+    /// Creates a list from a slice; `None` if it is empty.
     pub(crate) fn of(segments: &[Arc<Segment>]) -> Option<Self> {
         (!segments.is_empty()).then(|| Self::new(segments.to_vec()))
     }
@@ -43,7 +43,7 @@ impl Segments {
         &self.0[after.saturating_sub(1)..]
     }
 
-    /// With one more segment at the end.
+    /// Returns a copy of the list with `segment` appended.
     pub(crate) fn with(&self, segment: Arc<Segment>) -> Self {
         let mut segments = Vec::with_capacity(self.0.len() + 1);
         segments.extend_from_slice(&self.0);

@@ -46,33 +46,32 @@ const UNKNOWN_TIMESTAMP: i64 = i64::MIN;
 const UNKNOWN_END: u32 = u32::MAX;
 
 /// A segment as readers see it. What changes while it is the active one is atomic: the writer
-/// publishes with the end, last, so whoever reads the end first sees what belongs to it.
+/// publishes the end last, so a reader that loads the end first sees consistent state.
 pub(crate) struct Segment {
     pub(crate) home: Arc<Home>,
     /// Offsets in this segment are at or above this.
     pub(crate) base_offset: i64,
     log: Handle,
-    /// Of the batches, if the log is encrypted.
+    /// The cipher of the batches, if the log is encrypted.
     cipher: ArcSwapOption<FileCipher>,
     /// End offset (relative) and size in one word, so that the two always belong together.
     end: AtomicU64,
     pub(crate) offsets: Index<OffsetEntry>,
     pub(crate) times: Index<TimeEntry>,
-    /// An index was seen to contradict the log; reads do without it until it is rebuilt.
+    /// An index is inconsistent with the log; reads bypass it until it is rebuilt.
     suspect: AtomicBool,
     /// Whether there is a transaction index.
     has_aborted: AtomicBool,
     /// How the files are named; [`SegmentFileStage::Deleted`] once they were taken out of use. Held
-    /// while a file is opened or renamed, so that nobody makes one anew that was just renamed.
+    /// while a file is opened or renamed, so that a file that was just renamed is not recreated.
     stage: Mutex<SegmentFileStage>,
     /// The segment whose files these were before, if it may still be taken out of use.
     before: Option<Arc<Segment>>,
     largest_timestamp: AtomicI64,
-    /// What of it is not to be given out.
+    /// The corrupt ranges, which must not be served.
     pub(crate) rot: Rot,
     /// Offset (relative) and position of the newest batches, packed like [`OffsetEntry`] but with
-    /// *base* offsets: who reads at the tail asks for one of these. Segments that nobody appends to
-    /// do without.
+    /// *base* offsets: tail reads request one of these. Allocated on the first append.
     recent: OnceLock<Box<[AtomicU64; RECENT]>>,
     recent_next: AtomicU32,
 }
@@ -98,14 +97,14 @@ pub(crate) struct Located {
 }
 
 impl Segment {
-    /// A new segment. Its files come with the first write.
+    /// A new segment. Its files are created on the first write.
     pub(crate) fn new(home: Arc<Home>, base_offset: i64) -> Self {
         let segment = Self::build(home, base_offset, Index::empty(), Index::empty());
         segment.publish(base_offset, 0);
         segment
     }
 
-    /// A new segment that the cleaner writes, under names of its own.
+    /// A new segment that the cleaner writes, with the `.cleaned` suffix.
     pub(crate) fn cleaned(home: Arc<Home>, base_offset: i64) -> Self {
         let segment = Self::new(home, base_offset);
         *segment.stage() = SegmentFileStage::Cleaned;
@@ -127,7 +126,7 @@ impl Segment {
         segment
     }
 
-    /// A segment of whose index files so many entries count.
+    /// A segment whose index files have the given numbers of valid entries.
     pub(crate) fn with_entries(
         home: Arc<Home>,
         base_offset: i64,
@@ -183,12 +182,13 @@ impl Segment {
         (known.then(|| self.base_offset + i64::from(end.offset)), end.position)
     }
 
-    /// Lets readers see the file up to here. For the one writer.
+    /// Lets readers see the file up to here. Only the writer may call this.
     pub(crate) fn publish(&self, next_offset: i64, size: u32) {
         self.end.store(pack_end(self.relative(next_offset), size), Ordering::Release);
     }
 
-    /// Notes where a new batch starts. For the one writer, before [`publish`](Self::publish).
+    /// Records where a new batch starts. Only the writer calls this, before
+    /// [`publish`](Self::publish).
     pub(crate) fn note_recent(&self, base_offset: i64, position: u32) {
         let next = self.recent_next.load(Ordering::Relaxed);
         let entry = OffsetEntry { offset: self.relative(base_offset), position: position | USED };
@@ -197,7 +197,7 @@ impl Segment {
         self.recent_next.store(next.wrapping_add(1), Ordering::Relaxed);
     }
 
-    /// Where the batch with this very base offset starts, if it is one of the newest.
+    /// Where the batch with exactly this base offset starts, if it is one of the newest.
     pub(crate) fn recent(&self, base_offset: i64) -> Option<u32> {
         let offset = u32::try_from(base_offset.checked_sub(self.base_offset)?).ok()?;
         self.recent.get()?.iter().find_map(|slot| {
@@ -207,7 +207,7 @@ impl Segment {
         })
     }
 
-    /// An offset of this segment relative to its base; checked when the batch was let in.
+    /// An offset of this segment relative to its base; checked when the batch was appended.
     pub(crate) fn relative(&self, offset: i64) -> u32 {
         offset.saturating_sub(self.base_offset).clamp(0, i64::from(u32::MAX)) as u32
     }
@@ -229,7 +229,7 @@ impl Segment {
                 Ok(None) => {}
                 Ok(start @ Some(entry)) => {
                     match self.locate_from(entry.position, start, offset, end) {
-                        // Where the log itself is known to be rotten the index need not be.
+                        // If the log itself is known to be corrupt, the index may be intact.
                         Err(Error::Corrupt { .. }) if self.rot.is_empty() => self.distrust(),
                         found => return found,
                     }
@@ -263,8 +263,8 @@ impl Segment {
         }
         let mut scanner = Scanner::new(self.log(), position, end, LOOKUP_CHUNK);
         let (mut first, mut rotten) = (entry, None);
-        // A batch that says it goes up to the offset, or over it: it does unless the next one begins
-        // before that, which shows that its header is not what was written.
+        // A batch whose header claims to reach the offset. If the next batch overlaps it, that
+        // header is corrupt.
         let mut around: Option<Located> = None;
         loop {
             if let Some(stretch) = self.rot.at(scanner.position()) {
@@ -281,7 +281,7 @@ impl Segment {
             let base_offset = header.base_offset();
             let last_offset = header.last_offset();
             if last_offset < base_offset {
-                // Nobody wrote that. Where it ends may still be true.
+                // The header is corrupt, but its size may still be correct.
                 let end = position + header.size() as u32;
                 (first, rotten) = (None, Some(Stretch { position, end }));
                 continue;
@@ -312,7 +312,7 @@ impl Segment {
                 }
                 around = Some(found);
             }
-            // What is asked for lies behind a good batch, not in what is rotten before it.
+            // The requested offset is after a valid batch, so not in the corrupt range before it.
             rotten = None;
         }
         match (around, rotten) {
@@ -321,7 +321,7 @@ impl Segment {
         }
     }
 
-    /// What a read is told that asks for what is rotten.
+    /// The error for a read of a corrupt range.
     pub(crate) fn rotten(self: &Arc<Self>, stretch: Stretch) -> Error {
         Error::corrupt(
             self.log().path(),
@@ -339,8 +339,8 @@ impl Segment {
         self.locate_from(position, None, i64::MIN, end)
     }
 
-    /// An offset above those of the batches in a stretch of the file, as tight as the index
-    /// tells; `None` when the stretch goes over the last entry.
+    /// An upper bound on the offsets in a file range, as tight as the index allows; `None` if the
+    /// range extends past the last entry.
     pub(crate) fn upper_bound_offset(
         self: &Arc<Self>,
         position: u32,
@@ -375,7 +375,7 @@ impl Segment {
 
     /// Reads without the indexes from now on.
     pub(crate) fn distrust(self: &Arc<Self>) {
-        // Of a segment taken out of use, the indexes may belong to another by now.
+        // The index files of a discarded segment may belong to another segment by now.
         if !self.suspect.swap(true, Ordering::Relaxed) && !self.is_discarded() {
             self.home.dir.note_distrusted();
             let path = self.io(SegmentFile::OffsetIndex).path();
@@ -393,7 +393,7 @@ impl Segment {
             return Ok(known);
         }
         let largest = Largest::of_closed(self)?.timestamp;
-        // The writer may know better by now.
+        // The writer may have stored a newer value meanwhile.
         let set = self.largest_timestamp.compare_exchange(
             UNKNOWN_TIMESTAMP,
             largest,
@@ -415,7 +415,7 @@ impl Segment {
         self.has_aborted.store(has_aborted, Ordering::Release);
     }
 
-    /// Takes note that the files are going away. Readers that have one open may finish.
+    /// Marks the files as deleted. Readers that have one open may finish.
     pub(crate) fn discard(&self) {
         *self.stage() = SegmentFileStage::Deleted;
     }
@@ -429,7 +429,7 @@ impl Segment {
         self.stage.lock()
     }
 
-    /// Where one of its files is now.
+    /// The current path of one of the segment's files.
     pub(crate) fn path(&self, file: SegmentFile) -> PathBuf {
         self.path_in(file, *self.stage())
     }
@@ -473,8 +473,8 @@ impl Segment {
         self.home.dir.files().open(self.path_in(file, *stage), OpenOptions::read())
     }
 
-    /// Gives the files the names of another stage, the log first: what is renamed of an
-    /// interrupted swap can then be told from the log alone (kafka-storage 3.6).
+    /// Renames the files to another stage, the log first: the progress of an interrupted swap can
+    /// then be determined from the log alone (kafka-storage 3.6).
     pub(crate) fn rename(&self, to: SegmentFileStage) -> Result<(), Error> {
         let mut stage = self.stage();
         for file in SegmentFile::OF_SEGMENT {
@@ -496,7 +496,7 @@ impl Segment {
         Self { before: Some(self.clone()), rot: self.rot.clone(), cipher, ..reindexed }
     }
 
-    /// Makes the files of a segment as far as they are not there.
+    /// Creates the segment's missing files.
     pub(crate) fn create_files(self: &Arc<Self>) -> Result<(), Error> {
         [SegmentFile::Log, SegmentFile::OffsetIndex, SegmentFile::TimeIndex]
             .into_iter()

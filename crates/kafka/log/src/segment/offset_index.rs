@@ -6,8 +6,8 @@ use crate::segment::index::IndexEntry;
 
 /// The batch whose last offset is `offset` starts at `position`.
 ///
-/// Both are packed into one word, in the file as in memory, so that readers may look at entries
-/// that a writer is still adding to.
+/// Both are packed into one word, in the file as in memory, so that readers may read entries that a
+/// writer is still adding to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OffsetEntry {
     /// Last offset of the batch, relative to the base offset of the segment.

@@ -1,4 +1,4 @@
-//! Bit rot: stretches of closed segments that are not what was written. Reads end before them.
+//! Bit rot: the corrupt ranges of closed segments. Reads stop before them.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -10,25 +10,25 @@ use crate::segment::Segment;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
 
-/// A stretch of a segment's file that holds no batches, or such as must not be given out.
+/// A range of a segment file that holds no batches, or batches that must not be served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stretch {
     pub(crate) position: u32,
     pub(crate) end: u32,
 }
 
-/// What is known of a segment to be rotten, by position. Costs a word where nothing is.
+/// The known corrupt ranges of a segment, by position. Allocates nothing if there are none.
 #[derive(Debug, Default)]
 pub(crate) struct Rot(OnceLock<Box<Mutex<Vec<Stretch>>>>);
 
 impl Rot {
-    /// The first stretch that ends above `position`.
+    /// The first corrupt range that ends above `position`.
     pub(crate) fn from(&self, position: u32) -> Option<Stretch> {
         let known = self.0.get()?.lock();
         known.iter().find(|stretch| stretch.end > position).copied()
     }
 
-    /// The stretch around `position`.
+    /// The corrupt range that contains `position`.
     pub(crate) fn at(&self, position: u32) -> Option<Stretch> {
         self.from(position).filter(|stretch| stretch.position <= position)
     }
@@ -37,14 +37,14 @@ impl Rot {
         self.0.get().is_none_or(|known| known.lock().is_empty())
     }
 
-    /// A stretch is again what was written.
+    /// Removes a range that was repaired.
     pub(crate) fn remove(&self, mended: Stretch) {
         if let Some(known) = self.0.get() {
             known.lock().retain(|stretch| *stretch != mended);
         }
     }
 
-    /// Takes note of a stretch; whether it was not known.
+    /// Records a corrupt range. Returns whether it is new.
     fn add(&self, stretch: Stretch) -> bool {
         let mut known = self.0.get_or_init(Box::default).lock();
         let is_new = !known.contains(&stretch);
@@ -67,23 +67,21 @@ impl Clone for Rot {
     }
 }
 
-/// A batch that was found to be rotten.
+/// A batch that was found to be corrupt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RottenBatch {
-    /// The file.
     pub path: PathBuf,
-    /// Where the batch begins in it.
+    /// The position of the batch in the file.
     pub position: u64,
-    /// Where the next one begins that can be read.
+    /// The position of the next readable batch.
     pub end: u64,
     /// No record from this offset on up to the next batch can be read.
     pub offset: i64,
-    /// What does not fit.
     pub reason: String,
 }
 
 impl RottenBatch {
-    /// Names it in the log of the server.
+    /// Reports the corrupt batch in the server log.
     pub fn report(&self) {
         let Self { path, position, end, offset, reason } = self;
         tracing::error!(
@@ -94,8 +92,8 @@ impl RottenBatch {
     }
 }
 
-/// Takes note that there is no good batch at a position of a closed segment. Whoever finds it says
-/// so in the log; `None` when it was known.
+/// Records a corrupt batch at a position of a closed segment, for the caller to log. Returns `None`
+/// if it was already known.
 pub(crate) fn note(
     segment: &Arc<Segment>,
     position: u32,
@@ -103,7 +101,7 @@ pub(crate) fn note(
     reason: String,
 ) -> Result<Option<RottenBatch>, Error> {
     let end = match whole_at(segment, position)? {
-        // Its size is right where another batch follows, or the end.
+        // The batch size is correct if a valid batch or the segment end follows.
         Some(end) if end == segment.size() || is_good(segment, end)? => end,
         _ => resume_after(segment, position)?,
     };
@@ -123,7 +121,7 @@ fn whole_at(segment: &Arc<Segment>, position: u32) -> Result<Option<u32>, Error>
     }
 }
 
-/// Whether a batch at a position is what was written.
+/// Whether the batch at a position is intact.
 pub(crate) fn is_good(segment: &Arc<Segment>, position: u32) -> Result<bool, Error> {
     let mut scanner = Scanner::new(segment.log(), position, segment.size(), LOOKUP_CHUNK);
     match scanner.next_batch() {
@@ -133,12 +131,12 @@ pub(crate) fn is_good(segment: &Arc<Segment>, position: u32) -> Result<bool, Err
     }
 }
 
-/// Bytes behind a rotten batch that are searched for the next one.
+/// Bytes after a corrupt batch that are searched for the next one.
 const SEARCH_MAX: u32 = 4 << 20;
-/// Bytes whose checksums are computed in that search: records may look like batches on purpose.
+/// The maximum bytes checksummed in that search: records may be crafted to look like batches.
 const CHECKED_MAX: usize = 64 << 20;
 
-/// Where the next good batch begins when the size of the one at `position` is not to be trusted.
+/// Where the next valid batch begins when the size of the one at `position` is not to be trusted.
 pub(crate) fn resume_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
     let indexed = indexed_after(segment, position)?;
     if indexed - position > SEARCH_MAX {
@@ -151,8 +149,8 @@ pub(crate) fn resume_after(segment: &Arc<Segment>, position: u32) -> Result<u32,
     Ok(found.map_or(indexed, |at| position + at as u32))
 }
 
-/// Whether good batches follow one after the other from a place up to the end of `bytes`.
-/// `left` bytes may be looked at for that.
+/// Whether contiguous valid batches run from `at` to the end of `bytes`. Checks at most `left`
+/// bytes.
 fn leads_to_end(segment: &Segment, bytes: &[u8], mut at: usize, left: &mut usize) -> bool {
     while at < bytes.len() {
         let Ok(Some(batch)) = BatchView::first(&bytes[at..]) else { return false };
@@ -172,7 +170,7 @@ fn is_sound(segment: &Segment, batch: &BatchView<'_>) -> bool {
         && batch.verify_crc().is_ok()
 }
 
-/// The next position that the index has a good batch at; the end of the segment if there is none.
+/// The next indexed position with a valid batch; the end of the segment if there is none.
 fn indexed_after(segment: &Arc<Segment>, position: u32) -> Result<u32, Error> {
     let io = segment.io(SegmentFile::OffsetIndex);
     let (mut nth, _) = segment.offsets.search(io, |entry| entry.position <= position)?;

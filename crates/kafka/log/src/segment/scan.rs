@@ -1,4 +1,4 @@
-//! Walking over the batches of a segment by their headers.
+//! Scans the batches of a segment by their headers.
 
 use records::{BatchHeader, BatchView, layout};
 
@@ -7,11 +7,10 @@ use crate::segment::file_io::SegmentIo;
 
 /// Bytes read at a time when looking for one batch near an index entry.
 pub(crate) const LOOKUP_CHUNK: usize = 4096;
-/// Bytes read at a time when a whole segment is gone through.
+/// Bytes read at a time when a whole segment is scanned.
 pub(crate) const SCAN_CHUNK: usize = 256 * 1024;
 
-/// Goes from batch to batch. What does not hold together, or reaches over the end, is
-/// [`Error::Corrupt`].
+/// Iterates over batches. One that is malformed or extends past the end is [`Error::Corrupt`].
 pub(crate) struct Scanner<'a> {
     io: SegmentIo<'a>,
     position: u32,
@@ -27,7 +26,7 @@ impl<'a> Scanner<'a> {
         Self { io, position, end, chunk, buf: Vec::new(), buf_position: position }
     }
 
-    /// Goes on at another position further on.
+    /// Resumes at a later position.
     pub(crate) fn skip_to(&mut self, position: u32) {
         if Self::front(&mut self.buf, self.buf_position, position).is_none() {
             self.buf.clear();
@@ -60,7 +59,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// The next batch's position and bytes; `None` at the end. The checksum is not looked at.
+    /// The next batch's position and bytes; `None` at the end. The checksum is not verified.
     pub(crate) fn next_batch(&mut self) -> Result<Option<(u32, BatchView<'_>)>, Error> {
         let Some((position, header)) = self.next_header()? else { return Ok(None) };
         let size = header.size();

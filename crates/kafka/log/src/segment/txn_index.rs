@@ -12,7 +12,7 @@ use crate::{Error, SegmentFile};
 
 const SIZE: usize = 34;
 const VERSION: i16 = 0;
-/// So many entries fill a page.
+/// This many entries fill a page.
 const READ_AT_ONCE: u64 = 120;
 
 /// The bytes of one entry.
@@ -37,13 +37,12 @@ fn decode_entry(bytes: &[u8; SIZE]) -> Option<AbortedTransaction> {
         last_offset: fields.next()?,
         last_stable_offset: fields.next()?,
     };
-    // The marker comes behind the first record; zeros are what a power loss may leave.
+    // The marker comes after the first record; zeros are what a power loss may leave.
     let valid = bytes[..2] == VERSION.to_be_bytes() && entry.first_offset < entry.last_offset;
     valid.then_some(entry)
 }
 
-/// Reads all entries. A file that does not hold together is given up at the first entry that is
-/// wrong, which is the error.
+/// Reads all entries. Fails at the first invalid one.
 pub(crate) fn read(segment: &Arc<Segment>) -> Result<Vec<AbortedTransaction>, Error> {
     Reader::open(segment)?.map_or(Ok(Vec::new()), |reader| reader.entries(0..reader.count()))
 }
@@ -64,7 +63,7 @@ pub(crate) fn aborted_in(
                 if entry.last_offset >= offsets.start && entry.first_offset < offsets.end {
                     aborted.push(entry);
                 }
-                // All later ones began at or after this offset.
+                // All later transactions began at or after this offset.
                 if entry.last_stable_offset >= offsets.end {
                     return Ok(aborted);
                 }
@@ -91,7 +90,7 @@ impl<'a> Reader<'a> {
         let path = || segment.path(SegmentFile::TxnIndex);
         match opened.and_then(|file| Ok(Self { segment, len: file.len()?, file })) {
             Ok(reader) => Ok(Some(reader)),
-            // Which transactions were aborted is not known any more: whoever asks has to look anew.
+            // The transaction index was deleted: the caller must retry with the current segments.
             Err(error) if error.kind() == io::ErrorKind::NotFound && segment.is_discarded() => {
                 Err(Error::Closed { path: path() })
             }
@@ -100,7 +99,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The number of entries. One that is cut off counts, so that reading it fails.
+    /// The number of entries. A partial entry counts, so that reading it fails.
     fn count(&self) -> u64 {
         self.len.div_ceil(SIZE as u64)
     }
@@ -126,14 +125,14 @@ impl<'a> Reader<'a> {
         let mut bytes = vec![0; (end - start) as usize];
         match self.file.read_exact_at(&mut bytes, start) {
             Ok(()) => decode(&bytes).map_err(corrupt),
-            // A truncation has written the file anew. That is no fault of the disk.
+            // A truncation rewrote the file. This is not a disk failure.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(corrupt(0)),
             Err(error) => self.segment.home.checked(&path(), Err(error)),
         }
     }
 }
 
-/// The entries in the bytes of a file, or the position of the first that is none.
+/// The entries in the bytes of a file, or the position of the first invalid one.
 pub fn decode(bytes: &[u8]) -> Result<Vec<AbortedTransaction>, u64> {
     let (entries, rest) = bytes.as_chunks::<SIZE>();
     let mut decoded = Vec::with_capacity(entries.len());
@@ -143,7 +142,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<AbortedTransaction>, u64> {
     if rest.is_empty() { Ok(decoded) } else { Err((entries.len() * SIZE) as u64) }
 }
 
-/// Adds an entry. For the one writer.
+/// Adds an entry. Only the writer may call this.
 ///
 /// # Errors
 /// [`Error::NoSpace`]: nothing was added.
@@ -154,7 +153,7 @@ pub(crate) fn append(segment: &Arc<Segment>, entry: &AbortedTransaction) -> Resu
         let len = file.len()?;
         let end = len - len % SIZE as u64;
         file.write_all_at(&encode(entry), end).or_else(|error| {
-            // No half of an entry stays.
+            // Remove the partial entry.
             file.set_len(end)?;
             Err(error)
         })

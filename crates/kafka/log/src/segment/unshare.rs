@@ -1,8 +1,8 @@
 //! Copy on write for segment files that a topic shares with its branches.
 //!
-//! **Invariant:** a file with several hard links is only read, renamed or removed. Whoever cuts a
-//! closed segment, appends to it again or rebuilds its indexes calls this first. Repairing rot is
-//! the exception: it writes what all sharers should have.
+//! **Invariant:** a file with several hard links is only read, renamed or removed. Code that
+//! truncates a closed segment, appends to it again or rebuilds its indexes calls this first.
+//! Repairing corruption is the exception: it writes what all sharers should have.
 
 use std::io;
 use std::path::Path;
@@ -22,7 +22,7 @@ impl Segment {
             .try_for_each(|file| self.unshare_file(file))
     }
 
-    /// The same for all files. The log comes last, so that it tells whether there is anything to do.
+    /// Unshares all files. The log file comes last, so that it shows whether any work is left.
     pub(crate) fn unshare(&self) -> Result<(), Error> {
         if self.is_shared(SegmentFile::Log)? {
             self.unshare_indexes()?;
@@ -44,7 +44,7 @@ impl Segment {
             return Ok(());
         }
         let (files, path) = (self.home.dir.files(), self.path(file));
-        // The next start removes what a crash leaves of it.
+        // After a crash, the next start removes the temporary file.
         let temporary = path.with_added_extension("tmp");
         let replaced = files.open(&path, OpenOptions::read()).and_then(|from| {
             copy(files, &from, from.len()?, &temporary)?.sync_all()?;
