@@ -1,4 +1,4 @@
-//! The shards that this broker leads, and the calls that reach them.
+//! The shards that this broker leads, and the routing of requests to them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,12 +22,12 @@ use crate::standby::Standbys;
 use crate::status::{SharedStatus, Status};
 use crate::task::{self, Context};
 
-/// Shards that replay their logs at a time. More of them would not finish sooner where cores are
-/// few, and would slow down the shards that serve.
+/// The maximum number of shards that replay their logs concurrently. With few cores, more would not
+/// finish sooner and would slow down the active shards.
 const LOADS_MAX: usize = 2;
 
-/// A request that may wait for its shard to be loaded waits at most this long. Requests behind it on
-/// the same connection, such as heartbeats, wait for its answer.
+/// A request that may wait for its shard to be loaded waits at most this long. Requests behind it
+/// on the same connection, such as heartbeats, wait for its response.
 const LOAD_WAIT: Duration = Duration::from_secs(2);
 
 /// Runs the shards of one internal topic whose partitions are led here. Clones are the same
@@ -35,16 +35,16 @@ const LOAD_WAIT: Duration = Duration::from_secs(2);
 pub struct Coordinator<S: Shard> {
     common: Arc<Common<S>>,
     shards: Arc<RwLock<BTreeMap<i32, LedShard<S>>>>,
-    /// Changed under the lock of `shards`, so that no partition has both.
+    /// Modified under the `shards` lock, so that no partition has both a shard and a standby.
     standbys: Arc<Standbys<S>>,
 }
 
-/// What all shards of a coordinator have in common.
+/// The state shared by all shards of a coordinator.
 pub(crate) struct Common<S: Shard> {
     pub(crate) env: Env,
     pub(crate) settings: Settings,
     shard_settings: S::Settings,
-    /// What shards that are loaded from now on know of the cluster.
+    /// The cluster metadata for newly loaded shards.
     cluster: RwLock<S::Cluster>,
     /// The number of partitions that the topic has, or will have.
     partitions: AtomicI32,
@@ -54,7 +54,8 @@ pub(crate) struct Common<S: Shard> {
 }
 
 impl<S: Shard> Common<S> {
-    /// A shard that knows no cluster yet: a standby would keep an old one in memory.
+    /// Creates a shard without cluster metadata, since a standby would keep a stale image in
+    /// memory.
     pub(crate) fn new_shard(&self) -> S {
         S::new(self.shard_settings.clone(), S::Cluster::default())
     }
@@ -73,15 +74,15 @@ struct LedShard<S: Shard> {
 }
 
 impl<S: Shard> Drop for LedShard<S> {
-    /// Ends the task. Requests that wait in it fail with [`Error::NotCoordinator`].
+    /// Aborts the task. Its pending requests fail with [`Error::NotCoordinator`].
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
 impl<S: Shard> Coordinator<S> {
-    /// A coordinator without shards. `partitions` is the number of partitions that the topic has, or
-    /// will have; `perform` does what shards want done outside, and must not wait.
+    /// Creates a coordinator without shards. `partitions` is the number of partitions that the
+    /// topic has, or will have; `perform` executes the shards' side effects and must not block.
     pub fn new(
         env: Env,
         settings: Settings,
@@ -101,14 +102,14 @@ impl<S: Shard> Coordinator<S> {
         Self { common: Arc::new(common), shards: Arc::default(), standbys: Standbys::new() }
     }
 
-    /// Sets what shards that are loaded from now on know of the cluster, and returns what they knew
-    /// before. [`tell_all`](Self::tell_all) tells the others.
+    /// Sets the cluster metadata for newly loaded shards and returns the previous value. Existing
+    /// shards are notified through [`tell_all`](Self::tell_all).
     pub fn set_cluster(&self, cluster: S::Cluster) -> S::Cluster {
         let mut current = self.common.cluster.write();
         std::mem::replace(&mut *current, cluster)
     }
 
-    /// The topic has this many partitions, above 0.
+    /// Sets the topic's partition count, which is at least 1.
     pub fn set_partitions(&self, partitions: i32) {
         self.common.partitions.store(partitions.max(1), Ordering::Relaxed);
     }
@@ -118,8 +119,8 @@ impl<S: Shard> Coordinator<S> {
         partition_for(key, self.common.partitions.load(Ordering::Relaxed))
     }
 
-    /// This broker leads a partition of the topic in `leader_epoch`: the shard is loaded and then
-    /// serves. Repeated and older news change nothing. A shard of an earlier epoch is loaded again,
+    /// Loads and activates the shard of a partition that this broker leads in `leader_epoch`.
+    /// Duplicate and stale notifications are ignored. A shard of an earlier epoch is loaded again,
     /// because another broker may have written to its log in between.
     pub fn elected(&self, partition: i32, leader_epoch: i32, log: Arc<dyn ShardLog>) {
         let mut shards = self.shards_mut();
@@ -143,9 +144,9 @@ impl<S: Shard> Coordinator<S> {
         shards.insert(partition, LedShard { leader_epoch, inbox, status, task });
     }
 
-    /// This broker no longer leads a partition since `leader_epoch`, or the partition is deleted
-    /// (`None`). The shard is dropped, and all requests that wait in it fail with
-    /// [`Error::NotCoordinator`]. News that are older than the shard change nothing.
+    /// Drops the shard of a partition that this broker no longer leads as of `leader_epoch`, or
+    /// that was deleted (`None`). Its pending requests fail with [`Error::NotCoordinator`]. Stale
+    /// notifications are ignored.
     pub fn resigned(&self, partition: i32, leader_epoch: Option<i32>) {
         let mut shards = self.shards_mut();
         let is_old =
@@ -155,15 +156,15 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
-    /// This broker follows a partition of the topic: a standby replays what is committed there, so
-    /// that the shard is loaded at once if the broker is elected. `None` ends that.
+    /// Starts a standby for a partition that this broker follows. It replays committed records, so
+    /// that the shard loads immediately on failover. `None` stops the standby.
     pub fn follows(&self, partition: i32, log: Option<Arc<dyn ShardLog>>) {
         let shards = self.shards_mut();
         if let Some(log) = log.filter(|_| !shards.contains_key(&partition)) {
             return self.standbys.add(&self.common, partition, log);
         }
         let ended = self.standbys.remove(partition);
-        // To free a large shard takes a while, which requests for the others are not to wait for.
+        // Freeing a large shard is slow and must not block requests for other shards.
         drop(shards);
         drop(ended);
     }
@@ -175,8 +176,8 @@ impl<S: Shard> Coordinator<S> {
         self.standbys.clear();
     }
 
-    /// Asks the shard that holds a key. When this returns, the request is served or in the shard's
-    /// queue. A request that is wrong whatever the state is refused here.
+    /// Sends a request to the shard that owns a key. On return, the request has been served or
+    /// queued. A request that is invalid regardless of state is rejected here.
     pub fn call<C: Call<Shard = S>>(
         &self,
         key: &str,
@@ -185,11 +186,11 @@ impl<S: Shard> Coordinator<S> {
         self.call_shard(self.partition_for(key), request)
     }
 
-    /// As [`call`](Self::call), but while the shard is loaded the request waits in its queue, for at
-    /// most [`LOAD_WAIT`]. After that it may still be served.
+    /// As [`call`](Self::call), but while the shard is loading the request waits in its queue, for
+    /// at most [`LOAD_WAIT`]. After that it may still be served.
     ///
-    /// This is for commits: their clients try again only two or three times, within less than half a
-    /// second, and then bother the application.
+    /// This is for offset commits: clients retry them only two or three times, within less than
+    /// half a second, and then report the error to the application.
     pub fn call_when_loaded<C: Call<Shard = S>>(
         &self,
         key: &str,
@@ -209,7 +210,7 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
-    /// Asks the shard of a partition, for requests that are not about one key.
+    /// Sends a request that has no single key to the shard of a partition.
     pub fn call_shard<C: Call<Shard = S>>(
         &self,
         partition: i32,
@@ -218,7 +219,7 @@ impl<S: Shard> Coordinator<S> {
         self.request(partition, request, None, false)
     }
 
-    /// Asks the shard of a partition; what it writes becomes part of a transaction.
+    /// Sends a request to the shard of a partition, which writes its records in a transaction.
     pub fn call_in<C: Call<Shard = S>>(
         &self,
         transaction: InTransaction,
@@ -244,11 +245,11 @@ impl<S: Shard> Coordinator<S> {
                 reply_to,
             }),
         };
-        // A shard answers each request in its own kind.
+        // A shard's response type always matches the request type.
         async move { C::answer(reply.await?).ok_or(Error::UnknownServerError) }
     }
 
-    /// Ends a transaction in a partition. Answered when the marker is committed.
+    /// Ends a transaction in a partition. Completes when the marker is committed.
     pub fn end_transaction(&self, partition: i32, end: TransactionEnd) -> Reply<()> {
         let message = |reply_to| Message::EndTransaction { end: Box::new(end), reply_to };
         self.send(partition, false, message)
@@ -268,7 +269,7 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
-    /// The inbox of a shard that serves, or with `may_load` will do so when it is loaded.
+    /// The inbox of an active shard or, with `may_load`, of one that is still loading.
     fn inbox(&self, partition: i32, may_load: bool) -> Result<Arc<Inbox<S>>, Error> {
         let shards = self.shards_ref();
         let shard = shards.get(&partition).ok_or(Error::NotCoordinator)?;
@@ -291,7 +292,7 @@ impl<S: Shard> Coordinator<S> {
         }
     }
 
-    /// The partitions that are led here, and what their shards do.
+    /// The partitions that this broker leads, with the status of their shards.
     pub fn shards(&self) -> Vec<(i32, Status)> {
         let shards = self.shards_ref();
         shards.iter().map(|(partition, shard)| (*partition, shard.status.get())).collect()

@@ -1,8 +1,8 @@
-//! The way of messages into a shard.
+//! Message delivery to a shard.
 //!
-//! The thread that brings a quick request also serves it, if the shard is free. A commit of offsets
-//! then costs no change of threads, which would double its price. All other messages wait in a queue
-//! for the shard's task.
+//! The calling thread serves a quick request inline if the shard is not locked. An offset commit
+//! then needs no context switch, which would double its cost. All other messages are queued for the
+//! shard's task.
 //!
 //! Messages keep their order: while one is in the queue none is served before it, and the task takes
 //! messages out of the queue only while it holds the shard.
@@ -15,11 +15,11 @@ use tokio::sync::{Notify, Semaphore, mpsc};
 use crate::message::Message;
 use crate::task::ActiveShard;
 
-/// A shard and the queue before it.
+/// A shard and its message queue.
 pub(crate) struct Inbox<S: Shard> {
-    /// `None` while the shard is loaded.
+    /// `None` while the shard is loading.
     shard: Mutex<Option<ActiveShard<S>>>,
-    /// It has no bound of its own, but knows its length.
+    /// The channel is effectively unbounded, but tracks its length.
     queue: mpsc::Sender<Message<S>>,
     queue_max: usize,
     task_wake: Notify,
@@ -41,15 +41,15 @@ impl<S: Shard> Inbox<S> {
         left.map_or(Ok(()), |message| self.enqueue(message))
     }
 
-    /// Puts a message into the queue, also if that is full.
+    /// Enqueues a message even if the queue is full.
     pub(crate) fn enqueue(&self, message: Message<S>) -> Result<(), Error> {
         self.queue.try_send(message).map_err(|_| Error::NotCoordinator)?;
         self.wake_task();
         Ok(())
     }
 
-    /// Serves a quick message on this thread. Gives it back if it may take long, or if another
-    /// thread holds the shard.
+    /// Serves a quick message on this thread. Returns the message if it may take long, or if
+    /// another thread holds the shard.
     fn serve(&self, message: Message<S>) -> Option<Message<S>> {
         let Ok(mut shard) = self.shard.try_lock() else { return Some(message) };
         let Some(shard) = shard.as_mut().filter(|shard| shard.is_quick(&message)) else {
@@ -65,12 +65,12 @@ impl<S: Shard> Inbox<S> {
         self.task_wake.notify_one();
     }
 
-    /// Waits until somebody wakes the task.
+    /// Waits until the task is woken.
     pub(crate) async fn task_woken(&self) {
         self.task_wake.notified().await;
     }
 
-    /// The shard, for its task alone.
+    /// Locks the shard. Only its task may call this.
     ///
     /// # Panics
     /// If serving a request panicked: the shard may have made half of a change.

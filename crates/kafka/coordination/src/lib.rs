@@ -1,9 +1,9 @@
-//! Runs the shards of coordinators: loads them by replay, appends their records, answers at the
+//! Runs the shards of coordinators: loads them by replay, appends their records, responds at the
 //! high watermark, and fires their timers.
 //!
-//! [`Coordinator`] holds the shards of one internal topic that this broker leads, and
-//! standbys of those that it follows. The crate `coordinator` says what a shard is; [`ShardLog`] is
-//! what its partition has to offer.
+//! [`Coordinator`] holds the shards of one internal topic that this broker leads, and standbys of
+//! those that it follows. The crate `coordinator` defines a shard; [`ShardLog`] is the interface to
+//! its partition.
 
 mod driver;
 mod inbox;

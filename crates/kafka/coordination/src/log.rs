@@ -22,25 +22,23 @@ pub type Wait<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// Once the partition has another leader, `append`, `committed` and `read` fail with
 /// [`LogError::NotLeader`].
 pub trait ShardLog: Send + Sync + Debug + 'static {
-    /// The first offset there is.
     fn log_start_offset(&self) -> i64;
 
     /// The offset the next record gets.
     fn log_end_offset(&self) -> i64;
 
-    /// Records below it are committed. It never goes back while this broker leads.
+    /// Records below this offset are committed. It never decreases while this broker leads.
     fn high_watermark(&self) -> i64;
 
-    /// A number that changes before records are cut from the end of the log. No two logs have the
-    /// same.
+    /// A number that changes before the log is truncated. It is unique across logs.
     fn generation(&self) -> u64;
 
-    /// The largest batch that `append` takes, in bytes (`max.message.bytes`).
+    /// The largest batch that `append` accepts, in bytes (`max.message.bytes`).
     fn max_batch_bytes(&self) -> usize;
 
     /// Appends one batch as leader of `leader_epoch`, and returns the offset of its first record.
-    /// `verified` matters to batches of transactions. Must not wait for anything but the file
-    /// system's cache.
+    /// `verified` matters to batches of transactions. Must not block on anything but the page
+    /// cache.
     fn append(&self, leader_epoch: i32, batch: Bytes, verified: Verified) -> Result<i64, LogError>;
 
     /// Appends the marker that ends a transaction, and returns its offset.
@@ -50,14 +48,14 @@ pub trait ShardLog: Send + Sync + Debug + 'static {
     fn committed(&self, offset: i64) -> Wait<Result<i64, LogError>>;
 
     /// Reads whole batches from the one that holds `offset` on: at least one, further ones up to
-    /// `max_bytes`, none at the end of the log. Sees what is not committed, too.
+    /// `max_bytes`, none at the end of the log. Includes uncommitted records.
     fn read(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>>;
 
-    /// Does the same up to the high watermark, whoever leads the partition.
+    /// Like `read`, but stops at the high watermark and also works on a follower.
     fn read_committed(&self, offset: i64, max_bytes: usize) -> Wait<Result<Bytes, LogError>>;
 }
 
-/// Why the log of a shard did not do what it was asked.
+/// Why an operation on a shard's log failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     /// This broker does not lead the partition, or not in that leader epoch.
@@ -66,19 +64,19 @@ pub enum LogError {
     /// The partition does not exist here.
     #[error("unknown topic or partition")]
     UnknownPartition,
-    /// Fewer replicas are in sync than `min.insync.replicas` asks for.
+    /// Fewer replicas are in sync than `min.insync.replicas` requires.
     #[error("not enough in-sync replicas")]
     NotEnoughReplicas,
     /// The records were not replicated in time.
     #[error("the records were not replicated in time")]
     TimedOut,
-    /// The batch is larger than the log takes.
+    /// The batch exceeds the log's maximum batch size.
     #[error("the batch exceeds the maximum batch size of the log")]
     TooLarge,
-    /// A newer producer writes in the transaction.
+    /// The producer was fenced by a newer epoch.
     #[error("the producer is fenced by a newer producer epoch")]
     InvalidProducerEpoch,
-    /// A newer transaction coordinator wrote already.
+    /// The transaction coordinator was fenced by a newer one.
     #[error("the transaction coordinator is fenced by a newer coordinator epoch")]
     TransactionCoordinatorFenced,
     /// The records are not part of an open transaction.
@@ -87,13 +85,13 @@ pub enum LogError {
     /// The log directory failed.
     #[error("the log directory failed: {0}")]
     Storage(String),
-    /// The log holds what it must not hold, or refuses a batch for another reason.
+    /// The log contains invalid data, or rejects a batch for another reason.
     #[error("{0}")]
     Invalid(String),
 }
 
 impl From<&LogError> for Error {
-    /// The answer of a coordinator whose log refused the records (kafka-semantics 116).
+    /// Maps a log error to the error in the coordinator's response (kafka-semantics 116).
     fn from(error: &LogError) -> Self {
         match error {
             LogError::UnknownPartition | LogError::NotEnoughReplicas | LogError::TimedOut => {

@@ -1,11 +1,11 @@
-//! What goes into a shard, and where its effects come from.
+//! The messages to a shard, and the origin of its effects.
 
 use coordinator::Shard;
 use replica::{TransactionEnd, Verified};
 
 use crate::reply::ReplyTo;
 
-/// Where an effect comes from.
+/// The shard that produced an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
     /// The shard's partition.
@@ -18,9 +18,8 @@ pub struct Origin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InTransaction {
     pub producer_id: i64,
-    /// The producer's epoch.
     pub producer_epoch: i16,
-    /// What the transaction coordinator was asked about the partition.
+    /// The result of verifying the partition with the transaction coordinator.
     pub verified: Verified,
 }
 
@@ -38,7 +37,7 @@ pub(crate) enum Message<S: Shard> {
 }
 
 impl<S: Shard> Message<S> {
-    /// Whether the thread that brings the message may have it served at once.
+    /// Whether the calling thread may serve the message inline.
     pub(crate) fn is_quick(&self, shard: &S) -> bool {
         match self {
             Self::Request { request, .. } => shard.is_quick(request),

@@ -7,12 +7,13 @@ use records::{BatchView, EndTxnMarker, RecordView};
 use crate::driver::Common;
 use crate::log::ShardLog;
 
-/// The most bytes that the records of one batch may take uncompressed. Batches of coordinators are
-/// small; this is far above what Kafka writes.
+/// The maximum decompressed size of a batch, in bytes. Batches of coordinators are small; this is
+/// far above what Kafka writes.
 const DECOMPRESSED_MAX: usize = 256 << 20;
-/// The most unreadable records that the log names one by one. The others are only counted.
+/// The maximum number of unreadable records that are logged individually. The rest are only
+/// counted.
 const NAMED_MAX: u64 = 20;
-/// The most bytes of a key that the log shows.
+/// The maximum number of key bytes in a log message.
 const KEY_SHOWN_MAX: usize = 300;
 
 /// A shard, and how far its log is replayed.
@@ -47,7 +48,7 @@ impl<S: Shard> Replay<S> {
         }
     }
 
-    /// Whether it has seen every record below `offset` that was appended since it began. If
+    /// Whether the replay has seen every record below `offset` that was appended since it began. If
     /// compaction was faster, it may have missed the tombstone of a record that it has seen.
     pub(crate) fn has_seen_all_below(&self, offset: i64) -> bool {
         self.next_new_offset >= offset
@@ -76,7 +77,7 @@ impl<S: Shard> Replay<S> {
         for batch in records::batches(bytes) {
             let batch =
                 batch.map_err(|error| format!("after offset {}: {error}", self.next_offset))?;
-            // The shard forgets how to take back records that are committed.
+            // The shard drops its rollback state for committed records.
             self.shard.committed(high_watermark);
             self.replay_batch(bytes, &batch, now_ms).map_err(|error| {
                 format!("in the batch at offset {}: {error}", batch.base_offset())
@@ -114,7 +115,7 @@ impl<S: Shard> Replay<S> {
                     self.shard.replay(record.offset, producer_id, decoded, now_ms);
                     self.counts.records += 1;
                 }
-                // Left by a newer broker, or by an upgrade that was given up.
+                // Written by a newer broker, or during an aborted upgrade.
                 Ok(None) => self.counts.skipped += 1,
                 Err(error) => self.leave_out(&record, &error.to_string()),
             }
@@ -122,12 +123,12 @@ impl<S: Shard> Replay<S> {
         Ok(())
     }
 
-    /// Names a record that cannot be read. It stays in the log, and the others count.
+    /// Logs and skips an unreadable record. It stays in the log, and the other records still apply.
     fn leave_out(&mut self, record: &RecordView<'_>, reason: &str) {
         self.counts.unreadable += 1;
         if self.counts.unreadable <= NAMED_MAX {
             let key = record.key.unwrap_or_default();
-            // As it is stored: it has the name of the group, or the transactional id.
+            // The raw key contains the group id or the transactional id.
             let key = key[..key.len().min(KEY_SHOWN_MAX)].escape_ascii();
             let (shard, offset) = (&self.name, record.offset);
             tracing::error!(

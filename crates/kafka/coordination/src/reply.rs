@@ -1,4 +1,4 @@
-//! The way of an answer from the shard to its caller.
+//! Delivery of a response from the shard to its caller.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -6,12 +6,12 @@ use std::task::{Context, Poll, ready};
 use coordinator::Error;
 use tokio::sync::oneshot;
 
-/// The sender of an answer. Dropped without one, it fails the request with
+/// The sender of a response. Dropped without one, it fails the request with
 /// [`Error::NotCoordinator`].
 pub(crate) type ReplyTo<R> = oneshot::Sender<Result<R, Error>>;
 
-/// An answer that may still be on its way. The request is in the shard's queue already, so requests
-/// are served in the order of their calls, whenever their answers are awaited.
+/// A response that may still be pending. The request is already queued, so requests are served in
+/// call order, regardless of when their responses are awaited.
 #[derive(Debug)]
 #[must_use = "the request is made, but nobody looks at its answer"]
 pub struct Reply<R>(State<R>);
@@ -32,7 +32,7 @@ impl<R> Reply<R> {
     }
 }
 
-// Nothing in it is pinned.
+// No field is structurally pinned.
 impl<R> Unpin for Reply<R> {}
 
 impl<R> Future for Reply<R> {

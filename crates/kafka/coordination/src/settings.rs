@@ -7,9 +7,9 @@ use records::Compression;
 /// Settings of a coordinator, in the names that Kafka gives them for groups.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The most requests in the queue of a shard. One more is refused. Kafka has no bound.
+    /// The maximum number of queued requests per shard; more are rejected. Kafka has no limit.
     pub queue_max: usize,
-    /// The most requests of a shard without an answer. One more is refused. Kafka has no bound.
+    /// The maximum number of in-flight requests per shard; more are rejected. Kafka has no limit.
     pub unanswered_max: usize,
     /// How long a write may take until it is committed (`offsets.commit.timeout.ms`).
     pub write_timeout: Duration,
@@ -24,10 +24,9 @@ pub struct Settings {
 /// When the records of several requests are appended as one batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Linger {
-    /// As long as requests are waiting for their turn, but no longer than a few hundred of them take
-    /// (-1).
+    /// Linger while requests are queued, for at most a few hundred requests (-1).
     WhileBusy,
-    /// For this long, or until the batch is full; at zero every request has its own batch.
+    /// Linger for this long, or until the batch is full; at zero every request has its own batch.
     For(Duration),
 }
 

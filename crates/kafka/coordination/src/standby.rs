@@ -1,8 +1,9 @@
 //! Shards of partitions that this broker follows. They replay committed records as those come, so
 //! that little is left to load when the broker is elected.
 //!
-//! **Invariant:** a standby is taken over only if it is what a replay of the leader's log would give.
-//! It is dropped when its log was cut, and when compaction took records that it had not seen.
+//! **Invariant:** a standby is taken over only if it is what a replay of the leader's log would
+//! give. It is dropped when its log was truncated, and when compaction removed records that it had
+//! not seen.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -16,13 +17,14 @@ use crate::driver::Common;
 use crate::log::{LogError, ShardLog};
 use crate::replay::Replay;
 
-/// How often standbys look for new records. A new leader has at most those of this time to replay.
+/// How often standbys poll for new records. A new leader replays at most one such period.
 const PERIOD: Duration = Duration::from_secs(1);
-/// The pause before a replay that failed begins again. A replica that copies a compacted log fails
-/// until it has caught up.
+/// The backoff before a failed replay is retried. A replica that copies a compacted log fails until
+/// it has caught up.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// The standbys of one coordinator. One task keeps all of them up, and runs while there are any.
+/// The standbys of one coordinator. One task keeps all of them up to date, and runs while there are
+/// any.
 pub(crate) struct Standbys<S: Shard> {
     by_partition: Mutex<ByPartition<S>>,
 }
@@ -40,7 +42,7 @@ pub(crate) struct Standby<S: Shard> {
 }
 
 enum State<S: Shard> {
-    /// Nothing is replayed, and will not be before this time.
+    /// Nothing has been replayed, and the replay is paused until this time.
     Paused(Instant),
     /// The replay, and the generation of the log in which it began.
     Replaying(Box<Replay<S>>, u64),
@@ -85,7 +87,7 @@ impl<S: Shard> Standbys<S> {
     async fn keep_up(standbys: Weak<Self>, common: Arc<Common<S>>) {
         while let Some(all) = standbys.upgrade().and_then(|standbys| standbys.next_round()) {
             for standby in all {
-                // One that was removed meanwhile is replayed no further.
+                // A standby that was removed meanwhile stops replaying.
                 while let Some(standby) = standby.upgrade()
                     && standby.step(&common).await
                 {}
@@ -107,7 +109,7 @@ impl<S: Shard> Standbys<S> {
 }
 
 impl<S: Shard> Standby<S> {
-    /// Ends the standby. Returns its replay, if that is one of the log that the broker leads now.
+    /// Stops the standby. Returns its replay if that matches the log that the broker now leads.
     pub(crate) async fn take(&self, led: &dyn ShardLog) -> Option<Replay<S>> {
         match std::mem::replace(&mut *self.state.lock().await, State::Taken) {
             State::Replaying(replay, generation) if generation == led.generation() => Some(*replay),
@@ -130,7 +132,8 @@ impl<S: Shard> Standby<S> {
                 Box::new(Replay::new(common, self.partition, &*self.log))
             }
         };
-        // What is committed during this step waits for the next round, or a busy log had no end.
+        // Records committed during this step wait for the next round; otherwise the round would
+        // never end on a busy log.
         let (from, high_watermark) = (replay.next_offset, self.log.high_watermark());
         match self.advance(common, replay, generation, high_watermark).await {
             Ok(replay) => {
@@ -160,7 +163,7 @@ impl<S: Shard> Standby<S> {
         let read = self.log.read_committed(replay.next_offset, common.settings.load_buffer_bytes);
         let bytes = match read.await {
             Ok(bytes) if self.log.generation() == generation => bytes,
-            // The log was cut meanwhile, is being cut, or is closed.
+            // The log was truncated meanwhile, is being truncated, or is closed.
             Ok(_) | Err(LogError::NotLeader) => return Ok(replay),
             Err(error) => return Err(error.to_string()),
         };

@@ -6,8 +6,8 @@ use std::hash::Hash;
 
 use env::Instant;
 
-/// Timers by name. Every heartbeat starts a session timer again, so that has to be cheap: the heap
-/// keeps the earlier time, and is corrected when that comes.
+/// Timers by name. Every heartbeat resets a session timer, so that has to be cheap: the heap keeps
+/// the earlier time, and is corrected when that expires.
 #[derive(Debug)]
 pub(crate) struct Timers<K> {
     due: HashMap<K, Instant>,
@@ -37,13 +37,12 @@ impl<K: Clone + Hash + Ord> Timers<K> {
         self.due.remove(key)
     }
 
-    /// No timer fires before this time. If the next one was stopped or started again, none may fire
-    /// then.
+    /// No timer fires before this time. If the next one was cancelled or reset, none may fire then.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.heap.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Removes a timer whose time has come.
+    /// Removes an expired timer.
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<K> {
         while self.next().is_some_and(|at| at <= now) {
             let Reverse((_, key)) = self.heap.pop()?;
@@ -59,7 +58,7 @@ impl<K: Clone + Hash + Ord> Timers<K> {
         None
     }
 
-    /// Entries of stopped timers stay in the heap until their time comes. This bounds their number.
+    /// Entries of cancelled timers stay in the heap until they expire. This bounds their number.
     fn drop_stale_if_many(&mut self) {
         if self.heap.len() > 2 * self.due.len() + 64 {
             self.heap = self.due.iter().map(|(key, at)| Reverse((*at, key.clone()))).collect();

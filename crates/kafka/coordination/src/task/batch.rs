@@ -16,7 +16,7 @@ use crate::reply::ReplyTo;
 use crate::settings::Linger;
 use crate::status::Status;
 
-/// The most bytes that a record takes besides its key and value: lengths, deltas, attributes.
+/// The maximum size of a record besides its key and value: lengths, deltas, attributes.
 const RECORD_OVERHEAD_MAX: usize = 36;
 
 /// A batch that is not appended yet. Its records are already replayed into the shard.
@@ -30,7 +30,6 @@ pub(super) struct OpenBatch<S: Shard> {
     pub(super) events: Vec<Event<S>>,
 }
 
-/// A record, encoded.
 pub(super) struct Encoded<R> {
     pub(super) record: R,
     pub(super) key: Bytes,
@@ -73,7 +72,7 @@ impl<S: Shard> ActiveShard<S> {
     fn make_room(&mut self, size: usize, transaction: Option<InTransaction>) -> Result<(), Error> {
         let size_max = self.context.log.max_batch_bytes();
         if self.batch.as_ref().is_some_and(|batch| batch.builder.size() + size > size_max) {
-            // If this fails, records are lost that the event was decided on.
+            // If this fails, records that the event's outcome depends on are lost.
             self.append_batch()?;
         }
         if self.batch.is_some() {
@@ -145,7 +144,7 @@ impl<S: Shard> ActiveShard<S> {
 
     /// Ends a transaction. The marker comes after everything that was written so far.
     pub(super) fn end_transaction(&mut self, end: &TransactionEnd, reply_to: ReplyTo<()>) {
-        // If this fails, the events of the batch hear of it.
+        // A failure is reported to the batch's events.
         let _ = self.append_batch();
         if self.is_out_of_step {
             return;
@@ -179,13 +178,13 @@ impl<S: Shard> ActiveShard<S> {
         }
     }
 
-    /// Memory and log differ: nothing is served until the log is loaded again.
+    /// Stops serving until the shard is reloaded, because its state has diverged from the log.
     fn fall_out_of_step(&mut self) {
         self.is_out_of_step = true;
         self.context.status.set(Status::NOTHING_LOADED);
     }
 
-    /// Fails the events of a lost batch, the newest first, and then takes back its records.
+    /// Fails the events of a lost batch, the newest first, and then rolls back its records.
     fn fail_batch(&mut self, base_offset: i64, events: Vec<Event<S>>, error: Error) {
         let mut decisions = Vec::new();
         for event in events.into_iter().rev() {
@@ -196,7 +195,7 @@ impl<S: Shard> ActiveShard<S> {
         self.decisions.extend(decisions);
     }
 
-    /// When an open batch that lingers for a time has to be appended.
+    /// The linger deadline of the open batch.
     pub(super) fn batch_deadline(&self) -> Option<Instant> {
         match (&self.batch, self.context.common.settings.linger) {
             (Some(batch), Linger::For(time)) => Some(batch.opened + time),

@@ -1,4 +1,4 @@
-//! Carrying out what the shard decided.
+//! Executes the shard's outcomes.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ impl<S: Shard> ActiveShard<S> {
         self.carry_out(Decision { outcome, request, transaction, timer: None });
     }
 
-    /// Fires the timers whose time has come.
+    /// Fires the expired timers.
     pub(super) fn expire(&mut self) {
         let now = self.context.common.env.now();
         while let Some(timer) = self.timers.pop_due(now) {
@@ -65,7 +65,7 @@ impl<S: Shard> ActiveShard<S> {
         self.carry_out_all();
     }
 
-    /// Carries out an outcome, and those that follow from it.
+    /// Executes an outcome, and those that follow from it.
     pub(super) fn carry_out(&mut self, decision: Decision<S>) {
         self.decisions.push_back(decision);
         self.carry_out_all();
@@ -95,7 +95,7 @@ impl<S: Shard> ActiveShard<S> {
             }
             (None, _) | (Some(_), None) => {}
         }
-        // One of the commands may answer the request that was just put off.
+        // One of the commands may respond to the request that was just deferred.
         for command in commands {
             event.timers.extend(self.command(command));
         }
@@ -114,12 +114,12 @@ impl<S: Shard> ActiveShard<S> {
         }
         let linger = self.context.common.settings.linger;
         if transaction.is_some() || linger == Linger::For(Duration::ZERO) {
-            // If this fails, the events of the batch hear of it.
+            // A failure is reported to the batch's events.
             let _ = self.append_batch();
         }
     }
 
-    /// Carries out a command. Returns the timer that it stopped.
+    /// Executes a command. Returns the timer that it cancelled.
     fn command(&mut self, command: Command<S>) -> Option<(S::Timer, Instant)> {
         match command {
             Command::Reply { to, response } => {
@@ -188,7 +188,7 @@ impl<S: Shard> ActiveShard<S> {
         }
     }
 
-    /// Fails an event, and returns what the shard makes of that.
+    /// Fails an event, and returns the shard's resulting decision.
     pub(super) fn fail(&mut self, event: Event<S>, error: Error) -> Option<Decision<S>> {
         if let Some(reply) = event.reply {
             reply.send(Err(error));

@@ -28,9 +28,9 @@ impl LoadError {
     }
 }
 
-/// Replays the log into a new shard, or the rest of it into the standby's. Then it waits until all of
-/// the log is committed: a new leader does not know yet that it is, and without that it would tell of
-/// what was before.
+/// Replays the log into a new shard, or the rest of it into the standby's. Then it waits until all
+/// of the log is committed: a new leader's high watermark may lag, and the shard would otherwise
+/// serve stale state.
 pub(super) async fn load<S: Shard>(
     context: &Context<S>,
     standby: Option<Arc<Standby<S>>>,
@@ -54,8 +54,8 @@ pub(super) async fn load<S: Shard>(
     Ok(replay.shard)
 }
 
-/// Completes the standby's replay; returns it with the offset from which this was left to do. `None`
-/// if it is of no use, which a replay from the start may explain.
+/// Completes the standby's replay and returns it with the offset at which it resumed. Returns
+/// `None` if it is unusable; a full replay may then report the cause.
 async fn take_over<S: Shard>(
     context: &Context<S>,
     standby: Option<Arc<Standby<S>>>,

@@ -1,8 +1,8 @@
 //! The task of one shard, and the shard while it serves.
 //!
 //! The task loads the log. After that, requests and timers are served one after the other, by the
-//! task or by the threads that bring them. Records of several events share a batch; answers that
-//! need them wait until the high watermark has passed them.
+//! task or by the calling threads. Records of several events share a batch; responses that need
+//! them wait until the high watermark has passed them.
 
 mod batch;
 mod execute;
@@ -29,7 +29,7 @@ use crate::standby::Standby;
 use crate::status::{SharedStatus, Status};
 use crate::timers::Timers;
 
-/// What a shard's task works with.
+/// The dependencies of a shard's task.
 pub(crate) struct Context<S: Shard> {
     pub(crate) common: Arc<Common<S>>,
     /// The shard's name in logs, such as `__consumer_offsets-3`.
@@ -42,21 +42,21 @@ pub(crate) struct Context<S: Shard> {
 
 /// Why a shard stopped serving.
 enum Stop {
-    /// Memory and log differ: the shard has to be loaded again.
+    /// The in-memory state has diverged from the log: the shard must be reloaded.
     OutOfStep,
-    /// The log is led elsewhere, or failed.
+    /// Leadership has moved, or the log has failed.
     Lost(LogError),
 }
 
-/// A shard that serves.
+/// A loaded shard that serves requests.
 pub(crate) struct ActiveShard<S: Shard> {
     context: Context<S>,
     shard: S,
     timers: Timers<S::Timer>,
-    /// Requests that the shard answers later; in order, so that simulations repeat.
+    /// Requests with a deferred response. The map is ordered to keep simulations deterministic.
     answered_later: BTreeMap<Token, ReplyTo<S::Response>>,
     next_token: u64,
-    /// Outcomes that are not carried out yet.
+    /// Outcomes that are not executed yet.
     decisions: VecDeque<Decision<S>>,
     batch: Option<OpenBatch<S>>,
     uncommitted: Uncommitted<S>,
@@ -65,18 +65,18 @@ pub(crate) struct ActiveShard<S: Shard> {
     high_watermark: i64,
     /// What the task is waiting for.
     wake_up: WakeUp,
-    /// An append showed that memory and log differ.
+    /// An append showed that the in-memory state has diverged from the log.
     is_out_of_step: bool,
 }
 
-/// An outcome to carry out.
+/// An outcome to execute.
 struct Decision<S: Shard> {
     outcome: Outcome<S>,
-    /// The request that the outcome answers.
+    /// The request that the outcome responds to.
     request: Option<(Token, ReplyTo<S::Response>)>,
     /// The transaction that its records are part of.
     transaction: Option<InTransaction>,
-    /// The timer that it comes from.
+    /// The timer that produced the outcome.
     timer: Option<S::Timer>,
 }
 
@@ -87,7 +87,7 @@ impl<S: Shard> Decision<S> {
     }
 }
 
-/// Runs the shard until it moves away.
+/// Runs the shard until this broker loses leadership.
 pub(crate) async fn run<S: Shard>(
     mut context: Context<S>,
     mut standby: Option<Arc<Standby<S>>>,
@@ -162,7 +162,7 @@ impl<S: Shard> ActiveShard<S> {
         self.context.common.env.clock().wall_ms()
     }
 
-    /// The number of requests without an answer, wherever they wait.
+    /// The number of in-flight requests, in all stages.
     fn unanswered(&self) -> usize {
         self.answered_later.len()
             + self.uncommitted.len()

@@ -12,19 +12,19 @@ use crate::reply::ReplyTo;
 pub(super) struct Event<S: Shard> {
     pub(super) reply: Option<Reply<S>>,
     pub(super) after_write: Option<S::AfterWrite>,
-    /// The timers that the event used up, with the time when they fire if its records cannot be
+    /// The timers that the event consumed, with the time when they fire if its records cannot be
     /// written.
     pub(super) timers: Vec<(S::Timer, Instant)>,
 }
 
-/// An answer, and where it goes.
+/// A response and its channel.
 pub(super) enum Reply<S: Shard> {
     Response(ReplyTo<S::Response>, S::Response),
     TransactionEnded(ReplyTo<()>),
 }
 
 impl<S: Shard> Reply<S> {
-    /// Sends the answer, or an error in its place. The receiver may be gone.
+    /// Sends the response, or an error in its place. The receiver may be gone.
     pub(super) fn send(self, result: Result<(), Error>) {
         match self {
             Self::Response(reply_to, response) => {
@@ -37,7 +37,7 @@ impl<S: Shard> Reply<S> {
     }
 }
 
-/// Events by the offset behind their last record.
+/// Events by the offset after their last record.
 pub(super) struct Uncommitted<S: Shard> {
     queue: VecDeque<Entry<S>>,
     timeout: Duration,
@@ -59,7 +59,7 @@ impl<S: Shard> Uncommitted<S> {
         self.queue.len()
     }
 
-    /// Offsets and times only grow from call to call.
+    /// Offsets and times must not decrease between calls.
     pub(super) fn push(&mut self, until: i64, now: Instant, event: Event<S>) {
         self.queue.push_back(Entry { until, deadline: now + self.timeout, event });
     }
@@ -79,7 +79,7 @@ impl<S: Shard> Uncommitted<S> {
         self.queue.front().map(|entry| entry.until)
     }
 
-    /// The time at which the next event is late.
+    /// The time at which the next event times out.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.queue.front().map(|entry| entry.deadline)
     }

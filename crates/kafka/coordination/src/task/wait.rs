@@ -27,7 +27,7 @@ impl Alarm {
         Self { sleep: None }
     }
 
-    /// Waits until `at`, for ever without one.
+    /// Waits until `at`, or forever if it is `None`.
     async fn ring(&mut self, env: &Env, at: Option<Instant>) {
         let Some(at) = at else { return pending().await };
         let sleep = self.sleep.get_or_insert_with(|| Box::pin(env.sleep_until(at)));
@@ -48,7 +48,7 @@ pub(super) struct WakeUp {
 }
 
 impl WakeUp {
-    /// Whether a task that waits for this would sleep through something of `next`.
+    /// Whether a task that waits on these conditions would miss one of `next`.
     fn misses(self, next: Self) -> bool {
         let is_sooner = next.at.is_some_and(|next| self.at.is_none_or(|at| next < at));
         is_sooner || next.offset.is_some() && self.offset.is_none()
@@ -98,7 +98,7 @@ pub(super) async fn serve<S: Shard>(
 }
 
 impl<S: Shard> ActiveShard<S> {
-    /// Carries out what follows from loading.
+    /// Executes the outcome of loading the shard.
     pub(super) fn begin(&mut self) {
         let outcome = self.shard.loaded(self.now_ms());
         self.carry_out(Decision::unasked(outcome));
@@ -118,7 +118,7 @@ impl<S: Shard> ActiveShard<S> {
         (!self.is_out_of_step).then_some(self.wake_up)
     }
 
-    /// Serves one message on the thread that brought it. Returns whether the task has to wake up.
+    /// Serves one message on the calling thread. Returns whether the task has to wake up.
     pub(crate) fn serve_now(&mut self, message: Message<S>) -> bool {
         self.handle(message);
         self.append_if_due();
@@ -154,7 +154,7 @@ impl<S: Shard> ActiveShard<S> {
             if !is_due {
                 break;
             }
-            // If this fails, the events of the batch hear of it.
+            // A failure is reported to the batch's events.
             let _ = self.append_batch();
             self.carry_out_all();
         }
