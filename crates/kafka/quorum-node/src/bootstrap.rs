@@ -50,7 +50,7 @@ pub fn feature_records(features: &[(&str, i16)]) -> Result<Vec<Bytes>, wire::Enc
 /// first snapshot take precedence.
 ///
 /// # Errors
-/// The file cannot be read, or is not sound.
+/// The file cannot be read, or is corrupt.
 pub fn read(files: &Files, log_dir: &Path) -> Result<Option<Vec<Bytes>>, Error> {
     let snapshot = log_dir.join(METADATA_LOG_DIR).join(file_name(BOOTSTRAP_SNAPSHOT));
     match read_file(files, &snapshot)? {

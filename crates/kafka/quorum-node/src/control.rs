@@ -1,4 +1,4 @@
-//! Control records and batches of the metadata log: between bytes and the quorum's terms.
+//! Encodes and decodes the control records and batches of the metadata log.
 
 use bytes::Bytes;
 use quorum::message::{BatchSummary, FetchedRecords};
@@ -9,10 +9,10 @@ use wire::stored::raft::{
     KRaftVersionRecord, LeaderChangeMessage, VotersRecord, leader_change_message, voters_record,
 };
 
-/// Most bytes a batch of the metadata log or a snapshot may decompress to.
+/// The maximum decompressed size of a batch in the metadata log or a snapshot.
 pub(crate) const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
-/// Why bytes are not sound batches.
+/// Why batches could not be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum BatchError {
     /// Not a batch, or a corrupt one.
@@ -24,7 +24,7 @@ pub enum BatchError {
     /// The last batch is not complete.
     #[error("the last batch is truncated at byte {position}")]
     Partial {
-        /// Where it starts.
+        /// The byte position of the batch.
         position: usize,
     },
     /// A record without a value, or of an old format.
@@ -106,7 +106,7 @@ fn voters_to_stored(voters: &VoterSet) -> VotersRecord {
     VotersRecord { voters: voters.iter().map(voter).collect(), ..VotersRecord::default() }
 }
 
-/// The stored record in the quorum's terms; `None` for one that does not concern it.
+/// Converts a stored record to the quorum's type; `None` if the quorum does not use it.
 pub(crate) fn from_stored(record: wire::ControlRecord) -> Option<ControlRecord> {
     match record {
         wire::ControlRecord::LeaderChange(message) => {
@@ -169,7 +169,7 @@ pub(crate) fn control_records(
     Ok(control)
 }
 
-/// What the quorum has to know of a batch.
+/// Summarizes a batch for the quorum state machine.
 pub(crate) fn summarize(batch: &BatchView<'_>) -> Result<BatchSummary, BatchError> {
     let control = control_records(batch)?
         .into_iter()
@@ -183,11 +183,10 @@ pub(crate) fn summarize(batch: &BatchView<'_>) -> Result<BatchSummary, BatchErro
     })
 }
 
-/// Checks batches of the metadata log as a leader sent them, and says what the quorum has to know
-/// of them; a partial one at the end is cut off.
+/// Validates and summarizes batches fetched from the leader. A trailing partial batch is dropped.
 ///
 /// # Errors
-/// [`BatchError`] for the first batch that is not sound.
+/// [`BatchError`] for the first invalid batch.
 pub fn fetched(bytes: Bytes) -> Result<FetchedRecords, BatchError> {
     let mut summaries = Vec::new();
     let mut iter = batches(&bytes);

@@ -1,25 +1,25 @@
-//! What the metadata log does while its disk is full: it waits.
+//! Retries metadata log writes while the disk is full.
 //!
-//! Without the metadata log nothing can be decided, but everything else goes on; other voters, if
-//! there are any, elect another leader meanwhile. When there is room again nothing was lost.
+//! No metadata change can be committed here meanwhile, but the rest of the node keeps running, and
+//! any other voters elect a new leader. Writes resume without data loss once space is available.
 
 use std::time::Duration;
 
 use env::Env;
 
-/// How long until the next try.
+/// The retry backoff.
 const PAUSE: Duration = Duration::from_millis(250);
-/// It is said again after this many tries.
+/// The error is logged again after this many attempts.
 const SAY_AGAIN_AFTER: u32 = 240;
 
-/// Counts the tries of one write.
+/// Counts the attempts of one write.
 #[derive(Debug, Default)]
 pub(crate) struct DiskFullRetry {
     tries: u32,
 }
 
 impl DiskFullRetry {
-    /// Waits before the next try.
+    /// Waits before the next attempt.
     pub(crate) async fn wait(&mut self, env: &Env, error: &log::Error) {
         if self.tries.is_multiple_of(SAY_AGAIN_AFTER) {
             tracing::error!("metadata log writes are waiting for disk space: {error}");

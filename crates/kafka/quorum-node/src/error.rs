@@ -1,12 +1,12 @@
-//! What can go wrong in the quorum's driver, by what its caller can do about it.
+//! The errors of the quorum driver, grouped by how the caller can handle them.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-/// Why the node cannot take part in the quorum (any more). All of these end the node: without its
-/// metadata it can do nothing.
+/// Why the node cannot participate in the quorum. All of these are fatal, since a node cannot run
+/// without metadata.
 #[derive(Debug, Error)]
 pub enum Error {
     /// The metadata log failed.
@@ -15,43 +15,38 @@ pub enum Error {
     /// A file beside the log could not be read or written.
     #[error("{}: {source}", path.display())]
     Io {
-        /// The file.
+        /// The path of the failed operation.
         path: PathBuf,
-        /// What the system said.
         source: io::Error,
     },
-    /// A file does not hold what it should.
+    /// A file has invalid content.
     #[error("{}: {reason}", path.display())]
     Corrupt {
-        /// The file.
         path: PathBuf,
-        /// What is wrong with it, and where.
+        /// What is wrong with the file, and where.
         reason: String,
     },
-    /// A record or batch in the metadata log is not what a leader writes.
+    /// A record or batch in the metadata log is invalid.
     #[error("the metadata log is corrupt at offset {offset}: {reason}")]
     CorruptLog {
         /// Offset of the batch.
         offset: i64,
-        /// What is wrong with it.
         reason: String,
     },
     /// The metadata log could not be read.
     #[error("cannot read the metadata log from offset {from}: {source}")]
     ReadLog {
-        /// Where reading began.
+        /// The offset at which the read began.
         from: i64,
-        /// What the system said.
         source: io::Error,
     },
-    /// The log directories do not fit together: the metadata log is elsewhere, or gone.
+    /// The log directories are inconsistent: the metadata log is misplaced or missing.
     #[error("{}: {reason}; {remedy}", path.display())]
     Identity {
         /// The file or directory.
         path: PathBuf,
-        /// What does not fit.
         reason: String,
-        /// What to do about it.
+        /// How the operator can fix the error.
         remedy: String,
     },
     /// The leader lacks records that are committed here.
@@ -67,7 +62,7 @@ pub enum Error {
         /// The file with the stored high watermark.
         voter_state: PathBuf,
     },
-    /// The node would tell its cluster a loopback address that nobody asked for.
+    /// The node would advertise a loopback address that was not configured explicitly.
     #[error(
         "this node belongs to a cluster with a controller at {host}, but it would listen on \
          loopback only; start it with the --listen or --join flag of its first start, such as \
@@ -77,7 +72,7 @@ pub enum Error {
         /// The host of a voter.
         host: String,
     },
-    /// The node's task was ended from outside, or panicked.
+    /// The node's task was aborted, or panicked.
     #[error(transparent)]
     Task(env::TaskError),
     /// The node has stopped.
@@ -105,15 +100,14 @@ pub enum AppendError {
     /// This node does not lead, or leads in another epoch: nothing was appended.
     #[error("this node is not the leader of epoch {epoch}")]
     NotLeader {
-        /// The epoch asked for.
+        /// The requested epoch.
         epoch: i32,
     },
     /// The records do not fit into one batch: nothing was appended.
     #[error("{size} bytes of records exceed the maximum batch size of {max} bytes")]
     TooLarge {
-        /// Their size as a batch.
+        /// The batch size, in bytes.
         size: usize,
-        /// The limit.
         max: usize,
     },
     /// There was no record to append.
@@ -124,7 +118,7 @@ pub enum AppendError {
     Stopped,
 }
 
-/// Why it is not known that an offset is committed.
+/// Why a commit could not be confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CommitError {
     /// Another epoch began first: the records may or may not survive.

@@ -1,4 +1,4 @@
-//! Each of the machine's commands, done.
+//! Executes the state machine's commands.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::rpc::OutgoingRequest;
 use crate::voter_state::VOTER_STATE_FILE;
 
 impl Node {
-    /// Does one command to its end; what the machine has to know of the result comes back.
+    /// Runs one command to completion. Returns the resulting event for the state machine, if any.
     pub(crate) async fn execute(&mut self, command: Command) -> Result<Option<Event>, Error> {
         match command {
             Command::PersistElection { election, kraft_version, voters } => {
@@ -34,7 +34,7 @@ impl Node {
             }
             Command::RejectAppend { token, refusal: quorum::AppendRefusal::NotLeader } => {
                 if let Some(append) = self.waiting.appends.remove(&token) {
-                    // A caller that went away does not want to know.
+                    // The caller may have dropped the receiver.
                     let _ = append.answer.send(Err(AppendError::NotLeader { epoch: append.epoch }));
                 }
             }
@@ -56,14 +56,14 @@ impl Node {
                 Some(leader) => tracing::info!(epoch, leader, "the quorum has a leader"),
                 None => tracing::info!(epoch, "the quorum leader is unknown"),
             },
-            // Everyone sees it in the status.
+            // The high watermark is published through the status.
             Command::HighWatermarkAdvanced { .. } => {}
             Command::Upgraded { token, result } => {
                 if let Some(answer) = self.waiting.upgrades.remove(&token) {
                     let _ = answer.send(result);
                 }
             }
-            // Taken out by the caller.
+            // Handled by the caller.
             Command::ShutdownComplete => {}
             Command::Halt(violation) => {
                 let voter_state = self.log.path().join(VOTER_STATE_FILE);
@@ -139,7 +139,7 @@ impl Node {
         let batch = batch.build();
         self.cycle.appended(batch.len());
         self.append(&batch).await?;
-        // A caller that went away does not want to know.
+        // The caller may have dropped the receiver.
         let _ = append.answer.send(Ok(Appended { epoch, base_offset, last_offset }));
         Ok(())
     }
@@ -164,7 +164,7 @@ impl Node {
             let before = self.log.end_offset();
             match self.log.append_fetched(&rest, epoch) {
                 Err(Error::Log(error)) if error.is_for_want_of_space() => {
-                    // Part of it may be in the log.
+                    // Some of the batches may have been appended.
                     if self.log.end_offset() > before {
                         rest = without(&rest, self.log.end_offset())?;
                     }
@@ -175,7 +175,7 @@ impl Node {
         }
     }
 
-    /// Answers, with the bytes the answer is to carry as a range of a file.
+    /// Sends a response, with its payload as a file range.
     fn reply(&mut self, token: Token, mut response: Response) -> Result<(), Error> {
         let Some(answer) = self.waiting.requests.remove(&token) else { return Ok(()) };
         let mut records = Records::default();
@@ -196,7 +196,7 @@ impl Node {
             }
             _ => {}
         }
-        // Whoever asked may have gone away.
+        // The caller may have dropped the receiver.
         let _ = answer.send(Payload { response, records });
         Ok(())
     }

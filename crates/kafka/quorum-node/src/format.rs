@@ -1,11 +1,11 @@
-//! Making a cluster out of empty log directories, without being asked to.
+//! Automatically formats empty log directories for a new cluster.
 //!
 //! [`log::LogDirs::open`] locks the directories and gives them their identity (`meta.properties`).
 //! What a new cluster needs beyond that is written here, the same that `kafka-storage format`
 //! writes: the bootstrap records into every directory, and the first voters into the metadata log.
-//! `bootstrap.checkpoint` of the metadata directory comes after its voters, and before those of
-//! the other directories: so its absence tells a directory that was not formatted to the end,
-//! unless Apache Kafka 4.4 has put the bootstrap records beside the voters.
+//! `bootstrap.checkpoint` of the metadata directory comes after its voters, and before those of the
+//! other directories: so its absence indicates an incompletely formatted directory, unless Apache
+//! Kafka 4.4 has put the bootstrap records beside the voters.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,18 +26,17 @@ use crate::voter_state::{self, VoterState};
 /// Name of the metadata log's replica directory.
 pub const METADATA_LOG_DIR: &str = "__cluster_metadata-0";
 
-/// What a new cluster is to be like.
+/// The options for formatting a new cluster.
 #[derive(Clone, Debug)]
 pub struct FormatOptions {
     /// `node.id`.
     pub node_id: i32,
     /// All log directories, that of the metadata log included.
     pub log_dirs: Vec<PathBuf>,
-    /// The one of them that holds the metadata log: `metadata.log.dir`, or the first.
+    /// The directory that holds the metadata log: `metadata.log.dir`, or the first.
     pub metadata_log_dir: PathBuf,
-    /// `directory.id` of that one.
+    /// `directory.id` of `metadata_log_dir`.
     pub metadata_directory_id: Uuid,
-    /// How a new cluster's first voters are told.
     pub initial_voters: InitialVoters,
     /// The records a new cluster starts from: for the levels of
     /// [`FRESH_FEATURES`](crate::bootstrap::FRESH_FEATURES), see
@@ -45,23 +44,23 @@ pub struct FormatOptions {
     pub bootstrap_records: Vec<Bytes>,
 }
 
-/// How the voters of a new cluster come about.
+/// The source of a new cluster's initial voters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InitialVoters {
-    /// `controller.quorum.voters` tells them: `kraft.version` is 0.
+    /// `controller.quorum.voters` lists the voters: `kraft.version` is 0.
     Static,
-    /// This node alone, listening there: `kraft.version` is 1.
+    /// This node is the only voter, with these endpoints: `kraft.version` is 1.
     Standalone(Vec<Endpoint>),
-    /// These nodes, each with the id of its metadata directory and where it listens:
-    /// `kraft.version` is 1.
+    /// These nodes, each with the id of its metadata directory and its endpoint: `kraft.version` is
+    /// 1.
     Voters(Vec<(i32, Uuid, Endpoint)>),
     /// The node joins voters that exist already.
     None,
 }
 
 impl InitialVoters {
-    /// What the settings ask for: static voters if given; else the node alone, unless it is no
-    /// controller, or `controller.quorum.bootstrap.servers` names others.
+    /// Derives the initial voters from the settings: static voters if given; else the node alone,
+    /// unless it is not a controller, or `controller.quorum.bootstrap.servers` names others.
     pub fn of_settings(
         is_controller: bool,
         has_static_voters: bool,
@@ -81,8 +80,8 @@ impl InitialVoters {
     }
 }
 
-/// Writes what is missing in directories that are new; says which these were. To be called with
-/// the directories locked. Waits for the disk.
+/// Writes the missing files in new directories, and returns those directories. The caller must hold
+/// the directory locks. Blocks on disk I/O.
 ///
 /// # Errors
 /// [`Error::Identity`] if the metadata log is in the wrong directory, or is gone although the
@@ -91,8 +90,8 @@ pub fn format(env: &Env, options: &FormatOptions) -> Result<Vec<PathBuf>, Error>
     format_as(env, options, VoterStatus::default())
 }
 
-/// Does the same as [`format`] where no operator has said that the directories are new. They may
-/// stand in for a lost disk, so the node does not vote until it has caught up.
+/// Like [`format`], for directories that no operator has confirmed as new. They may replace a lost
+/// disk, so the node does not vote until it has caught up.
 ///
 /// # Errors
 /// Those of [`format`].
@@ -159,7 +158,7 @@ fn identity(path: &Path, reason: impl Into<String>, remedy: impl Into<String>) -
     Error::Identity { path: path.to_owned(), reason: reason.into(), remedy: remedy.into() }
 }
 
-/// The metadata log is in its directory and nowhere else.
+/// Checks that the metadata log is in its directory and nowhere else.
 fn check_location(files: &Files, options: &FormatOptions) -> Result<(), Error> {
     for dir in options.log_dirs.iter().filter(|dir| **dir != options.metadata_log_dir) {
         let elsewhere = dir.join(METADATA_LOG_DIR);
@@ -175,8 +174,8 @@ fn check_location(files: &Files, options: &FormatOptions) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether there is a metadata log, as after any start. Releases of Apache Kafka before 3.3 wrote no
-/// bootstrap records: then it alone tells that the directory was formatted.
+/// Whether there is a metadata log, as after any start. Releases of Apache Kafka before 3.3 wrote
+/// no bootstrap records: then only the log shows that the directory was formatted.
 pub(crate) fn has_metadata_log(files: &Files, metadata_dir: &Path) -> Result<bool, Error> {
     let log = metadata_dir.join(METADATA_LOG_DIR);
     if !exists(files, &log)? {
@@ -243,13 +242,13 @@ fn write_voters(env: &Env, options: &FormatOptions, voters: Vec<Voter>) -> Resul
     files.write_atomically(&path, &bytes).map_err(Error::io(&path))
 }
 
-/// Makes sure that a power loss does not take a directory that was just made, and what is in it,
-/// away again: its entry in the directory above is synced, and so on upwards.
+/// Syncs every ancestor of a new directory, so that the directory and its contents survive a power
+/// loss.
 fn sync_ancestors(files: &Files, dir: &Path) -> Result<(), Error> {
     for ancestor in dir.ancestors().skip(1) {
         let ancestor = if ancestor.as_os_str().is_empty() { Path::new(".") } else { ancestor };
         match files.sync_dir(ancestor) {
-            // Where we may not look we made nothing.
+            // This process created nothing in a directory that it cannot read.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => break,
             synced => synced.map_err(Error::io(ancestor))?,
         }

@@ -1,4 +1,4 @@
-//! The node's quorum as others use it.
+//! The public interface of the quorum node.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,7 +15,7 @@ use crate::snapshot_source::SnapshotSource;
 use crate::status::{LeaderAndEpoch, Status};
 use crate::subscription::{Subscription, SubscriptionSource};
 
-/// Speaks with the driver's task. Cheap to clone.
+/// A handle to the driver's task. Cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
     input_sender: mpsc::Sender<Input>,
@@ -28,10 +28,10 @@ pub struct Handle {
     foreign_caller: watch::Sender<Option<Caller>>,
 }
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// It is not one of the quorum's requests.
+    /// The request is not for a quorum API.
     #[error("not a quorum request")]
     NotOurs,
     /// The node has stopped.
@@ -70,7 +70,7 @@ impl Handle {
 
     /// Appends records, each framed as a metadata record, as one batch: all of them or none.
     ///
-    /// Returns as soon as they have their offsets, so that the caller can go on with the next
+    /// Returns as soon as they have their offsets, so that the caller can continue with the next
     /// batch. They are neither durable nor committed then: see
     /// [`wait_committed`](Self::wait_committed).
     ///
@@ -86,7 +86,7 @@ impl Handle {
     /// Waits until what was appended is committed: durable on a majority of voters.
     ///
     /// # Errors
-    /// [`CommitError::LeadershipLost`]: nobody knows whether it will be.
+    /// [`CommitError::LeadershipLost`]: the records may or may not be committed.
     pub async fn wait_committed(&self, appended: Appended) -> Result<(), CommitError> {
         let mut status = self.status.clone();
         let is_decided = |status: &Status| {
@@ -101,23 +101,23 @@ impl Handle {
         }
     }
 
-    /// What is committed, from the beginning, and who leads, in order.
+    /// Subscribes to committed records, from the beginning, and to leader changes, in order.
     pub fn subscribe(&self) -> Subscription {
         Subscription::new(self.source.clone(), self.status.clone())
     }
 
-    /// The quorum as seen from here, and how it changes.
+    /// Watches this node's view of the quorum.
     pub fn status(&self) -> watch::Receiver<Status> {
         self.status.clone()
     }
 
-    /// The leader and where its controller listens, which may be this node; `None` while nobody is
-    /// known to lead.
+    /// Watches the controller endpoint of the leader, which may be this node; `None` while the
+    /// leader is unknown.
     pub fn leader_address(&self) -> watch::Receiver<Option<Destination>> {
         self.leader_address.clone()
     }
 
-    /// The voters in effect, and how they change.
+    /// Watches the current voter set.
     pub fn voters(&self) -> watch::Receiver<VoterSet> {
         self.voters.clone()
     }
@@ -128,7 +128,7 @@ impl Handle {
         _ = self.input_sender.try_send(Input::Silent { node });
     }
 
-    /// Who leads, as far as known here.
+    /// The leader and epoch known to this node.
     pub fn leader_and_epoch(&self) -> LeaderAndEpoch {
         let status = *self.status.borrow();
         LeaderAndEpoch { leader: status.leader, epoch: status.epoch }
@@ -136,8 +136,8 @@ impl Handle {
 
     /// Handles a request of the quorum's APIs: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch (of
     /// the metadata log), FetchSnapshot, DescribeQuorum, AddRaftVoter, RemoveRaftVoter and
-    /// UpdateRaftVoter. Whether the sender may ask was checked before. The answer may take as long
-    /// as the request allows; a caller that drops the future gives it up.
+    /// UpdateRaftVoter. The request must already be authorized. The response may take as long as
+    /// the request allows; dropping the future cancels it.
     ///
     /// # Errors
     /// [`RequestError::NotOurs`] for another API.
@@ -186,15 +186,15 @@ impl Handle {
         }
     }
 
-    /// Gives leadership of the epoch up, because the controller cannot go on. Nothing happens if
-    /// this node does not lead in it.
+    /// Resigns leadership because the controller cannot continue. Does nothing unless this node is
+    /// the leader in `epoch`.
     pub async fn resign(&self, epoch: i32) {
         // A node that has stopped leads nothing.
         let _ = self.input_sender.send(Input::Resign { epoch }).await;
     }
 
-    /// Raises the feature `kraft.version`, as UpdateFeatures asks for; gives the offset of the
-    /// record that says so.
+    /// Upgrades the `kraft.version` feature for UpdateFeatures. Returns the offset of its control
+    /// record.
     ///
     /// # Errors
     /// [`Refusal::InvalidUpdateVersion`] if the version is lower, unknown, or not supported by a
@@ -211,7 +211,7 @@ impl Handle {
         result.await.unwrap_or(Err(Refusal::BrokerNotAvailable))
     }
 
-    /// From here on snapshots are written when they are due, with what the source gives.
+    /// Enables periodic snapshots, with their contents taken from `source`.
     ///
     /// # Errors
     /// [`Error::Stopped`].
@@ -219,10 +219,10 @@ impl Handle {
         self.input_sender.send(Input::SnapshotSource(source)).await.map_err(|_| Error::Stopped)
     }
 
-    /// Starts to stop the node; a leader hands over first, for at most `timeout_ms`. The end is
-    /// awaited on [`QuorumNode::stopped`](crate::QuorumNode::stopped).
+    /// Starts a graceful shutdown; a leader transfers leadership first, for at most `timeout_ms`.
+    /// Completion is awaited on [`QuorumNode::stopped`](crate::QuorumNode::stopped).
     pub async fn shutdown(&self, timeout_ms: u64) {
-        // A node that has stopped need not be told to.
+        // The node may have stopped already.
         let _ = self.input_sender.send(Input::Shutdown { timeout_ms }).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What reaches the driver's task from outside.
+//! The inputs of the driver's task.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::convert::Payload;
 use crate::error::{AppendError, Error};
 use crate::snapshot_source::SnapshotSource;
 
-/// Inputs that may wait; whoever sends more waits with them.
+/// The capacity of the input queue. Senders wait while it is full.
 pub(crate) const INPUTS_MAX: usize = 1_024;
 
 pub(crate) enum Input {
@@ -21,11 +21,11 @@ pub(crate) enum Input {
         records: Vec<Bytes>,
         answer: oneshot::Sender<Result<Appended, AppendError>>,
     },
-    /// Somebody asks something.
+    /// An incoming quorum request.
     Request { request: Request, answer: oneshot::Sender<Payload> },
-    /// A request sent to another node has ended.
+    /// A request sent to another node has completed or failed.
     Response { request_id: RequestId, outcome: Result<Response, SendFailure> },
-    /// The controller cannot go on.
+    /// The controller cannot continue.
     Resign { epoch: i32 },
     /// The failure detector suspects a node.
     Silent { node: i32 },
@@ -36,15 +36,15 @@ pub(crate) enum Input {
         validate_only: bool,
         answer: oneshot::Sender<Result<i64, Refusal>>,
     },
-    /// From here on snapshots come from there.
+    /// Sets the source of future snapshots.
     SnapshotSource(Arc<dyn SnapshotSource>),
-    /// A snapshot was written, or not.
+    /// A snapshot write completed or failed.
     SnapshotWritten { id: SnapshotId, result: Result<u64, Error> },
     /// The node stops.
     Shutdown { timeout_ms: u64 },
 }
 
-/// Where records went.
+/// The epoch and offsets of appended records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
     /// Epoch of the leader that appended them: this node, at that time.

@@ -1,14 +1,14 @@
-//! Runs the quorum machine: the metadata log on disk, snapshots, timers, requests.
+//! Runs the quorum state machine: the metadata log on disk, snapshots, timers, requests.
 //!
 //! [`QuorumNode`] is a task that owns a [`quorum::Machine`] and the log of `__cluster_metadata-0`:
-//! the only writer of both. It decides nothing; it turns inputs and timers into events, and does
-//! the commands that come back, each to its end before the next. Others reach it by its
-//! [`Handle`]: the controller appends and waits for commits, brokers and controllers follow a
-//! [`Subscription`], the network layer passes requests of other replicas in.
+//! the only writer of both. It decides nothing; it turns inputs and timers into events, and runs
+//! each resulting command to completion before the next. Others reach it by its [`Handle`]: the
+//! controller appends and waits for commits, brokers and controllers follow a [`Subscription`], the
+//! network layer passes requests of other replicas in.
 //!
-//! **Invariants.** A vote is on stable storage before it is answered. A record is on stable
-//! storage before it counts as replicated here. What a subscription gives is committed, in order,
-//! and without gaps.
+//! **Invariants.** A vote is on stable storage before the response is sent. A record is on stable
+//! storage before it counts as replicated here. A subscription delivers committed records, in
+//! order, and without gaps.
 //!
 //! **Boundary.** Only `convert` knows the fields of Kafka's messages; only `control`, `snapshot` and
 //! `quorum_state` know those of what is stored.

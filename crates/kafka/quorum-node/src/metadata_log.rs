@@ -28,19 +28,19 @@ pub(crate) struct MetadataLog {
     log: Log,
 }
 
-/// What a walk through the log finds.
+/// The result of scanning the log.
 #[derive(Debug, Default)]
 pub(crate) struct Scan {
     /// First offset of each epoch.
     pub(crate) epochs: Vec<EpochStart>,
     /// The control records that concern the quorum.
     pub(crate) control: Vec<(i64, ControlRecord)>,
-    /// Bytes of the batches at and above the offset asked for.
+    /// Bytes of the batches at and above the requested offset.
     pub(crate) bytes_from: u64,
 }
 
 impl MetadataLog {
-    /// Opens or makes the log, and checks all of it. Waits for the disk.
+    /// Opens or creates the log, and validates all of it. Blocks on disk I/O.
     pub(crate) fn open(
         env: &Env,
         dirs: &LogDirs,
@@ -84,7 +84,7 @@ impl MetadataLog {
         self.log.reader()
     }
 
-    /// Walks through the whole log.
+    /// Scans the whole log.
     pub(crate) fn scan(&self, bytes_from: i64) -> Result<Scan, Error> {
         let (reader, mut offset, end) = (self.reader(), self.start_offset(), self.end_offset());
         let mut scan = Scan::default();
@@ -130,7 +130,7 @@ impl MetadataLog {
             .map(|batch| (batch.max_timestamp().cast_unsigned() << 32) | u64::from(batch.crc())))
     }
 
-    /// The batches from `offset` on as a range of a file, for a follower that asks for about
+    /// The batches from `offset` on as a range of a file, for a follower that requests about
     /// `max_bytes`.
     pub(crate) fn read(&self, offset: i64, max_bytes: u32) -> Result<Records, Error> {
         let bound = self.end_offset();
@@ -161,13 +161,13 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// What brings the log onto the disk; `None` if it is there.
+    /// Returns a job that flushes the log; `None` if nothing is unflushed.
     pub(crate) fn flush(&mut self) -> Option<FlushJob> {
         let now_ms = self.now_ms();
         self.log.flush(now_ms)
     }
 
-    /// The flush found no room on the disk.
+    /// Records that a flush failed because the disk is full.
     pub(crate) fn flush_postponed(&mut self, job: FlushJob) {
         self.log.flush_postponed(job);
     }
@@ -181,13 +181,13 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// Starts anew, empty, where a snapshot ends.
+    /// Truncates the log fully and restarts it at a snapshot's end offset.
     pub(crate) fn restart_at(&mut self, offset: i64) -> Result<(), Error> {
         self.log.truncate_fully_and_start_at(offset, self.now_ms())?;
         Ok(())
     }
 
-    /// Gives up what lies below `offset`, which a snapshot covers.
+    /// Advances the log start offset to `offset`. A snapshot covers the records below it.
     pub(crate) fn advance_start(&mut self, offset: i64) -> Result<(), Error> {
         self.log.advance_log_start_offset(offset)?;
         Ok(())
@@ -204,7 +204,6 @@ impl MetadataLog {
         self.log.dir().clone()
     }
 
-    /// Ends the log's use.
     pub(crate) fn close(mut self) -> Result<(), Error> {
         let now_ms = self.now_ms();
         self.log.close(now_ms)?;

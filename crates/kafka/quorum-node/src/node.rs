@@ -1,4 +1,4 @@
-//! The driver's task: takes inputs in, asks the machine, does what it says.
+//! The driver's task: feeds inputs to the state machine and executes its commands.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -22,10 +22,10 @@ use crate::snapshot_cycle::SnapshotCycle;
 use crate::status::Status;
 use crate::voter_checkpoint::VoterCheckpoint;
 
-/// Inputs taken in before the log is flushed: one flush serves all of them.
+/// The maximum number of inputs that share one log flush.
 const INPUTS_PER_FLUSH_MAX: usize = 256;
 
-/// The machine, its log and everyone who waits for an answer.
+/// The state machine, its log and the pending requests.
 pub(crate) struct Node {
     pub(crate) env: Env,
     pub(crate) settings: Settings,
@@ -38,7 +38,7 @@ pub(crate) struct Node {
     pub(crate) status: watch::Sender<Status>,
     pub(crate) leader_address: watch::Sender<Option<Destination>>,
     pub(crate) voters: watch::Sender<VoterSet>,
-    /// Where the node and its requests run; without one, on the control runtime.
+    /// The executor of the node and its requests; `None` for the control runtime.
     pub(crate) thread: Option<Executor>,
     pub(crate) cycle: SnapshotCycle,
     pub(crate) checkpoint: VoterCheckpoint,
@@ -47,7 +47,7 @@ pub(crate) struct Node {
     pub(crate) download: Option<Download>,
 }
 
-/// Who waits for what, by token.
+/// The pending operations, by token.
 #[derive(Default)]
 pub(crate) struct Waiting {
     next_token: u64,
@@ -69,7 +69,7 @@ impl Waiting {
     }
 }
 
-/// The environment's randomness, as the machine takes it.
+/// Adapts the environment's random number generator for the state machine.
 pub(crate) struct EnvRandom<'a>(pub(crate) &'a env::Random);
 
 impl quorum::Random for EnvRandom<'_> {
@@ -78,7 +78,7 @@ impl quorum::Random for EnvRandom<'_> {
     }
 }
 
-/// Whether the node goes on.
+/// Whether the node keeps running.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
     GoOn,
@@ -86,7 +86,7 @@ pub(crate) enum Next {
 }
 
 impl Node {
-    /// Runs until the node is shut down, or cannot go on.
+    /// Runs until shutdown or a fatal error.
     pub(crate) async fn run(mut self) -> Result<(), Error> {
         let mut next = self.step(Event::Tick).await?;
         while next == Next::GoOn {
@@ -144,7 +144,7 @@ impl Node {
         let event = match input {
             Input::Append { epoch, records, answer } => {
                 if let Some(error) = self.check_append(&records) {
-                    // A caller that went away does not want to know.
+                    // The caller may have dropped the receiver.
                     let _ = answer.send(Err(error));
                     return Ok(Next::GoOn);
                 }
@@ -193,7 +193,8 @@ impl Node {
         (size > max).then_some(AppendError::TooLarge { size, max })
     }
 
-    /// Hands an event to the machine and does what it says, and what follows from that.
+    /// Passes an event to the state machine, and processes the resulting commands and follow-up
+    /// events.
     pub(crate) async fn step(&mut self, event: Event) -> Result<Next, Error> {
         let mut events = VecDeque::from([event]);
         let mut next = Next::GoOn;
@@ -211,7 +212,7 @@ impl Node {
         Ok(next)
     }
 
-    /// Brings the log onto the disk, and lets everyone see what that changed.
+    /// Flushes the log and publishes the resulting status.
     async fn settle(&mut self) -> Result<Next, Error> {
         let mut retry = DiskFullRetry::default();
         while let Some(job) = self.log.flush() {
@@ -258,7 +259,7 @@ impl Node {
             voter_status: machine.voter_status(),
             latest_snapshot: machine.log().latest_snapshot().filter(|id| *id != BOOTSTRAP_SNAPSHOT),
         };
-        // Whoever sees a new leader in the status finds its address.
+        // Publish the address first, so that it is available once the status shows a new leader.
         let address = machine.leader_address();
         self.leader_address.send_if_modified(|published| {
             let is_new = *published != address;

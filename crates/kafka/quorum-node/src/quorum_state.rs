@@ -1,7 +1,7 @@
-//! `quorum-state`: what a replica must remember of elections (kafka-storage 2).
+//! `quorum-state`: a replica's persistent election state (kafka-storage 2).
 //!
-//! One line of JSON. Version 0 is written with `kraft.version` 0 and also lists the voters;
-//! version 1 knows the directory of who was voted for.
+//! One line of JSON. Version 0 is written with `kraft.version` 0 and also lists the voters; version
+//! 1 has the directory id of the candidate voted for.
 
 use std::io;
 use std::path::Path;
@@ -44,7 +44,7 @@ pub(crate) fn read(files: &Files, log_dir: &Path) -> Result<ElectionState, crate
 /// Reads the file.
 ///
 /// # Errors
-/// [`QuorumStateError`] says what does not fit.
+/// [`QuorumStateError`] if the content is invalid.
 pub fn decode(bytes: &[u8]) -> Result<ElectionState, QuorumStateError> {
     let object: Map<String, Value> =
         serde_json::from_slice(bytes).map_err(|error| QuorumStateError::Json(error.to_string()))?;

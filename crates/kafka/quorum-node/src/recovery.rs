@@ -23,7 +23,7 @@ pub fn log_end(files: &Files, log_dir: &Path) -> Result<OffsetAndEpoch, Error> {
     };
     let mut segments: Vec<_> =
         entries.iter().filter(|entry| entry.name.ends_with(".log")).collect();
-    // Their names are zero-padded offsets.
+    // Segment names are zero-padded offsets.
     segments.sort_unstable();
     for segment in segments.into_iter().rev() {
         let path = dir.join(&segment.name);
@@ -40,8 +40,8 @@ pub fn log_end(files: &Files, log_dir: &Path) -> Result<OffsetAndEpoch, Error> {
     })
 }
 
-/// Has the next start of the node recover the quorum from its metadata log. The caller holds the
-/// lock of the directory.
+/// Marks the node to recover the quorum from its metadata log at the next start. The caller holds
+/// the lock of the directory.
 ///
 /// # Errors
 /// `voter-state` cannot be read or written.

@@ -9,16 +9,15 @@ use wire::ApiKey;
 
 use crate::convert;
 
-/// A future in a box.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Sends requests to other controllers. The client of a later floor implements it.
+/// Sends requests to other controllers. The client in a higher layer implements it.
 pub trait RpcSender: Send + Sync + 'static {
-    /// Connects if need be, agrees on a version, sends, and waits for the answer.
+    /// Connects if necessary, negotiates a version, sends the request and waits for the response.
     ///
-    /// The version is the highest that both sides know and [`OutgoingRequest::encode`] accepts.
-    /// An answer that does not come within `controller.quorum.request.timeout.ms` is given up as
-    /// [`SendFailure::Unreachable`]. Dropping the future gives the request up.
+    /// The version is the highest that both sides support and [`OutgoingRequest::encode`] accepts.
+    /// A request without a response within `controller.quorum.request.timeout.ms` fails with
+    /// [`SendFailure::Unreachable`]. Dropping the future cancels the request.
     fn send(
         &self,
         to: Destination,
@@ -26,7 +25,7 @@ pub trait RpcSender: Send + Sync + 'static {
     ) -> BoxFuture<Result<wire::Response, SendFailure>>;
 }
 
-/// For a node that is a quorum of its own: there is nobody to send to.
+/// The sender for a single-node quorum, which has no peers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPeers;
 
@@ -40,7 +39,7 @@ impl RpcSender for NoPeers {
     }
 }
 
-/// A request to another node, still free of a version.
+/// A request to another node, before version negotiation.
 #[derive(Clone, Debug)]
 pub struct OutgoingRequest {
     pub(crate) request: Request,
@@ -49,7 +48,6 @@ pub struct OutgoingRequest {
 }
 
 impl OutgoingRequest {
-    /// Which API it uses.
     pub fn api_key(&self) -> ApiKey {
         match &self.request {
             Request::Vote(_) => ApiKey::Vote,
@@ -65,10 +63,10 @@ impl OutgoingRequest {
         }
     }
 
-    /// The request in that version.
+    /// Encodes the request in `version`.
     ///
     /// # Errors
-    /// [`SendFailure::UnsupportedVersion`] if the version cannot say what is to be said.
+    /// [`SendFailure::UnsupportedVersion`] if the version cannot represent the request.
     pub fn encode(&self, version: i16) -> Result<wire::Request, SendFailure> {
         let mut message = convert::request_to_wire(&self.request, &self.cluster_id, version)?;
         convert::tags::tag_request(&mut message, version, self.log_id, &self.request);

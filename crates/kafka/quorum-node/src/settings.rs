@@ -1,12 +1,12 @@
-//! What the driver is told about its node: plain data, made from the settings by the server.
+//! The driver's settings: plain data that the server derives from its configuration.
 
 use quorum::{Endpoint, KRaftVersions, NodeId, ReplicaKey, Timeouts, Voter, VoterSet};
 use wire::Uuid;
 
-/// The node's part in the quorum.
+/// The node's quorum settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The cluster; requests that name another one are refused.
+    /// The cluster id. Requests with a different one are rejected.
     pub cluster_id: String,
     /// `node.id`.
     pub node_id: NodeId,
@@ -14,8 +14,8 @@ pub struct Settings {
     pub directory_id: Uuid,
     /// Whether `process.roles` has `controller`: only then the node can be a voter.
     pub is_controller: bool,
-    /// The listeners of `controller.listener.names` with the addresses others reach them by, in
-    /// that order; empty for a node that is no controller.
+    /// The listeners of `controller.listener.names` with their advertised addresses, in that order;
+    /// empty for a node that is not a controller.
     pub controller_endpoints: Vec<Endpoint>,
     /// First name of `controller.listener.names`.
     pub controller_listener: String,
@@ -33,7 +33,7 @@ pub struct Settings {
     pub fetch_max_bytes: u32,
     /// `controller.quorum.fetch.snapshot.max.bytes`.
     pub fetch_snapshot_max_bytes: u32,
-    /// `internal.metadata.max.batch.size.in.bytes`: most bytes in one append.
+    /// `internal.metadata.max.batch.size.in.bytes`: the maximum size of one append.
     pub batch_bytes_max: usize,
     /// When to write snapshots, and how long to keep them.
     pub snapshots: SnapshotSettings,
@@ -48,7 +48,7 @@ pub struct Settings {
 pub struct SnapshotSettings {
     /// `metadata.log.max.record.bytes.between.snapshots`.
     pub new_record_bytes_max: u64,
-    /// `metadata.log.max.snapshot.interval.ms`; 0 means that time alone is no reason.
+    /// `metadata.log.max.snapshot.interval.ms`; 0 disables time-based snapshots.
     pub interval_ms_max: u64,
     /// `metadata.max.retention.bytes`; negative means no bound.
     pub retention_bytes: i64,
@@ -69,7 +69,7 @@ impl Default for SnapshotSettings {
 }
 
 impl Settings {
-    /// Kafka's defaults for a controller that is alone until told otherwise.
+    /// Kafka's defaults for a standalone controller.
     pub fn new(cluster_id: impl Into<String>, node_id: NodeId, directory_id: Uuid) -> Self {
         Self {
             cluster_id: cluster_id.into(),

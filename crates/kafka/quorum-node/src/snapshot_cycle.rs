@@ -1,4 +1,4 @@
-//! When a snapshot is due, and which old ones may go.
+//! Snapshot scheduling and retention.
 
 use std::sync::Arc;
 
@@ -11,22 +11,22 @@ use crate::settings::SnapshotSettings;
 use crate::snapshot::Head;
 use crate::snapshot_source::{SnapshotImage, SnapshotSource};
 
-/// How often old snapshots are looked at, in milliseconds; as Apache Kafka.
+/// The interval of the snapshot retention check, in milliseconds, as in Apache Kafka.
 const RETENTION_INTERVAL_MS: u64 = 60_000;
-/// When to try again if there was nothing to write a snapshot of, in milliseconds.
+/// The retry backoff if there was no image to snapshot, in milliseconds.
 const RETRY_MS: u64 = 1_000;
 
 /// What has happened since the last snapshot.
 pub(crate) struct SnapshotCycle {
     settings: SnapshotSettings,
     source: Option<Arc<dyn SnapshotSource>>,
-    /// Bytes appended since.
+    /// Bytes appended since the last snapshot.
     new_bytes: u64,
-    /// When it was taken (or the node started), in the machine's time.
+    /// When the last snapshot was taken (or the node started), on the state machine's clock.
     taken_ms: u64,
     /// A snapshot is being written.
     is_writing: bool,
-    /// Not to try before.
+    /// The earliest time of the next attempt.
     retry_ms: u64,
     next_retention_ms: u64,
 }
@@ -52,13 +52,13 @@ impl SnapshotCycle {
         self.new_bytes += bytes as u64;
     }
 
-    /// A snapshot covers everything so far, or nearly.
+    /// Restarts the cycle after a snapshot that covers all or nearly all of the log.
     pub(crate) fn snapshot_taken(&mut self, now_ms: u64) {
         self.new_bytes = 0;
         self.taken_ms = now_ms;
     }
 
-    /// When the next snapshot is due, as things are; `None` if no time by itself makes it so.
+    /// When the next snapshot is due; `None` if elapsed time alone will not trigger one.
     fn due_ms(&self) -> Option<u64> {
         if self.is_writing || self.source.is_none() {
             return None;
@@ -70,12 +70,12 @@ impl SnapshotCycle {
         has_enough.or(interval).map(|due| due.max(self.retry_ms))
     }
 
-    /// When to look again, in the machine's time.
+    /// The time of the next snapshot or retention check, on the state machine's clock.
     pub(crate) fn next_deadline(&self) -> Option<u64> {
         self.due_ms().into_iter().chain([self.next_retention_ms]).min()
     }
 
-    /// Takes note of a snapshot's end; its size if it was written.
+    /// Records the result of a snapshot write. Returns the size on success.
     pub(crate) fn written(
         &mut self,
         id: SnapshotId,
@@ -90,7 +90,7 @@ impl SnapshotCycle {
                 Some(size)
             }
             Err(error) => {
-                // The log is still there: nothing is lost, and the next one may succeed.
+                // The log is still there: nothing is lost, and the next snapshot may succeed.
                 tracing::error!(snapshot = %id, "cannot write a metadata snapshot: {error}");
                 None
             }
@@ -98,8 +98,8 @@ impl SnapshotCycle {
     }
 }
 
-/// The oldest snapshot to keep: of those too old, or too many bytes with the log, all go but the
-/// newest. `snapshots` ascend: name, size, time written.
+/// Returns the oldest snapshot to keep under the time and size limits; the size includes the log.
+/// The newest is always kept. `snapshots` holds id, size and modification time, ascending.
 fn oldest_to_keep(
     snapshots: &[(SnapshotId, u64, i64)],
     log_size: u64,
@@ -121,7 +121,7 @@ fn oldest_to_keep(
 }
 
 impl Node {
-    /// Writes a snapshot if one is due, and removes what is no longer to be kept.
+    /// Writes a snapshot if one is due, and applies retention.
     pub(crate) async fn drive_snapshots(&mut self) -> Result<(), Error> {
         let now_ms = self.now().ms;
         if self.cycle.due_ms().is_some_and(|due| due <= now_ms) {
@@ -149,7 +149,7 @@ impl Node {
             voters,
             now_ms: self.env.clock().wall_ms(),
         };
-        // Whether it succeeds or not: the next try is a whole cycle away.
+        // The next attempt is a full cycle away, even if this one fails.
         self.cycle.snapshot_taken(now_ms);
         self.cycle.is_writing = true;
         let (store, input_sender, env) =
@@ -188,7 +188,7 @@ impl Node {
             self.keep_log_id().await;
             self.log.delete_covered_segments()?;
         }
-        // A node without the broker role has nobody else to do it.
+        // Without the broker role, no other task removes deleted segments.
         let dir = self.log.dir();
         if dir.has_deleted(now_ms) {
             let env = self.env.clone();

@@ -1,4 +1,4 @@
-//! Starting the quorum node: from what lies on the disk to a running task.
+//! Loads the quorum node's state from disk and starts its task.
 
 use std::sync::Arc;
 
@@ -46,8 +46,8 @@ impl QuorumNode {
         Self::start_on(env, None, dirs, dir, settings, sender).await
     }
 
-    /// As [`start`](Self::start), on a thread of its own, where neither clients nor other tasks can
-    /// keep it from its elections.
+    /// As [`start`](Self::start), on a dedicated thread, where neither clients nor other tasks can
+    /// delay elections.
     ///
     /// # Errors
     /// As [`start`](Self::start).
@@ -112,20 +112,19 @@ impl QuorumNode {
         Ok(Self { handle, task, is_copy })
     }
 
-    /// Tells whether the directory was copied or restored, and not verified before this start.
+    /// Whether the directory was copied or restored, and not verified before this start.
     pub fn is_copy(&self) -> bool {
         self.is_copy
     }
 
-    /// The node as others use it.
     pub fn handle(&self) -> &Handle {
         &self.handle
     }
 
-    /// Waits until the node has stopped: after [`Handle::shutdown`], or because it cannot go on.
+    /// Waits until the node has stopped: after [`Handle::shutdown`], or after a fatal error.
     ///
     /// # Errors
-    /// Why it cannot go on. The process has to end then.
+    /// The fatal error. The process must then exit.
     pub async fn stopped(&mut self) -> Result<(), Error> {
         match (&mut self.task).await {
             Ok(result) => result,
@@ -151,7 +150,8 @@ fn load(env: &Env, dirs: &LogDirs, dir: &LogDir, settings: &Settings) -> Result<
     if let Some((id, _)) = snapshots.last() {
         covered = id.offset;
         if log.end_offset() < id.offset {
-            // The power went between the end of a download and the log's new start.
+            // Power was lost after a snapshot download, before the log was restarted at its end
+            // offset.
             log.restart_at(id.offset)?;
         }
         let contents = store.read(*id)?;

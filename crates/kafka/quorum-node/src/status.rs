@@ -1,28 +1,28 @@
-//! What everyone may know of the node at any time.
+//! The status that the quorum node publishes.
 
 use quorum::{SnapshotId, VoterStatus};
 
-/// A look at the quorum from this node.
+/// This node's view of the quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// The epoch.
     pub epoch: i32,
-    /// Its leader, if known.
+    /// The leader of the epoch, if known.
     pub leader: Option<i32>,
-    /// Whether that is this node.
+    /// Whether this node is the leader.
     pub is_leader: bool,
-    /// Whether it leads and nobody else follows the log: then nobody can lag behind.
+    /// Whether this node is the leader and has no followers or observers, so that no replica can
+    /// lag.
     pub is_alone: bool,
-    /// Where this node's epoch began in the log; only as leader.
+    /// The start offset of this node's epoch; valid only on the leader.
     pub epoch_start_offset: i64,
-    /// Everything below is committed; 0 while nothing is known to be.
+    /// Records below this offset are committed; 0 while unknown.
     pub high_watermark: i64,
-    /// How far the metadata is committed as the leader has said since this node started; `None`
-    /// until then. Who has everything below has caught up with the cluster.
+    /// The high watermark reported by the leader; `None` until the first report since startup. A
+    /// node that reaches it has caught up with the cluster.
     pub leader_high_watermark: Option<i64>,
     /// Offset of the next record.
     pub log_end_offset: i64,
-    /// Tells the metadata log from that of another cluster with the same cluster ID.
+    /// Distinguishes the metadata log from that of another cluster with the same cluster ID.
     pub log_id: Option<u64>,
     /// `kraft.version` in effect.
     pub kraft_version: i16,
@@ -33,11 +33,9 @@ pub struct Status {
     pub latest_snapshot: Option<SnapshotId>,
 }
 
-/// Who leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderAndEpoch {
     /// The leader, if known.
     pub leader: Option<i32>,
-    /// The epoch.
     pub epoch: i32,
 }

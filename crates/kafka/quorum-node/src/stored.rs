@@ -1,7 +1,7 @@
 //! Reads the metadata log of a directory that is not open, and changes nothing in it.
 //!
 //! Reading ends at the first damage, where the log's recovery would truncate it.
-//! [`StoredLog::check_complete`] tells whether that loses committed records for good.
+//! [`StoredLog::check_complete`] reports whether that loses committed records permanently.
 
 use std::path::{Path, PathBuf};
 
@@ -85,11 +85,11 @@ impl StoredLog {
     /// the only voter. Any other node fetches what it has lost from the leader.
     ///
     /// # Errors
-    /// Committed records are lost, and `ottla recover-quorum` has not given them up.
+    /// Committed records are lost, and `ottla recover-quorum` has not accepted the loss.
     pub fn check_complete(&self, files: &Files, static_voters: usize) -> Result<(), Error> {
         let found = voter_state::read(files, &self.dir)?;
         let is_only_voter = self.voters.unwrap_or(static_voters) == 1;
-        // After a crash, damage may be a write that never ended, and so was never committed.
+        // After a crash, corruption may be a torn write, which was never committed.
         let was_clean = files.metadata(self.dir.with_file_name(CLEAN_SHUTDOWN_FILE)).is_ok();
         let has_lost = (was_clean && (self.is_damaged || self.next_offset == 0))
             || (!found.is_copy && self.next_offset < found.state.committed);

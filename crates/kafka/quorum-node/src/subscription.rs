@@ -1,4 +1,4 @@
-//! Committed records in order, for whoever builds something from them.
+//! Delivers committed records to subscribers, in order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,47 +17,45 @@ use crate::status::Status;
 /// About how many bytes are read at once.
 const READ_BYTES: u32 = 1 << 20;
 
-/// What happens to the metadata.
+/// An event delivered to a subscriber.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuorumEvent {
-    /// Somebody else leads, or nobody, or this node. If it is this node, everything committed
+    /// The leader changed or became unknown. If this node is the leader, everything committed
     /// before was delivered, and so was the beginning of its epoch: the controller may be active.
-    /// Changes that came and went while the subscriber was busy are left out.
+    /// Intermediate changes while the subscriber was busy are skipped.
     LeaderChange {
-        /// The epoch.
         epoch: i32,
-        /// Its leader.
+        /// The leader of the epoch, if known.
         leader: Option<i32>,
     },
     /// A batch was committed.
     Commit(CommittedBatch),
-    /// Everything known so far is to be replaced by this.
+    /// The subscriber must replace its state with this snapshot.
     LoadSnapshot(LoadedSnapshot),
 }
 
 /// A batch that was committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedBatch {
-    /// Offset of its first record; the others follow without gaps.
+    /// Offset of the first record; the others follow without gaps.
     pub base_offset: i64,
-    /// Offset of its last record.
     pub last_offset: i64,
     /// Epoch of the leader that wrote it.
     pub epoch: i32,
-    /// When that leader appended it, milliseconds since 1970.
+    /// When that leader appended it, milliseconds since the Unix epoch.
     pub append_time_ms: i64,
-    /// Its records, framed as metadata records; none in a batch of control records.
+    /// The records, framed as metadata records; none in a batch of control records.
     pub records: Vec<Bytes>,
 }
 
 /// A snapshot to start from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadedSnapshot {
-    /// It covers everything below this offset.
+    /// The snapshot covers everything below this offset.
     pub id: SnapshotId,
-    /// Append time of the last record covered, milliseconds since 1970.
+    /// Append time of the last record covered, milliseconds since the Unix epoch.
     pub last_contained_log_timestamp: i64,
-    /// Its records, framed as metadata records.
+    /// The records, framed as metadata records.
     pub records: Vec<Bytes>,
 }
 
@@ -68,7 +66,7 @@ pub(crate) struct SubscriptionSource {
     pub(crate) snapshots: SnapshotStore,
 }
 
-/// One subscriber's place. A slow subscriber holds up nobody: it reads at its own pace.
+/// One subscriber's position. Each reads at its own pace, so a slow one does not block others.
 pub struct Subscription {
     source: Arc<SubscriptionSource>,
     status: watch::Receiver<Status>,
@@ -76,8 +74,8 @@ pub struct Subscription {
     /// Epoch and leader that the subscriber knows of.
     announced: (i32, Option<i32>),
     ready: VecDeque<CommittedBatch>,
-    /// Whether it has come up with the high watermark once: what it reads from then on is in the
-    /// page cache.
+    /// Whether the subscriber has reached the high watermark once: what it reads from then on is in
+    /// the page cache.
     is_current: bool,
 }
 
@@ -106,7 +104,7 @@ impl Subscription {
     /// Waits for the next event. Dropping the future loses nothing.
     ///
     /// # Errors
-    /// [`Error::Stopped`] when the node has stopped; or what was found on the disk is corrupt.
+    /// [`Error::Stopped`] when the node has stopped; or the stored data is corrupt.
     pub async fn next(&mut self) -> Result<QuorumEvent, Error> {
         loop {
             if let Some(batch) = self.ready.pop_front() {
@@ -139,7 +137,7 @@ impl Subscription {
         Some(QuorumEvent::LeaderChange { epoch, leader })
     }
 
-    /// A snapshot is the way for a newcomer, and for one whose next records are gone.
+    /// Returns the snapshot to load if the subscriber is new or its next records were deleted.
     fn snapshot_needed(&self, status: &Status) -> Option<SnapshotId> {
         let latest = status.latest_snapshot?;
         let is_needed =
@@ -155,7 +153,7 @@ impl Subscription {
         let store = self.source.snapshots.clone();
         let contents = match self.source.env.blocking(move || store.read(id)).await {
             Ok(contents) => contents,
-            // A newer one came and this one went.
+            // A newer snapshot has replaced this one.
             Err(_) if self.status.borrow().latest_snapshot != status.latest_snapshot => {
                 return Ok(None);
             }
@@ -172,7 +170,7 @@ impl Subscription {
         let read = move || read_batches(&reader, from, high_watermark);
         let batches = if self.is_current { read() } else { self.source.env.blocking(read).await };
         let batches = match batches {
-            // The log was started anew from a snapshot meanwhile.
+            // The log was restarted from a snapshot meanwhile.
             Err(Error::Log(log::Error::OffsetOutOfRange { log_start_offset, .. }))
                 if log_start_offset > from =>
             {

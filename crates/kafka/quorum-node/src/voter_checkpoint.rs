@@ -44,8 +44,7 @@ impl Node {
     }
 
     /// Stores the high watermark when that is due or the node stops, and the voters' directories
-    /// when they change. A node that has
-    /// no peers stores neither: no leader can ask it to truncate.
+    /// when they change. A node that has no peers stores neither: no leader can make it truncate.
     pub(crate) async fn checkpoint_voter_state(&mut self, is_stopping: bool) -> Result<(), Error> {
         let durable = self.machine.log().durable_end_offset();
         let committed = self.machine.high_watermark().unwrap_or(0).min(durable);
@@ -76,8 +75,8 @@ impl Node {
         if state.committed > 0 {
             self.checkpoint.due = now + INTERVAL;
         }
-        // The checkpoint is a safeguard: on a full disk the node goes on, and tries again when the
-        // next one is due.
+        // The checkpoint is a safeguard: on a full disk the node keeps running, and retries when
+        // the next one is due.
         if let Err(error) = self.write_voter_state(state.clone()).await {
             tracing::warn!("cannot store the high watermark of the metadata log: {error}");
             self.checkpoint.stored = state;

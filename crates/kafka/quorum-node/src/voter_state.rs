@@ -20,8 +20,8 @@ pub(crate) struct VoterState {
     pub(crate) status: VoterStatus,
     /// A recent high watermark. The records below it are durable here.
     pub(crate) committed: i64,
-    /// Identifies the first batch of the metadata log. It tells two clusters apart that were given
-    /// the same cluster id.
+    /// Identifies the first batch of the metadata log. It distinguishes two clusters that were
+    /// given the same cluster id.
     pub(crate) log_id: Option<u64>,
     /// The directories that the static voters were last known to use.
     pub(crate) directories: Vec<ReplicaKey>,

@@ -4,15 +4,16 @@ use std::fmt;
 
 use wire::Request;
 
-/// A node that takes this one for a controller of its cluster.
+/// A node that mistakes this one for a controller of its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     pub cluster_id: String,
     /// -1 if the request does not name it.
     pub node_id: i32,
-    /// True if it is a voter that wants a vote or announces its leadership; false if it fetches.
+    /// True if the sender is a voter that requests a vote or announces its leadership; false if it
+    /// fetches.
     pub is_voter: bool,
-    /// Its host name, if the request has one.
+    /// The sender's host name, if the request has one.
     pub host: Option<String>,
 }
 

@@ -1,9 +1,8 @@
-//! Refusals as Kafka's error codes.
+//! Converts between `Refusal` and Kafka's error codes.
 
 use quorum::Refusal;
 use wire::ErrorCode;
 
-/// The code of a refusal.
 pub(super) fn code(refusal: Refusal) -> i16 {
     let code = match refusal {
         Refusal::FencedLeaderEpoch => ErrorCode::FencedLeaderEpoch,
@@ -26,7 +25,7 @@ pub(super) fn code(refusal: Refusal) -> i16 {
     code.code()
 }
 
-/// What a code stands for: nothing, or a refusal.
+/// Converts an error code to a result.
 pub(super) fn result(code: i16) -> Result<(), Refusal> {
     Err(match ErrorCode::from_code(code) {
         Some(ErrorCode::None) => return Ok(()),

@@ -1,4 +1,4 @@
-//! Kafka's messages become the quorum's.
+//! Converts Kafka's messages to the quorum's types.
 
 use quorum::message::{
     AddVoterRequest, BeginQuorumEpochRequest, ChangeRefusal, ChangeResponse, EndQuorumEpochRequest,
@@ -26,7 +26,7 @@ pub(crate) enum Refused {
     Topic,
 }
 
-/// The quorum's request in a message; `None` fields of old versions become "not told".
+/// Converts a wire request to a quorum request. Fields that old versions lack become unspecified.
 pub(crate) fn request(request: &wire::Request, cluster_id: &str) -> Result<Request, Refused> {
     let check_cluster = |id: &Option<Str>| match id {
         Some(id) if id != cluster_id => Err(Refused::Cluster),
@@ -84,7 +84,7 @@ fn check_topic(name: &Str, partition: i32) -> Result<(), Refused> {
     }
 }
 
-/// The only partition of the only topic; requests about more are refused.
+/// The only partition of the only topic; requests about more are rejected.
 macro_rules! only_partition {
     ($topics:expr, $name:ident, $index:ident) => {{
         let [topic] = $topics.as_slice() else { return Err(Refused::Topic) };
@@ -156,7 +156,7 @@ fn fetch(request: &messages::FetchRequest) -> Result<Request, Refused> {
     if !is_metadata || partition.partition != METADATA_PARTITION {
         return Err(Refused::Topic);
     }
-    // The id is in one place up to version 14, in the other from 15 on; -1 where it is not.
+    // The replica id moved to `replica_state` in version 15; the unused field is -1.
     let replica_id = request.replica_id.max(request.replica_state.replica_id);
     let unverified = super::tags::unverified_voter(&request.unknown_tagged_fields);
     let high_watermark = match partition.high_watermark {
@@ -212,7 +212,7 @@ fn update_voter(request: &messages::UpdateRaftVoterRequest) -> Request {
     })
 }
 
-/// Why an answer cannot be used: the peer's refusal as a whole, or no sense in it.
+/// Converts the top-level error code of a response to a send failure.
 fn refused(code: i16) -> Result<(), SendFailure> {
     errors::result(code).map_err(|refusal| match refusal {
         Refusal::UnsupportedVersion => SendFailure::UnsupportedVersion,
@@ -222,7 +222,7 @@ fn refused(code: i16) -> Result<(), SendFailure> {
 
 const NONSENSE: SendFailure = SendFailure::Refused(Refusal::InvalidRequest);
 
-/// Who leads, as an answer's partition and endpoints say.
+/// The leader hint from a response's partition and endpoints.
 macro_rules! hint {
     ($leader_id:expr, $epoch:expr, $endpoints:expr) => {{
         let leader = ($leader_id >= 0).then_some($leader_id);
@@ -241,7 +241,7 @@ macro_rules! first_partition {
     };
 }
 
-/// The quorum's answer in a message.
+/// Converts a wire response to a quorum response.
 pub(crate) fn response(response: wire::Response) -> Result<Response, SendFailure> {
     match response {
         wire::Response::Vote(response) => {
@@ -307,7 +307,7 @@ fn fetch_response(response: messages::FetchResponse) -> Result<Response, SendFai
         FetchOutcome::Snapshot(SnapshotId::new(p.snapshot_id.end_offset, p.snapshot_id.epoch))
     } else {
         let bytes = p.records.as_ref().and_then(wire::Records::as_bytes).cloned();
-        // What cannot be read is as good as not received: it will be asked for again.
+        // Unreadable records count as not received, and are fetched again.
         FetchOutcome::Records(fetched(bytes.unwrap_or_default()).map_err(|_| NONSENSE)?)
     };
     Ok(Response::Fetch(FetchResponse {
@@ -340,7 +340,7 @@ fn fetch_snapshot_response(
     Ok(Response::FetchSnapshot(FetchSnapshotResponse { result, hint }))
 }
 
-/// The answer to a request that was rejected during conversion.
+/// The response to a request that was rejected during conversion.
 pub(crate) fn refusal(request: &wire::Request, refused: Refused) -> Option<wire::Response> {
     let error_code = match refused {
         Refused::NotOurs => return None,

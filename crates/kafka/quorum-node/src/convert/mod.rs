@@ -1,5 +1,5 @@
-//! Converts between the quorum's terms and Kafka's messages. Nothing else in this crate knows
-//! the fields of requests and responses.
+//! Converts between the quorum's types and Kafka's messages. Nothing else in this crate knows the
+//! fields of requests and responses.
 
 mod caller;
 mod errors;
@@ -17,7 +17,6 @@ use wire::Uuid;
 
 /// Name of the metadata log's topic.
 pub const METADATA_TOPIC: &str = system_topics::CLUSTER_METADATA;
-/// Its id.
 pub const METADATA_TOPIC_ID: Uuid = Uuid::from_halves(0, 1);
-/// Its only partition.
+/// The only partition of the metadata topic.
 pub const METADATA_PARTITION: i32 = 0;

@@ -19,7 +19,7 @@ fn push_log_id(fields: &mut TaggedFields, log_id: Option<u64>) {
     }
 }
 
-/// Adds the tagged fields to a request, if its version has room for them.
+/// Adds the tagged fields to a request, if its version supports them.
 pub(crate) fn tag_request(
     request: &mut Request,
     version: i16,

@@ -1,4 +1,4 @@
-//! The quorum's messages become Kafka's.
+//! Converts the quorum's types to Kafka's messages.
 //!
 //! Fields that a version does not have are left at their defaults, as Kafka's own builders do.
 
@@ -14,12 +14,11 @@ use wire::{ErrorCode, Records, Str, messages};
 use super::errors;
 use super::{METADATA_PARTITION, METADATA_TOPIC, METADATA_TOPIC_ID};
 
-/// An answer with the bytes the driver read for it.
+/// A response with the bytes the driver read for it.
 #[derive(Debug)]
 pub(crate) struct Payload {
-    /// The answer.
     pub(crate) response: Response,
-    /// Records or a piece of a snapshot, if the answer carries any.
+    /// Records or a snapshot chunk, if the response carries any.
     pub(crate) records: Records,
 }
 
@@ -53,7 +52,7 @@ macro_rules! listeners {
     };
 }
 
-/// Where the leader listens, in the types of the message's module; nothing in older versions.
+/// The leader's endpoint, in the types of the message's module; nothing in older versions.
 macro_rules! node_endpoints {
     ($module:ident, $hint:expr, $knows:expr) => {
         match (&$hint.endpoint, $hint.leader) {
@@ -207,7 +206,7 @@ fn fetch_request(
     version: i16,
 ) -> Result<wire::Request, SendFailure> {
     if version < 12 {
-        // Before that a follower could not say what it has.
+        // Older versions cannot carry the follower's last fetched epoch.
         return Err(SendFailure::UnsupportedVersion);
     }
     let clamp = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
@@ -307,7 +306,7 @@ fn update_voter_request(request: &UpdateVoterRequest, cluster_id: Option<Str>) -
     wire::Request::UpdateRaftVoter(message)
 }
 
-/// The message for an answer, in the version the question came in.
+/// Builds the wire response, in the version of the request.
 pub(crate) fn response(payload: Payload, version: i16) -> wire::Response {
     let Payload { response, records } = payload;
     match response {
@@ -340,7 +339,7 @@ pub(crate) fn response(payload: Payload, version: i16) -> wire::Response {
         }
         Response::UpdateVoter(response) => update_voter_response(&response),
         Response::SupportedVersions(_) => {
-            // Nobody is answered like this: the server itself answers ApiVersions.
+            // Never sent: the server handles ApiVersions itself.
             wire::Response::ApiVersions(messages::ApiVersionsResponse::default())
         }
         Response::Describe(result) => match result {

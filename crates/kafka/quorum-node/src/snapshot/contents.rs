@@ -10,27 +10,26 @@ use crate::control::{self, BatchError};
 /// About how many bytes of records go into one batch of a snapshot.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Why bytes are not a snapshot.
+/// Why a snapshot could not be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// The batch that starts at this byte is not sound.
+    /// A batch is invalid.
     #[error("at byte {position}: {source}")]
     Batch {
-        /// Where.
+        /// The byte position of the batch.
         position: usize,
-        /// What is wrong.
         source: BatchError,
     },
-    /// It does not begin with a header.
+    /// The snapshot does not begin with a header.
     #[error("the snapshot has no header")]
     NoHeader,
-    /// It does not end with a footer, so it is cut off.
+    /// The snapshot has no footer, so it is truncated.
     #[error("the snapshot has no footer")]
     NoFooter,
-    /// There is something behind the footer.
+    /// The snapshot has data after its footer.
     #[error("the snapshot has data after its footer, at byte {position}")]
     TrailingBytes {
-        /// Where.
+        /// The byte position of the trailing data.
         position: usize,
     },
 }
@@ -38,9 +37,9 @@ pub enum SnapshotError {
 /// A snapshot that was read and found complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotContents {
-    /// Timestamp of the last record it covers, milliseconds since 1970; 0 if none.
+    /// Timestamp of the last record it covers, milliseconds since the Unix epoch; 0 if none.
     pub last_contained_log_timestamp: i64,
-    /// `kraft.version`; 0 if it says nothing.
+    /// `kraft.version`; 0 if the snapshot does not record it.
     pub kraft_version: i16,
     /// The voters, from version 1 on.
     pub voters: Option<VoterSet>,
@@ -105,7 +104,7 @@ impl SnapshotContents {
     }
 }
 
-/// What the head of a snapshot says.
+/// The contents of a snapshot's header batch.
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
     /// The epoch in the snapshot's name, written into all its batches.
@@ -114,9 +113,8 @@ pub(crate) struct Head {
     pub(crate) last_contained_log_timestamp: i64,
     /// `kraft.version`; nothing is written for 0.
     pub(crate) kraft_version: i16,
-    /// The voters.
     pub(crate) voters: Option<VoterSet>,
-    /// The present, for the batches' own timestamps.
+    /// The current time, for the batch timestamps.
     pub(crate) now_ms: i64,
 }
 
@@ -129,7 +127,7 @@ pub(crate) struct Encoder {
 }
 
 impl Encoder {
-    /// Starts a snapshot; the bytes of its head come back.
+    /// Starts a snapshot. Returns the encoder and the header batch.
     pub(crate) fn start(head: &Head) -> Result<(Self, Bytes), wire::EncodeError> {
         let mut encoder =
             Self { epoch: head.epoch, now_ms: head.now_ms, next_offset: 0, batch: None };
@@ -153,7 +151,7 @@ impl Encoder {
         Ok(bytes)
     }
 
-    /// Adds a record; a batch that became full comes back.
+    /// Adds a record. Returns the previous batch if it is full.
     pub(crate) fn push(&mut self, record: &[u8]) -> Option<Bytes> {
         let full = match &self.batch {
             Some(batch) if batch.size() + record.len() > BATCH_BYTES => self.flush(),
@@ -171,7 +169,7 @@ impl Encoder {
         self.batch.take().map(BatchBuilder::build)
     }
 
-    /// Ends the snapshot; the last batches come back.
+    /// Finishes the snapshot and returns its last batches.
     pub(crate) fn finish(mut self) -> Result<[Option<Bytes>; 2], wire::EncodeError> {
         let last = self.flush();
         let footer = wire::ControlRecord::SnapshotFooter(SnapshotFooterRecord::default());
@@ -179,7 +177,7 @@ impl Encoder {
     }
 }
 
-/// A whole snapshot in memory, for small ones.
+/// Encodes a small snapshot entirely in memory.
 pub(crate) fn encode(
     head: &Head,
     records: impl IntoIterator<Item = Bytes>,

@@ -2,14 +2,14 @@
 
 use quorum::SnapshotId;
 
-/// What a complete snapshot's name ends with.
+/// The suffix of a complete snapshot.
 pub(crate) const SUFFIX: &str = ".checkpoint";
-/// What the name of one being written ends with.
+/// The suffix of a snapshot that is being written.
 pub(crate) const PARTIAL_SUFFIX: &str = ".checkpoint.part";
-/// What the name of one about to be removed ends with.
+/// The suffix of a snapshot that is about to be removed.
 pub(crate) const DELETED_SUFFIX: &str = ".checkpoint.deleted";
 
-/// The part of the name that says which snapshot it is.
+/// The part of the name that identifies the snapshot.
 pub(crate) fn stem(id: SnapshotId) -> String {
     format!("{:020}-{:010}", id.offset, id.epoch)
 }
@@ -19,7 +19,7 @@ pub fn file_name(id: SnapshotId) -> String {
     stem(id) + SUFFIX
 }
 
-/// The snapshot a complete file's name stands for; `None` for any other name.
+/// Parses the file name of a complete snapshot; `None` for any other name.
 pub fn parse(name: &str) -> Option<SnapshotId> {
     let (offset, epoch) = name.strip_suffix(SUFFIX)?.split_once('-')?;
     let is_number =

@@ -10,7 +10,7 @@ use super::contents::{Encoder, Head, SnapshotContents};
 use super::name::{self, DELETED_SUFFIX, PARTIAL_SUFFIX, SUFFIX};
 use crate::error::Error;
 
-/// Finds, reads, writes and removes snapshots. All of it waits for the disk.
+/// Finds, reads, writes and removes snapshots. All operations block on disk I/O.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotStore {
     files: Files,
@@ -22,12 +22,12 @@ impl SnapshotStore {
         Self { files, dir }
     }
 
-    /// Where the snapshot is, or would be.
+    /// The path of a snapshot, whether or not it exists.
     pub(crate) fn path(&self, id: SnapshotId) -> PathBuf {
         self.dir.join(name::file_name(id))
     }
 
-    /// All complete snapshots with their size; removes what a crash left half done.
+    /// Lists the complete snapshots with their sizes, and removes partial files left by a crash.
     pub(crate) fn load(&self) -> Result<Vec<(SnapshotId, u64)>, Error> {
         let mut found = Vec::new();
         for entry in self.files.read_dir(&self.dir).map_err(Error::io(&self.dir))? {
@@ -43,7 +43,7 @@ impl SnapshotStore {
         Ok(found)
     }
 
-    /// When the file was last written, milliseconds since 1970.
+    /// When the file was last written, milliseconds since the Unix epoch.
     pub(crate) fn modified_ms(&self, id: SnapshotId) -> Result<i64, Error> {
         let path = self.path(id);
         Ok(self.files.metadata(&path).map_err(Error::io(&path))?.modified_ms)
@@ -56,13 +56,13 @@ impl SnapshotStore {
         SnapshotContents::decode(&bytes.into()).map_err(|error| Error::corrupt(&path, error))
     }
 
-    /// Opens a snapshot to hand pieces of it to a follower.
+    /// Opens a snapshot to send chunks of it to a follower.
     pub(crate) fn open(&self, id: SnapshotId) -> Result<File, Error> {
         let path = self.path(id);
         self.files.open(&path, OpenOptions::read()).map_err(Error::io(&path))
     }
 
-    /// Writes a snapshot so that it is there whole or not at all; says how large it is.
+    /// Writes a snapshot atomically and returns its size.
     pub(crate) fn write(
         &self,
         id: SnapshotId,
@@ -89,7 +89,7 @@ impl SnapshotStore {
         Ok(Download { id, partial: Partial::create(&self.files, &self.dir, id)? })
     }
 
-    /// Checks what was downloaded and gives it its name. An unsound one is removed.
+    /// Validates a downloaded snapshot and renames it into place. A corrupt one is removed.
     pub(crate) fn install(
         &self,
         download: Download,
@@ -105,7 +105,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Removes a snapshot; whoever reads it goes on undisturbed.
+    /// Removes a snapshot. Readers that have it open are not affected.
     pub(crate) fn remove(&self, id: SnapshotId) -> Result<(), Error> {
         let path = self.path(id);
         let deleted = self.dir.join(name::stem(id) + DELETED_SUFFIX);
@@ -114,7 +114,7 @@ impl SnapshotStore {
     }
 }
 
-/// A download under way.
+/// A snapshot download in progress.
 #[derive(Debug)]
 pub(crate) struct Download {
     id: SnapshotId,
@@ -126,14 +126,14 @@ impl Download {
         self.id
     }
 
-    /// Keeps a piece, which must follow the last.
+    /// Appends a chunk, which must directly follow the previous one.
     pub(crate) fn write(&mut self, position: u64, bytes: &[u8]) -> Result<(), Error> {
         debug_assert_eq!(position, self.partial.len, "pieces come in order");
         self.partial.append(bytes)
     }
 }
 
-/// A file that gets its name when it is complete.
+/// A temporary file that is renamed when it is complete.
 #[derive(Debug)]
 struct Partial {
     files: Files,
