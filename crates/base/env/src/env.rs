@@ -9,14 +9,16 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::Sleep;
 
 use crate::data_thread::{JobHandle, Queue};
+use crate::erased::{self, AnyFuture, AnyOutput, AnyWork, MainFuture, erase};
 use crate::processes::{self, Process};
 use crate::program::Program;
 #[cfg(feature = "sim")]
 use crate::sim::{self, SimProcess};
-use crate::task::{Blocking, Task};
+use crate::task::{Blocking, Task, TaskHandle};
 use crate::termination::{self, Termination};
 use crate::threads::OsThreads;
 use crate::usage::{self, Usage};
@@ -195,6 +197,10 @@ impl Env {
     /// on this thread, too. Tasks that are still running at the end are not stopped: see
     /// [`shutdown`](Self::shutdown).
     pub fn block_on<F: Future>(&self, main: F) -> F::Output {
+        erased::run(main, &|main| self.block_on_erased(main))
+    }
+
+    fn block_on_erased(&self, main: MainFuture<'_>) {
         match &*self.0.tasks {
             Tasks::Os(threads) => threads.control().block_on(main),
             #[cfg(feature = "sim")]
@@ -208,15 +214,19 @@ impl Env {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
+        Task::new(name, self.spawn_erased(name, erase(future)))
+    }
+
+    fn spawn_erased(&self, name: &'static str, future: AnyFuture) -> TaskHandle {
         let reporter = PanicReporter { name, broken: self.0.broken.clone() };
         let future = async move {
             let _reporter = reporter;
             future.await
         };
         match &*self.0.tasks {
-            Tasks::Os(threads) => Task::new(name, threads.control().spawn(future)),
+            Tasks::Os(threads) => TaskHandle::Tokio(threads.control().spawn(future)),
             #[cfg(feature = "sim")]
-            Tasks::Sim(process) => process.spawn(name, future),
+            Tasks::Sim(process) => TaskHandle::Tokio(process.spawn(future)),
         }
     }
 
@@ -241,8 +251,12 @@ impl Env {
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
+        Blocking::new(self.blocking_erased(Box::new(move || -> AnyOutput { Box::new(work()) })))
+    }
+
+    fn blocking_erased(&self, work: AnyWork) -> JoinHandle<AnyOutput> {
         match &*self.0.tasks {
-            Tasks::Os(threads) => Blocking::new(threads.control().spawn_blocking(work)),
+            Tasks::Os(threads) => threads.control().spawn_blocking(work),
             #[cfg(feature = "sim")]
             Tasks::Sim(process) => process.blocking(work),
         }
@@ -554,11 +568,15 @@ impl Executor {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
+        Task::new(name, self.spawn_erased(erase(future)))
+    }
+
+    fn spawn_erased(&self, future: AnyFuture) -> TaskHandle {
         match &self.0 {
-            Kind::Data(queue) => Task::of_job(name, JobHandle::spawn(queue, future)),
-            Kind::Worker(handle) => Task::new(name, handle.spawn(future)),
+            Kind::Data(queue) => TaskHandle::Job(JobHandle::spawn(queue, future)),
+            Kind::Worker(handle) => TaskHandle::Tokio(handle.spawn(future)),
             #[cfg(feature = "sim")]
-            Kind::Sim(process) => process.spawn(name, future),
+            Kind::Sim(process) => TaskHandle::Tokio(process.spawn(future)),
         }
     }
 }

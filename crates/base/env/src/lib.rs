@@ -16,6 +16,7 @@ mod clock;
 mod conformance;
 mod data_thread;
 mod env;
+mod erased;
 mod files;
 mod memory;
 mod network;

@@ -1,6 +1,7 @@
 //! Handles of started tasks.
 
 use std::any::Any;
+use std::marker::PhantomData;
 use std::panic::{RefUnwindSafe, UnwindSafe, resume_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -8,18 +9,38 @@ use std::task::{Context, Poll, ready};
 use tokio::task::{JoinError, JoinHandle};
 
 use crate::data_thread::JobHandle;
+use crate::erased::{AnyOutput, downcast};
 
 /// A running task. Await it to get its result. Dropping the handle does not stop the task.
 #[derive(Debug)]
 pub struct Task<T> {
     name: &'static str,
-    handle: Handle<T>,
+    handle: TaskHandle,
+    output: PhantomData<fn() -> T>,
 }
 
 #[derive(Debug)]
-enum Handle<T> {
-    Tokio(JoinHandle<T>),
-    Job(JobHandle<T>),
+pub(crate) enum TaskHandle {
+    Tokio(JoinHandle<AnyOutput>),
+    Job(JobHandle),
+}
+
+impl TaskHandle {
+    fn poll(
+        &mut self,
+        name: &'static str,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<AnyOutput, TaskError>> {
+        let result = match self {
+            Self::Tokio(handle) => ready!(Pin::new(handle).poll(cx)).map_err(panic_of),
+            Self::Job(handle) => ready!(Pin::new(&mut handle.result).poll(cx))
+                .map_or(Err(None), |result| result.map_err(Some)),
+        };
+        Poll::Ready(result.map_err(|panic| match panic {
+            Some(panic) => TaskError::Panicked { name, message: panic_message(&*panic) },
+            None => TaskError::Aborted(name),
+        }))
+    }
 }
 
 // A task's own panic is caught, and its handle has no state that another could leave half changed.
@@ -43,12 +64,8 @@ pub enum TaskError {
 }
 
 impl<T> Task<T> {
-    pub(crate) fn new(name: &'static str, handle: JoinHandle<T>) -> Self {
-        Self { name, handle: Handle::Tokio(handle) }
-    }
-
-    pub(crate) fn of_job(name: &'static str, handle: JobHandle<T>) -> Self {
-        Self { name, handle: Handle::Job(handle) }
+    pub(crate) fn new(name: &'static str, handle: TaskHandle) -> Self {
+        Self { name, handle, output: PhantomData }
     }
 
     #[must_use]
@@ -59,34 +76,26 @@ impl<T> Task<T> {
     /// Drops the task when it waits the next time. Has no effect if it has ended.
     pub fn abort(&self) {
         match &self.handle {
-            Handle::Tokio(handle) => handle.abort(),
-            Handle::Job(handle) => handle.abort(),
+            TaskHandle::Tokio(handle) => handle.abort(),
+            TaskHandle::Job(handle) => handle.abort(),
         }
     }
 
     #[must_use]
     pub fn is_finished(&self) -> bool {
         match &self.handle {
-            Handle::Tokio(handle) => handle.is_finished(),
-            Handle::Job(handle) => handle.is_finished(),
+            TaskHandle::Tokio(handle) => handle.is_finished(),
+            TaskHandle::Job(handle) => handle.is_finished(),
         }
     }
 }
 
-impl<T> Future for Task<T> {
+impl<T: 'static> Future for Task<T> {
     type Output = Result<T, TaskError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let name = self.name;
-        let result = match &mut self.handle {
-            Handle::Tokio(handle) => ready!(Pin::new(handle).poll(cx)).map_err(panic_of),
-            Handle::Job(handle) => ready!(Pin::new(&mut handle.result).poll(cx))
-                .map_or(Err(None), |result| result.map_err(Some)),
-        };
-        Poll::Ready(result.map_err(|panic| match panic {
-            Some(panic) => TaskError::Panicked { name, message: panic_message(&*panic) },
-            None => TaskError::Aborted(name),
-        }))
+        self.handle.poll(name, cx).map_ok(downcast)
     }
 }
 
@@ -94,26 +103,30 @@ impl<T> Future for Task<T> {
 /// If it panics, the awaiting task panics, too. If the environment shuts down before the work
 /// starts, the result never comes.
 #[derive(Debug)]
-pub struct Blocking<T>(JoinHandle<T>);
+pub struct Blocking<T>(JoinHandle<AnyOutput>, PhantomData<fn() -> T>);
 
 impl<T> Blocking<T> {
-    pub(crate) fn new(handle: JoinHandle<T>) -> Self {
-        Self(handle)
+    pub(crate) fn new(handle: JoinHandle<AnyOutput>) -> Self {
+        Self(handle, PhantomData)
     }
 }
 
-impl<T> Future for Blocking<T> {
+impl<T: 'static> Future for Blocking<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
-        match ready!(Pin::new(&mut self.0).poll(cx)) {
-            Ok(result) => Poll::Ready(result),
-            Err(error) => match panic_of(error) {
-                Some(panic) => resume_unwind(panic),
-                // The environment is shutting down, so the awaiting task will be dropped, too.
-                None => Poll::Pending,
-            },
-        }
+        poll_blocking(&mut self.0, cx).map(downcast)
+    }
+}
+
+fn poll_blocking(handle: &mut JoinHandle<AnyOutput>, cx: &mut Context<'_>) -> Poll<AnyOutput> {
+    match ready!(Pin::new(handle).poll(cx)) {
+        Ok(result) => Poll::Ready(result),
+        Err(error) => match panic_of(error) {
+            Some(panic) => resume_unwind(panic),
+            // The environment is shutting down, so the awaiting task will be dropped, too.
+            None => Poll::Pending,
+        },
     }
 }
 

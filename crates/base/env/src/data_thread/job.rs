@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::Queue;
+use crate::erased::{AnyFuture, AnyOutput};
 
 /// The task is in a queue, or goes there after its current poll.
 const WOKEN: u8 = 1;
@@ -91,12 +92,12 @@ impl Wake for Job {
 
 /// A future and the receiver of its result. The future is dropped first, so that whoever awaits an
 /// aborted task finds its sockets closed.
-struct Reporting<F: Future> {
-    future: Pin<Box<F>>,
-    result: Option<oneshot::Sender<std::thread::Result<F::Output>>>,
+struct Reporting {
+    future: AnyFuture,
+    result: Option<oneshot::Sender<std::thread::Result<AnyOutput>>>,
 }
 
-impl<F: Future> Future for Reporting<F> {
+impl Future for Reporting {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -112,19 +113,16 @@ impl<F: Future> Future for Reporting<F> {
     }
 }
 
-pub(crate) struct JobHandle<T> {
+pub(crate) struct JobHandle {
     job: Arc<Job>,
     /// Closed without a value if the task was aborted.
-    pub(crate) result: oneshot::Receiver<std::thread::Result<T>>,
+    pub(crate) result: oneshot::Receiver<std::thread::Result<AnyOutput>>,
 }
 
-impl<T: Send + 'static> JobHandle<T> {
-    pub(crate) fn spawn(
-        home: &Arc<Queue>,
-        future: impl Future<Output = T> + Send + 'static,
-    ) -> Self {
+impl JobHandle {
+    pub(crate) fn spawn(home: &Arc<Queue>, future: AnyFuture) -> Self {
         let (sender, result) = oneshot::channel();
-        let work = Reporting { future: Box::pin(future), result: Some(sender) };
+        let work = Reporting { future, result: Some(sender) };
         let job = Arc::new(Job {
             home: Arc::clone(home),
             state: AtomicU8::new(WOKEN),
@@ -134,9 +132,7 @@ impl<T: Send + 'static> JobHandle<T> {
         home.add(&job);
         Self { job, result }
     }
-}
 
-impl<T> JobHandle<T> {
     pub(crate) fn abort(&self) {
         self.job.state.fetch_or(ABORTED, Ordering::AcqRel);
         self.job.wake_by_ref();
@@ -147,7 +143,7 @@ impl<T> JobHandle<T> {
     }
 }
 
-impl<T> fmt::Debug for JobHandle<T> {
+impl fmt::Debug for JobHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("JobHandle").finish_non_exhaustive()
     }

@@ -15,6 +15,7 @@ pub(crate) use clock::SimClock;
 pub use node::SimNode;
 pub(crate) use process::SimProcess;
 
+use crate::erased::{self, MainFuture};
 use crate::network::SimNetwork;
 use crate::{Clock, Random};
 
@@ -59,7 +60,7 @@ impl Sim {
 
     /// Runs the simulation until `main` has finished.
     pub fn block_on<F: Future>(&self, main: F) -> F::Output {
-        self.core.block_on(main)
+        erased::run(main, &|main| self.core.block_on(main))
     }
 
     /// Returns the clock without any node's skew.
@@ -106,8 +107,8 @@ impl SimCore {
         }
     }
 
-    fn block_on<F: Future>(&self, main: F) -> F::Output {
-        self.runtime().block_on(main)
+    fn block_on(&self, main: MainFuture<'_>) {
+        self.runtime().block_on(main);
     }
 }
 
@@ -119,7 +120,7 @@ impl Drop for Sim {
         // The tasks hold references to the simulation. Unless it runs once more to drop them, it
         // would never be freed.
         if tokio::runtime::Handle::try_current().is_err() {
-            self.core.block_on(tokio::task::yield_now());
+            self.block_on(tokio::task::yield_now());
         }
     }
 }

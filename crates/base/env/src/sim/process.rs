@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 
 use super::SimCore;
 use super::pause::Pause;
 use crate::Random;
-use crate::task::{Blocking, Task};
+use crate::erased::{AnyOutput, AnyWork, MainFuture};
 use crate::termination::Termination;
 
 #[derive(Debug)]
@@ -56,33 +56,27 @@ impl SimProcess {
         Self { core, delay, tasks: Mutex::new(tasks), terminated, pause }
     }
 
-    pub(crate) fn block_on<F: Future>(&self, main: F) -> F::Output {
-        self.core.block_on(main)
+    pub(crate) fn block_on(&self, main: MainFuture<'_>) {
+        self.core.block_on(main);
     }
 
-    pub(crate) fn spawn<F>(&self, name: &'static str, future: F) -> Task<F::Output>
-    where
-        F: Future<Output: Send + 'static> + Send + 'static,
-    {
+    pub(crate) fn spawn(
+        &self,
+        future: impl Future<Output = AnyOutput> + Send + 'static,
+    ) -> JoinHandle<AnyOutput> {
         let handle = self.core.runtime().spawn(self.pause.apply(future));
         self.track(handle.abort_handle());
-        Task::new(name, handle)
+        handle
     }
 
-    pub(crate) fn blocking<F, T>(&self, work: F) -> Blocking<T>
-    where
-        F: FnOnce() -> T + Send + 'static,
-        T: Send + 'static,
-    {
+    pub(crate) fn blocking(&self, work: AnyWork) -> JoinHandle<AnyOutput> {
         let delay = self.delay.draw(&self.core.random);
-        let handle = self.core.runtime().spawn(self.pause.apply(async move {
+        self.spawn(async move {
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;
             }
             work()
-        }));
-        self.track(handle.abort_handle());
-        Blocking::new(handle)
+        })
     }
 
     fn track(&self, task: AbortHandle) {
