@@ -12,11 +12,10 @@ type Units = BTreeSet<(String, BTreeSet<String>)>;
 
 pub(crate) fn run(_arguments: &[String]) -> Outcome {
     let all = units(&tree(&["--workspace", "--edges", "normal,build,dev"])?);
-    let with_features = ["--package", workspace::FEATURES_PACKAGE, "--edges", "normal,build"];
-    // `cargo xtask`, the binary that xtask builds, and `cargo test -p` of each crate.
+    // `cargo xtask`, `cargo build`, and `cargo test -p` of each crate.
     let mut builds = vec![
         ("xtask", vec!["--package", "xtask", "--edges", "normal,build"]),
-        ("ottla", [&["--package", "ottla"][..], &with_features].concat()),
+        ("ottla", vec!["--package", "ottla", "--edges", "normal,build"]),
     ];
     let crates = workspace::crates()?;
     let packages = crates.iter().map(|krate| krate.package.as_str());

@@ -12,7 +12,7 @@ pub struct Feature {
 
 pub const CONNECTORS: Feature = Feature {
     name: "connectors",
-    is_built: cfg!(feature = "connectors"),
+    is_built: cfg!(feature = "connect"),
     commands: &[
         "connect-distributed",
         "connect-internal-topics",

@@ -10,9 +10,9 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use node::StartError;
 use ottla::commands::completions::{self, CompletionArguments};
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use ottla::commands::connector::{self, ConnectorArguments};
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use ottla::commands::demo::{self, DemoArguments};
 use ottla::commands::dev::{self, DevArguments};
 use ottla::commands::doctor::{self, DoctorArguments};
@@ -29,7 +29,7 @@ use ottla::services::rest_proxy::{self, RestArguments};
 use ottla::services::schema_registry::{self, RegistryArguments};
 #[cfg(feature = "sql")]
 use ottla::services::sql::{self, SqlServerArguments};
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use ottla::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 #[global_allocator]
@@ -79,7 +79,7 @@ Run `ottla --help` for all commands, or `ottla COMMAND --help` for one.
 #[derive(Debug, Subcommand)]
 enum Command {
     Start(StartArguments),
-    #[cfg(feature = "connectors")]
+    #[cfg(feature = "connect")]
     Demo(DemoArguments),
     Dev(DevArguments),
     Doctor(DoctorArguments),
@@ -92,7 +92,7 @@ enum Command {
     Mcp(McpArguments),
     #[cfg(feature = "sql")]
     Sql(sql_shell::Arguments),
-    #[cfg(feature = "connectors")]
+    #[cfg(feature = "connect")]
     Connector(ConnectorArguments),
     InstallTools(InstallArguments),
     Completions(CompletionArguments),
@@ -114,15 +114,15 @@ fn tools() -> String {
 fn all_tools() -> impl Iterator<Item = &'static str> {
     kafka_tools::tools().chain([
         server_start::NAME,
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         mirror_maker::NAME,
         #[cfg(feature = "sql")]
         sql_shell::TOOL_NAME,
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         connect_worker::NAMES[0],
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         connect_worker::NAMES[1],
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         connect_internal_topics::NAME,
     ])
 }
@@ -131,11 +131,11 @@ fn all_tools() -> impl Iterator<Item = &'static str> {
 fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
     Some(match name {
         server_start::NAME => server_start::run(words),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         _ if connect_worker::NAMES.contains(&name) => connect_worker::run(name, words),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         connect_internal_topics::NAME => connect_internal_topics::run(words),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         mirror_maker::NAME => mirror_maker::run(words),
         #[cfg(feature = "sql")]
         sql_shell::TOOL_NAME => sql_shell::run_tool(words),
@@ -145,6 +145,7 @@ fn run_tool(name: &str, words: &[String]) -> Option<ExitCode> {
 }
 
 fn main() -> ExitCode {
+    service_config::join();
     let arguments = std::env::args_os().map(OsString::into_string);
     let arguments: Vec<String> = match arguments.collect() {
         Ok(arguments) => arguments,
@@ -173,7 +174,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> ExitCode {
     match command {
         Command::Start(arguments) => ended(start::run(&arguments)),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         Command::Demo(arguments) => ended(demo::run(&arguments)),
         Command::Dev(arguments) => ended(dev::run(&arguments)),
         Command::Doctor(arguments) => doctor::run(&arguments),
@@ -186,7 +187,7 @@ fn run(command: Command) -> ExitCode {
         Command::Mcp(arguments) => ended(mcp::run(&arguments)),
         #[cfg(feature = "sql")]
         Command::Sql(arguments) => sql_shell::run(&arguments),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         Command::Connector(arguments) => connector::run(arguments),
         Command::InstallTools(arguments) => match install_tools::run(&arguments, all_tools()) {
             Ok(count) => {
@@ -240,7 +241,7 @@ fn run_container(path: &Path, words: &[String]) -> Result<(), StartError> {
         () if rest_proxy::is_asked_for() => rest_proxy::run_container(),
         #[cfg(feature = "sql")]
         () if features::SQL.is_asked_for() => sql::run_container(),
-        #[cfg(feature = "connectors")]
+        #[cfg(feature = "connect")]
         () if features::CONNECTORS.is_asked_for() => connect_worker::run_container(),
         () => features::check_container().and_then(|()| start::run_container(path, words)),
     }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::Admin;
-use config::{RegistryConfig, StaticConfig};
+use config::StaticConfig;
 use env::{Env, Sim, SimNode};
 use registry::{Registry, Settings};
+use service_config::RegistryConfig;
 
 use crate::support;
 use crate::transcript::ask;

@@ -4,11 +4,12 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use config::{RegistryConfig, StaticConfig};
+use config::StaticConfig;
 use env::{ListenOptions, Sim};
 use registry::Registry;
 use rest::Proxy;
 use schema_client::SchemaRegistry;
+use service_config::RegistryConfig;
 
 use crate::support;
 use crate::transcript;

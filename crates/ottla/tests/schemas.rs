@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client_core::{Cluster, Consumer, ConsumerConfig, OffsetReset};
-use config::{RegistryConfig, StaticConfig};
+use config::StaticConfig;
 use env::{Env, ListenOptions, Sim};
 use registry::{Registry, Settings};
+use service_config::RegistryConfig;
 use wire::Str;
 
 use crate::support;

@@ -12,6 +12,7 @@ use crate::workspace;
 
 /// The settings are declared here. Reading them here gives them no effect.
 const TABLE: &str = "crates/base/config";
+const SERVICE_TABLES: &str = "crates/base/service-config";
 /// These files turn several settings into one value, such as [`config::Listeners`].
 const READERS: [&str; 2] = ["server/listeners.rs", "server/balancer.rs"];
 
@@ -29,6 +30,7 @@ const NOT_SHOWN: &[&str] = &[
 ];
 
 pub(super) fn check(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
+    service_config::join();
     check_shown(files, complaints);
     let read = Read::new(files);
     let of_topics = || table::rows(table::TOPIC).chain(table::rows(table::GROUP));
@@ -40,7 +42,7 @@ pub(super) fn check(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
         .flat_map(|row| row.synonyms.iter().map(|synonym| synonym.name))
         .collect();
     let areas: [&[Area]; 5] = [
-        table::BROKER,
+        table::broker(),
         table::BROKER_DYNAMIC_ONLY,
         table::TOPIC,
         table::GROUP,
@@ -83,7 +85,7 @@ fn check_shown(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
         }
     }
     let works = |row: &&Setting| row.effect == Effect::Works;
-    for row in table::rows(table::BROKER).chain(of_topics()).filter(works) {
+    for row in table::rows(table::broker()).chain(of_topics()).filter(works) {
         match (shown.contains(row.name), NOT_SHOWN.contains(&row.name)) {
             (false, false) => {
                 complain(TABLE, format!("{} is marked as working, but no test shows it", row.name));
@@ -95,6 +97,10 @@ fn check_shown(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
             _ => {}
         }
     }
+}
+
+fn declares_settings(file: &SourceFile) -> bool {
+    file.path.starts_with(TABLE) || file.path.starts_with(SERVICE_TABLES)
 }
 
 /// Splits a file at its module of tests.
@@ -111,9 +117,8 @@ fn code_and_tests(file: &SourceFile) -> (&str, &str) {
 /// Returns the settings whose names stand in quotes in tests outside of `config`, alone or with a
 /// value.
 fn named_in_tests(files: &[SourceFile]) -> BTreeSet<&str> {
-    let tests = files
-        .iter()
-        .filter(|file| file.path.starts_with("crates") && !file.path.starts_with(TABLE));
+    let tests =
+        files.iter().filter(|file| file.path.starts_with("crates") && !declares_settings(file));
     let tests = tests.map(|file| code_and_tests(file).1);
     tests.flat_map(|text| text.split('"').filter_map(|word| word.split('=').next())).collect()
 }
@@ -131,7 +136,7 @@ impl Read {
         let (mut words, mut fields) = (BTreeSet::new(), Vec::new());
         for file in files.iter().filter(|file| file.path.starts_with("crates")) {
             let is_table =
-                file.path.starts_with(TABLE) && !READERS.iter().any(|it| file.path.ends_with(it));
+                declares_settings(file) && !READERS.iter().any(|it| file.path.ends_with(it));
             if is_table {
                 fields.extend(declared(&file.text));
             } else if !rust::is_test(&file.path) {

@@ -328,7 +328,7 @@ fn check_names(of_cluster: bool, settings: &DynamicSettings) -> Result<(), Reque
 
 fn edit_broker_list(change: &Change<'_>, old: Option<&String>) -> Result<String, RequestError> {
     let name = change.name;
-    let Some(row) = table::find(table::BROKER, name) else {
+    let Some(row) = table::find(table::broker(), name) else {
         return Err(RequestError::InvalidConfig(format!("Unknown config name: {name}")));
     };
     if row.kind != Kind::List {

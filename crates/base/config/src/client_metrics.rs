@@ -1,10 +1,11 @@
 //! The settings of one client metrics subscription, typed (KIP-714).
 
 use crate::error::Error;
+use crate::fields::{Typed, Values};
 use crate::server::DynamicSettings;
 use crate::setting::Kind;
 use crate::table;
-use crate::typed::{Typed, Values, typed};
+use crate::typed;
 use crate::value::Value;
 
 typed! {

@@ -158,7 +158,7 @@ impl ServerConfig {
             .into_iter()
             .map(|(name, value)| (name, Some(value.to_owned())))
             .collect();
-        for row in table::rows(table::BROKER).filter(shown) {
+        for row in table::rows(table::broker()).filter(shown) {
             values.insert(row.name, self.value(row.name).map(Value::to_string));
         }
         let wanted = values.into_iter().filter(|(name, _)| query.wants(name));
@@ -201,7 +201,7 @@ impl ServerConfig {
     fn broker_synonyms(&self, name: &str, sensitive: bool) -> Vec<EntrySynonym> {
         let names = alternatives(name);
         let default_of = |name: &str| {
-            let value = Value::default_of(table::find(table::BROKER, name)?)?;
+            let value = Value::default_of(table::find(table::broker(), name)?)?;
             Some(value.to_string())
         };
         let level = |source: ConfigSource, name: &str| match source {

@@ -1,9 +1,10 @@
 //! The settings of encryption at rest, and the names of its keys.
 
 use crate::error::Error;
+use crate::fields::Values;
 use crate::static_config::StaticConfig;
 use crate::table;
-use crate::typed::{Values, typed};
+use crate::typed;
 use crate::value::{Password, Value};
 
 /// The topic setting that names the key of an encrypted topic.

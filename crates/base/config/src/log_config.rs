@@ -1,9 +1,10 @@
 //! The settings of one topic, typed: `LogConfig` in Kafka's words.
 
 use crate::error::Error;
+use crate::fields::{Typed, Values};
 use crate::setting::{Kind, Setting};
 use crate::table;
-use crate::typed::{Typed, Values, typed};
+use crate::typed;
 use crate::value::Value;
 
 typed! {

@@ -80,7 +80,7 @@ pub(crate) fn hides(name: &str) -> &'static [&'static str] {
 
 /// The row of a broker setting, dynamic ones included.
 pub(crate) fn broker_row(name: &str) -> Option<&'static Setting> {
-    table::find(table::BROKER, name)
+    table::find(table::broker(), name)
         .or_else(|| table::find(table::BROKER_DYNAMIC_ONLY, name))
         .or_else(|| crate::tenant::row(name))
 }
@@ -89,7 +89,7 @@ pub(crate) fn broker_row(name: &str) -> Option<&'static Setting> {
 pub(crate) fn broker_kind(name: &str) -> Option<Kind> {
     let known = broker_row(name).map(|row| row.kind);
     known.or_else(|| {
-        let rows = alternatives(name).into_iter().filter_map(|n| table::find(table::BROKER, n));
+        let rows = alternatives(name).into_iter().filter_map(|n| table::find(table::broker(), n));
         rows.map(|row| row.kind).next()
     })
 }
@@ -145,7 +145,7 @@ mod tests {
     fn names_in_these_lists_are_in_the_table() {
         let lists = [OF_MECHANISMS, LISTENER_LIMITS, ONLY_OF_LISTENERS, NEVER_ZERO, FLUSH];
         for name in lists.iter().chain(ALTERNATIVES).copied().flatten() {
-            assert!(table::find(table::BROKER, name).is_some(), "{name}");
+            assert!(table::find(table::broker(), name).is_some(), "{name}");
         }
     }
 }

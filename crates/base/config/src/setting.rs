@@ -208,32 +208,32 @@ impl Setting {
         }
     }
 
-    pub(crate) const fn high(mut self) -> Self {
+    pub const fn high(mut self) -> Self {
         self.importance = Importance::High;
         self
     }
 
-    pub(crate) const fn low(mut self) -> Self {
+    pub const fn low(mut self) -> Self {
         self.importance = Importance::Low;
         self
     }
 
-    pub(crate) const fn per_broker(mut self) -> Self {
+    pub const fn per_broker(mut self) -> Self {
         self.mode = Mode::PerBroker;
         self
     }
 
-    pub(crate) const fn cluster_wide(mut self) -> Self {
+    pub const fn cluster_wide(mut self) -> Self {
         self.mode = Mode::ClusterWide;
         self
     }
 
-    pub(crate) const fn internal(mut self) -> Self {
+    pub const fn internal(mut self) -> Self {
         self.internal = true;
         self
     }
 
-    pub(crate) const fn own(mut self) -> Self {
+    pub const fn own(mut self) -> Self {
         self.own = true;
         self
     }
@@ -243,105 +243,105 @@ impl Setting {
         !self.internal && !self.own
     }
 
-    pub(crate) const fn works(mut self) -> Self {
+    pub const fn works(mut self) -> Self {
         self.effect = Effect::Works;
         self
     }
 
-    pub(crate) const fn never(mut self) -> Self {
+    pub const fn never(mut self) -> Self {
         self.effect = Effect::Never;
         self
     }
 
-    pub(crate) const fn required(mut self) -> Self {
+    pub const fn required(mut self) -> Self {
         self.default = DefaultValue::Required;
         self
     }
 
-    pub(crate) const fn null(mut self) -> Self {
+    pub const fn null(mut self) -> Self {
         self.default = DefaultValue::Null;
         self
     }
 
-    pub(crate) const fn valid(mut self, valid: Valid) -> Self {
+    pub const fn valid(mut self, valid: Valid) -> Self {
         self.valid = valid;
         self
     }
 
-    pub(crate) const fn at_least(self, min: i64) -> Self {
+    pub const fn at_least(self, min: i64) -> Self {
         self.valid(Valid::AtLeast(min))
     }
 
-    pub(crate) const fn between(self, min: i64, max: i64) -> Self {
+    pub const fn between(self, min: i64, max: i64) -> Self {
         self.valid(Valid::Between(min, max))
     }
 
-    pub(crate) const fn one_of(self, words: &'static [&'static str]) -> Self {
+    pub const fn one_of(self, words: &'static [&'static str]) -> Self {
         self.valid(Valid::OneOf(words))
     }
 
-    pub(crate) const fn items(self, items: crate::valid::Items) -> Self {
+    pub const fn items(self, items: crate::valid::Items) -> Self {
         self.valid(Valid::Items(items))
     }
 
-    pub(crate) const fn synonyms(mut self, synonyms: &'static [Synonym]) -> Self {
+    pub const fn synonyms(mut self, synonyms: &'static [Synonym]) -> Self {
         self.synonyms = synonyms;
         self
     }
 
-    pub(crate) const fn doc(mut self, doc: &'static str) -> Self {
+    pub const fn doc(mut self, doc: &'static str) -> Self {
         self.doc = doc;
         self
     }
 }
 
-pub(crate) const fn boolean(name: &'static str, default: bool) -> Setting {
+pub const fn boolean(name: &'static str, default: bool) -> Setting {
     Setting::new(name, Kind::Boolean, DefaultValue::Boolean(default))
 }
 
-pub(crate) const fn int(name: &'static str, default: i32) -> Setting {
+pub const fn int(name: &'static str, default: i32) -> Setting {
     Setting::new(name, Kind::Int, DefaultValue::Integer(default as i64))
 }
 
-pub(crate) const fn short(name: &'static str, default: i16) -> Setting {
+pub const fn short(name: &'static str, default: i16) -> Setting {
     Setting::new(name, Kind::Short, DefaultValue::Integer(default as i64))
 }
 
-pub(crate) const fn long(name: &'static str, default: i64) -> Setting {
+pub const fn long(name: &'static str, default: i64) -> Setting {
     Setting::new(name, Kind::Long, DefaultValue::Integer(default))
 }
 
-pub(crate) const fn double(name: &'static str, default: f64) -> Setting {
+pub const fn double(name: &'static str, default: f64) -> Setting {
     Setting::new(name, Kind::Double, DefaultValue::Double(default))
 }
 
-pub(crate) const fn string(name: &'static str, default: &'static str) -> Setting {
+pub const fn string(name: &'static str, default: &'static str) -> Setting {
     Setting::new(name, Kind::String, DefaultValue::Text(default))
 }
 
-pub(crate) const fn list(name: &'static str, default: &'static str) -> Setting {
+pub const fn list(name: &'static str, default: &'static str) -> Setting {
     Setting::new(name, Kind::List, DefaultValue::Text(default))
 }
 
-pub(crate) const fn class(name: &'static str, default: &'static str) -> Setting {
+pub const fn class(name: &'static str, default: &'static str) -> Setting {
     Setting::new(name, Kind::Class, DefaultValue::Text(default))
 }
 
-pub(crate) const fn password(name: &'static str) -> Setting {
+pub const fn password(name: &'static str) -> Setting {
     Setting::new(name, Kind::Password, DefaultValue::Null)
 }
 
 /// The broker setting of the same meaning and unit.
-pub(crate) const fn same_as(name: &'static str) -> Synonym {
+pub const fn same_as(name: &'static str) -> Synonym {
     Synonym { name, scale: 1 }
 }
 
 /// The broker setting in minutes for a topic setting in milliseconds.
-pub(crate) const fn minutes(name: &'static str) -> Synonym {
+pub const fn minutes(name: &'static str) -> Synonym {
     Synonym { name, scale: 60_000 }
 }
 
 /// The broker setting in hours for a topic setting in milliseconds.
-pub(crate) const fn hours(name: &'static str) -> Synonym {
+pub const fn hours(name: &'static str) -> Synonym {
     Synonym { name, scale: 3_600_000 }
 }

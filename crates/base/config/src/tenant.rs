@@ -98,7 +98,7 @@ pub fn is_shown(name: &str) -> bool {
 
 /// Whether a topic, group, broker or tenant has a setting of this name.
 pub fn is_setting(name: &str) -> bool {
-    let tables = [table::TOPIC, table::GROUP, table::BROKER, table::TENANT];
+    let tables = [table::TOPIC, table::GROUP, table::broker(), table::TENANT];
     tables.into_iter().any(|areas| table::find(areas, name).is_some())
 }
 

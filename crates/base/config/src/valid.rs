@@ -66,23 +66,21 @@ pub struct Items {
 
 impl Items {
     /// Any items, at least one.
-    pub(crate) const SOME: Items = Items { words: &[], may_be_empty: false, may_be_null: false };
+    pub const SOME: Items = Items { words: &[], may_be_empty: false, may_be_null: false };
     /// Any items.
-    pub(crate) const ANY: Items = Items { words: &[], may_be_empty: true, may_be_null: false };
+    pub const ANY: Items = Items { words: &[], may_be_empty: true, may_be_null: false };
     /// Any items, at least one, or no value.
-    pub(crate) const SOME_OR_NULL: Items =
-        Items { words: &[], may_be_empty: false, may_be_null: true };
+    pub const SOME_OR_NULL: Items = Items { words: &[], may_be_empty: false, may_be_null: true };
     /// Any items, or no value.
-    pub(crate) const ANY_OR_NULL: Items =
-        Items { words: &[], may_be_empty: true, may_be_null: true };
+    pub const ANY_OR_NULL: Items = Items { words: &[], may_be_empty: true, may_be_null: true };
 
     /// Any of these words.
-    pub(crate) const fn among(words: &'static [&'static str]) -> Items {
+    pub const fn among(words: &'static [&'static str]) -> Items {
         Items { words, may_be_empty: true, may_be_null: false }
     }
 
     /// At least one of these words.
-    pub(crate) const fn some_among(words: &'static [&'static str]) -> Items {
+    pub const fn some_among(words: &'static [&'static str]) -> Items {
         Items { words, may_be_empty: false, may_be_null: false }
     }
 }

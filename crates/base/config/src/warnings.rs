@@ -103,7 +103,7 @@ fn surprise_of(name: &str) -> Option<Surprise> {
     if REMOVED.contains(&name) || name.starts_with("zookeeper.") {
         return Some(Surprise::Removed);
     }
-    let Some(row) = table::find(table::BROKER, name) else {
+    let Some(row) = table::find(table::broker(), name) else {
         let open_ended = OPEN_ENDED.iter().any(|prefix| name.starts_with(prefix));
         let known = open_ended || AUTHORIZER.contains(&name);
         return (!known).then_some(Surprise::Unknown);
@@ -117,7 +117,7 @@ const TYPOS_MAX: usize = 2;
 
 /// Returns an unknown name, with the name that was probably meant.
 fn with_meant(name: &str) -> String {
-    let names = table::BROKER
+    let names = table::broker()
         .iter()
         .flat_map(|area| area.rows)
         .map(|row| (typos(name, row.name), row.name));

@@ -10,7 +10,7 @@ use config::{
 
 fn areas(resource: &str) -> &'static [Area] {
     match resource {
-        "broker" => table::BROKER,
+        "broker" => table::broker(),
         "topic" => table::TOPIC,
         "group" => table::GROUP,
         "client-metrics" => table::CLIENT_METRICS,

@@ -6,14 +6,14 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 
 use clap::{Arg, Args, Command};
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use connector_exec::Programs;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use env::{Env, OsOptions};
 
 use crate::features::{CONNECTORS, SQL};
 use crate::launch::server_start;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use crate::services::connect_worker::catalogue;
 
 /// Writes man pages for all commands and tools.
@@ -55,7 +55,7 @@ pub fn run(arguments: &ManualArguments, ottla: Command) -> io::Result<()> {
                 .map_err(|error| io::Error::other(error.to_string()))?;
         }
     }
-    #[cfg(feature = "connectors")]
+    #[cfg(feature = "connect")]
     if arguments.connectors {
         let catalogue = catalogue(&Env::os(&OsOptions::default())?, &Programs::default());
         let page = connectors::reference_page(catalogue.connectors());

@@ -1,9 +1,9 @@
 //! Commands that need more than a Kafka client.
 
 pub mod completions;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub mod connector;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub mod demo;
 pub mod dev;
 pub mod doctor;

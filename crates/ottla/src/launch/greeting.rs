@@ -48,6 +48,12 @@ impl Greeting {
             Self::Summary => started.summary(),
             Self::Line => started.line(),
         };
+        if cfg!(debug_assertions) {
+            tracing::warn!(
+                "this is an unoptimized build, which is many times slower; for production and \
+                 benchmarks, build with --release"
+            );
+        }
         // A closed stdout is no reason not to serve.
         let _ = writeln!(std::io::stdout(), "{text}");
     }

@@ -10,7 +10,7 @@ use std::process::{Command, ExitCode, Stdio};
 use clap::Arg;
 
 use crate::launch::start::{self, StartArguments};
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 use crate::services::{connect_internal_topics, connect_worker, mirror_maker};
 
 /// The tool's name.
@@ -34,7 +34,7 @@ pub(crate) fn with_other_tools() -> Vec<clap::Command> {
         ]);
     let mut all = kafka_tools::definitions();
     all.push(own);
-    #[cfg(feature = "connectors")]
+    #[cfg(feature = "connect")]
     {
         all.extend([mirror_maker::definition(), connect_internal_topics::definition()]);
         all.extend(connect_worker::definitions());

@@ -13,6 +13,7 @@ use node::{BrokerView, StartError};
 use service::{
     Access, ClusterInstance, ClusterService, Host, Running, Service, own_client, start_error,
 };
+use service_config::AmqpConfig;
 
 use super::{amqp_management, amqp_tls};
 
@@ -52,24 +53,24 @@ fn replication(config: &ServerConfig) -> (Option<i16>, i16) {
 }
 
 fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError> {
-    let (products, share) = (&config.products, &config.share);
-    let path = Some(&products.amqp_definitions_file).filter(|path| !path.is_empty());
+    let (amqp, share) = (AmqpConfig::parse(config.static_config())?, &config.share);
+    let path = Some(&amqp.definitions_file).filter(|path| !path.is_empty());
     let definitions = path.map(|path| {
         let bytes = env.files().read(path).map_err(|error| error.to_string());
         let parsed =
             bytes.and_then(|it| Definitions::parse(&it).map_err(|error| error.to_string()));
         parsed.map_err(|error| start_error(format!("amqp.definitions.file: {path}: {error}")))
     });
-    let timeout_ms = u64::try_from(products.amqp_consumer_timeout_ms).ok().filter(|ms| *ms > 0);
+    let timeout_ms = u64::try_from(amqp.consumer_timeout_ms).ok().filter(|ms| *ms > 0);
     let (replication_factor, min_insync_replicas) = replication(config);
     Ok(Config {
         node_id: config.node.node_id,
-        virtual_hosts: products.amqp_virtual_hosts.clone(),
+        virtual_hosts: amqp.virtual_hosts,
         definitions: definitions.transpose()?,
-        message_bytes_max: products.amqp_message_max_bytes.unsigned_abs() as usize,
+        message_bytes_max: amqp.message_max_bytes.unsigned_abs() as usize,
         consumer_timeout: timeout_ms.map(Duration::from_millis),
-        temporary_bytes_max: products.amqp_temporary_max_bytes.unsigned_abs() as usize,
-        connections_max: products.amqp_max_connections.unsigned_abs(),
+        temporary_bytes_max: amqp.temporary_max_bytes.unsigned_abs() as usize,
+        connections_max: amqp.max_connections.unsigned_abs(),
         certificate_logins: amqp_tls::has_logins(config),
         replication_factor,
         min_insync_replicas,

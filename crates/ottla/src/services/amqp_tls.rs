@@ -84,6 +84,7 @@ mod tests {
     use super::*;
 
     fn config(more: &[(&str, &str)]) -> ServerConfig {
+        service_config::join();
         let mut settings = StaticConfig::new();
         let base = [
             ("process.roles", "broker"),

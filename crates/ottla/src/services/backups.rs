@@ -11,6 +11,7 @@ use env::Env;
 use node::StartError;
 use object_storage::{Store, process_variables};
 use service::{Host, Running, Service, own_client, start_error};
+use service_config::BackupConfig;
 use wire::extension::report::STORAGE;
 
 const CLIENT_ID: &str = "ottla-backup";
@@ -20,7 +21,7 @@ const CLIENT_ID: &str = "ottla-backup";
 /// # Errors
 /// The URL is not valid, or there are no credentials.
 pub(crate) fn open_store(env: &Env, config: &ServerConfig) -> Result<Option<Store>, StartError> {
-    let url = &config.products.backup_url;
+    let url = &BackupConfig::parse(config.static_config())?.url;
     if url.is_empty() || !config.node.process_roles.broker {
         return Ok(None);
     }
@@ -36,16 +37,13 @@ pub(crate) fn create_options(
     env: &Env,
     config: &ServerConfig,
 ) -> Result<CreateOptions, StartError> {
-    let products = &config.products;
+    let backup = BackupConfig::parse(config.static_config())?;
     Ok(CreateOptions {
-        selection: Selection {
-            topics: products.backup_topics.clone(),
-            excluded: products.backup_exclude_topics.clone(),
-        },
-        passphrase: (products.backup_passphrase.as_ref().map(config::Password::reveal))
+        selection: Selection { topics: backup.topics, excluded: backup.exclude_topics },
+        passphrase: (backup.passphrase.as_ref().map(config::Password::reveal))
             .filter(|text| !text.is_empty())
             .map(|text| Passphrase(text.to_owned())),
-        secret_topics: products.backup_secret_topics.clone(),
+        secret_topics: backup.secret_topics,
         full: false,
         key_store: KeyStore::open(env, &config.encryption).map_err(StartError::Unsupported)?,
     })
@@ -68,12 +66,12 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let client = own_client(env, config, addresses, CLIENT_ID).await.map_err(start_error)?;
     let own = env.separate("backup").map_err(start_error)?;
     let Some(store) = open_store(&own, config)? else { return Ok(()) };
-    let (products, duration) =
-        (&config.products, |ms: i64| ms.try_into().ok().map(Duration::from_millis));
+    let backup = BackupConfig::parse(config.static_config())?;
+    let duration = |ms: i64| ms.try_into().ok().map(Duration::from_millis);
     let options = ScheduleOptions {
         node_id: config.node.node_id,
-        interval: duration(products.backup_interval_ms).unwrap_or_default(),
-        retention: duration(products.backup_retention_ms),
+        interval: duration(backup.interval_ms).unwrap_or_default(),
+        retention: duration(backup.retention_ms),
         create: create_options(&own, config)?,
     };
     let schedule = Arc::new(Schedule::new(store, options));

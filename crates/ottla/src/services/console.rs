@@ -17,6 +17,7 @@ use node::StartError;
 use node::http_address::address;
 use node::schema_checks::own_credentials;
 use service::{Access, BEARER, Host, LoggedIn, REALM, Running, Service, start_error};
+use service_config::ConsoleConfig;
 use web::client::Target;
 use web::{Authorization, Handler};
 
@@ -197,13 +198,12 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let own = env.separate("console").map_err(start_error)?;
     let (own_connect, own_sql) =
         (host.needed(&system_topics::CONNECT), host.needed(&system_topics::SQL));
-    let connect = address_of(host, own_connect, CONNECT, &config.products.console_connect_url)?;
-    let sql = address_of(host, own_sql, SQL, &config.products.console_sql_url)?;
-    let name = &config.products.console_cluster_name;
-    let products = &config.products;
-    let key = products.console_assistant_api_key.as_ref().map_or("", Password::reveal);
-    let chat =
-        ChatEndpoint::new(&products.console_assistant_url, &products.console_assistant_model, key);
+    let configured = ConsoleConfig::parse(config.static_config())?;
+    let connect = address_of(host, own_connect, CONNECT, &configured.connect_url)?;
+    let sql = address_of(host, own_sql, SQL, &configured.sql_url)?;
+    let name = &configured.cluster_name;
+    let key = configured.assistant_api_key.as_ref().map_or("", Password::reveal);
+    let chat = ChatEndpoint::new(&configured.assistant_url, &configured.assistant_model, key);
     let chat = chat.map_err(start_error)?;
     let open = |client: ClientConfig, login: Option<Authorization>| {
         let mut schema_registry = schemas_here(config, schemas);

@@ -6,17 +6,17 @@ mod amqp_management;
 mod amqp_tls;
 pub(crate) mod backups;
 mod balancer;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub(crate) mod connect_beside;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub mod connect_internal_topics;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub(crate) mod connect_loggers;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub(crate) mod connect_tenants;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub(crate) mod connect_users;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub mod connect_worker;
 pub mod console;
 mod eviction;
@@ -24,7 +24,7 @@ mod iceberg;
 mod iceberg_catalog;
 pub mod mcp;
 mod metrics;
-#[cfg(feature = "connectors")]
+#[cfg(feature = "connect")]
 pub mod mirror_maker;
 pub(crate) mod mirrors;
 pub(crate) mod push;
@@ -38,13 +38,13 @@ pub(crate) mod sql_authors;
 pub(crate) mod sql_tenants;
 mod standalone;
 #[cfg(test)]
-#[cfg(all(feature = "connectors", feature = "sql"))]
+#[cfg(all(feature = "connect", feature = "sql"))]
 mod tests;
 
 use service::Service;
 
 /// Stands in for a service that this build lacks. Its start fails, and names the feature.
-#[cfg(not(all(feature = "connectors", feature = "sql")))]
+#[cfg(not(all(feature = "connect", feature = "sql")))]
 macro_rules! left_out {
     ($service:ident, $listeners:literal, $feature:ident) => {
         Service {
@@ -77,9 +77,9 @@ pub(crate) const SERVICES: &[Service] = &[
     schema_registry::SERVICE,
     rest_proxy::SERVICE,
     console::SERVICE,
-    #[cfg(feature = "connectors")]
+    #[cfg(feature = "connect")]
     connect_beside::SERVICE,
-    #[cfg(not(feature = "connectors"))]
+    #[cfg(not(feature = "connect"))]
     left_out!(CONNECT, "connect.listeners", CONNECTORS),
     #[cfg(feature = "sql")]
     sql::SERVICE,

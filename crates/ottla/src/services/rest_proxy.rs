@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clap::Args;
 use client_core::{Cluster, UserLogin, Users};
 use config::endpoint::HostPort;
-use config::{RestConfig, ServerConfig, StaticConfig};
+use config::{ServerConfig, StaticConfig};
 use env::Env;
 use node::StartError;
 use node::http_address::any_address;
@@ -14,6 +14,7 @@ use node::schema_checks::own_connector;
 use rest::{Proxy, Settings};
 use schema_client::SchemaRegistry;
 use service::{Access, Host, LoggedIn, REALM, Running, Service, start_error};
+use service_config::RestConfig;
 use web::{Credentials, Handler};
 
 use crate::services::standalone::{ProductArguments, run_alone, tls_of};

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use clap::Args;
 use client_core::{Cluster, Users};
-use config::{RegistryConfig, StaticConfig};
+use config::StaticConfig;
 use env::Env;
 use node::{BrokerView, StartError, settings};
 use registry::{Registry, Settings};
 use service::{Access, Hold, Host, LoggedIn, REALM, Running, Service, start_error};
+use service_config::RegistryConfig;
 use web::{Answering, Handler, Request};
 use wire::Str;
 

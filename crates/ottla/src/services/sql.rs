@@ -78,7 +78,7 @@ pub fn run(arguments: &SqlServerArguments) -> Result<(), StartError> {
 fn serve(arguments: &SqlServerArguments, listeners: &str) -> Result<(), StartError> {
     let variables = arguments.common.begin()?;
     let set_environment =
-        |settings: &mut StaticConfig| config::set_sql_environment(settings, variables);
+        |settings: &mut StaticConfig| service_config::set_sql_environment(settings, variables);
     let mut statics = arguments.common.settings(listeners, "bootstrap.servers", set_environment)?;
     if let Some(file) = &arguments.queries_file {
         statics.set("ksql.queries.file", file, config::Origin::CommandLine);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::RegistryConfig;
+use service_config::RegistryConfig;
 
 use crate::stored::Level;
 

@@ -94,7 +94,7 @@ impl Settings {
             let is_of_listener =
                 name.starts_with("listener.name.") && name.contains(".plain.ldap.");
             is_of_listener
-                || name.starts_with("ldap.") && table::find(table::BROKER, name).is_none()
+                || name.starts_with("ldap.") && table::find(table::broker(), name).is_none()
         };
         if let Some(name) = config.static_config().iter().map(|(name, _)| name).find(is_unknown) {
             return Err(invalid(name, "this LDAP setting is not supported"));

@@ -2,4 +2,5 @@
 //! dependencies.
 //!
 //! Cargo chooses features by the packages on its command line. Every crate has this one as a
-//! dev-dependency, so `cargo test -p X` reuses what `cargo test --workspace` has built.
+//! dev-dependency, and the binary as a default feature, so `cargo build`, `cargo test -p X` and
+//! `cargo test --workspace` reuse what the others have built.

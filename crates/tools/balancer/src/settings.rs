@@ -41,7 +41,9 @@ impl Settings {
             throttle: match long(value(THROTTLE)) {
                 -1 => THROTTLE_MAX,
                 rate @ 1.. => THROTTLE_MAX.min(rate as u64),
-                _ => long(table::find(table::BROKER, THROTTLE).and_then(Value::default_of)) as u64,
+                _ => {
+                    long(table::find(table::broker(), THROTTLE).and_then(Value::default_of)) as u64
+                }
             },
             only_fills_empty_brokers: value("balancer.heal.uneven.load.trigger")
                 == Some(Value::String("EMPTY_BROKER".to_owned())),

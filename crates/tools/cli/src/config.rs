@@ -2,7 +2,7 @@
 
 use clap::{Subcommand, ValueEnum};
 use client_core::{Admin, ConfigChange, ConfigEntry, Error as ClientError};
-use config::table::{BROKER, TOPIC, find};
+use config::table::{self, TOPIC, find};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
@@ -287,7 +287,7 @@ async fn alter(
 
 /// Like Apache Kafka, a broker stores any name, because a plugin may read it.
 fn topic_setting_warning(name: &str) -> Option<String> {
-    let row = find(TOPIC, name).filter(|_| find(BROKER, name).is_none())?;
+    let row = find(TOPIC, name).filter(|_| find(table::broker(), name).is_none())?;
     let advice = match row.synonyms.first() {
         Some(synonym) => format!("the default for all topics is {}", synonym.name),
         None => "set it with `ottla config set topic`".to_owned(),

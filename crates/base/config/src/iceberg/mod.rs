@@ -5,8 +5,9 @@ mod partitioning;
 pub(crate) use self::partitioning::check_partitioning;
 pub use self::partitioning::{PartitionTerm, partition_terms};
 use crate::error::Error;
+use crate::fields::Values;
 use crate::table;
-use crate::typed::{Values, typed};
+use crate::typed;
 use crate::value::{Password, Value};
 
 /// What the names of these settings begin with.

@@ -2,8 +2,9 @@
 //! told in the table, and so in `docs/reference/config.md`.
 
 use crate::endpoint::{HostPort, Voter, parse_bootstrap_servers, parse_voters};
+use crate::fields::Typed;
 use crate::setting::Kind;
-use crate::typed::{Typed, typed};
+use crate::typed;
 use crate::value::{Password, Value};
 
 typed! {
@@ -48,33 +49,11 @@ typed! {
 typed! {
     /// What a node serves besides Kafka's protocol.
     pub struct ProductsConfig from BROKER {
-        /// 0: no limit.
-        amqp_consumer_timeout_ms: i64 = "amqp.consumer.timeout.ms",
-        amqp_definitions_file: String = "amqp.definitions.file",
         amqp_management_listeners: Vec<String> = "amqp.management.listeners",
-        amqp_max_connections: i32 = "amqp.max.connections",
-        amqp_message_max_bytes: i32 = "amqp.message.max.bytes",
-        amqp_temporary_max_bytes: i64 = "amqp.temporary.max.bytes",
-        amqp_virtual_hosts: Vec<String> = "amqp.virtual.hosts",
         /// `NONE`, `BASIC`, or empty.
         authentication_method: String = "authentication.method",
-        backup_exclude_topics: Vec<String> = "backup.exclude.topics",
-        backup_interval_ms: i64 = "backup.interval.ms",
-        backup_passphrase: Option<Password> = "backup.passphrase",
-        /// Negative: backups are kept.
-        backup_retention_ms: i64 = "backup.retention.ms",
-        backup_secret_topics: Vec<String> = "backup.secret.topics",
-        backup_topics: Vec<String> = "backup.topics",
-        /// Empty: no scheduled backups.
-        backup_url: String = "backup.url",
         schema_registry_url: String = "confluent.schema.registry.url",
         mirror_secret_key: Option<Password> = "mirror.secret.key",
-        console_assistant_api_key: Option<Password> = "console.assistant.api.key",
-        console_assistant_model: String = "console.assistant.model",
-        console_assistant_url: String = "console.assistant.url",
-        console_cluster_name: String = "console.cluster.name",
-        console_connect_url: String = "console.connect.url",
-        console_sql_url: String = "console.sql.url",
         push_allowed_urls: Vec<String> = "push.allowed.urls",
         push_max_subscriptions: i32 = "push.max.subscriptions",
         push_truststore_location: String = "push.ssl.truststore.location",

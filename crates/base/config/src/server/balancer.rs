@@ -8,8 +8,8 @@ impl ServerConfig {
     /// A `balancer.*` setting, also by Confluent's name. A dynamic value under either name comes before
     /// a static one.
     pub fn balancer_setting(&self, name: &str) -> Option<Value> {
-        let row = table::find(table::BROKER, name)?;
-        let synonym = table::find(table::BROKER, &format!("confluent.{name}")).unwrap_or(row);
+        let row = table::find(table::broker(), name)?;
+        let synonym = table::find(table::broker(), &format!("confluent.{name}")).unwrap_or(row);
         let names = [name, synonym.name];
         let dynamic = [self.broker_settings(), self.cluster_settings()].into_iter();
         let dynamic = dynamic.flat_map(|level| names.map(|it| level.get(it).map(String::as_str)));

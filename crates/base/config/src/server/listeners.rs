@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use crate::endpoint::{Endpoint, ListenerText, SecurityProtocol};
 use crate::error::Error;
+use crate::fields::{Typed, Values};
 use crate::server::DynamicSettings;
 use crate::static_config::StaticConfig;
 use crate::table;
-use crate::typed::{Typed, Values};
 
 const BOUND: &str = "listeners";
 const ADVERTISED: &str = "advertised.listeners";
@@ -272,7 +272,7 @@ fn read_limits<'a>(
 ) -> Result<ListenerLimits, Error> {
     let limit = |name: &str| {
         let text = set(&format!("listener.name.{}.{name}", listener.to_lowercase()));
-        let row = table::find(table::BROKER, name);
+        let row = table::find(table::broker(), name);
         let value = row.zip(text).map(|(row, text)| row.parse(text)).transpose()?;
         Ok::<_, Error>(value.and_then(|value| i32::take(Some(&value))))
     };

@@ -23,13 +23,13 @@ pub use listeners::{ListenerLimits, Listeners};
 
 use crate::encryption::EncryptionConfig;
 use crate::error::Error;
+use crate::fields::Values;
 use crate::iceberg::IcebergConfig;
 use crate::log_config::TopicDefaults;
 use crate::names;
 use crate::setting::DefaultValue;
 use crate::static_config::StaticConfig;
 use crate::table;
-use crate::typed::Values;
 use crate::value::Value;
 
 /// Dynamic settings by name, as the metadata log holds them.
@@ -227,7 +227,7 @@ fn effective(
 ) -> Result<Values, Error> {
     let hidden = hidden_names(cluster, broker);
     let mut values = Values::new();
-    for row in table::rows(table::BROKER) {
+    for row in table::rows(table::broker()) {
         let dynamic = broker.get(row.name).or_else(|| cluster.get(row.name)).map(String::as_str);
         let is_hidden = hidden.contains(&row.name);
         let is_used = |text: &&str| !is_hidden && !table::balancer::is_ignored(row.name, text);

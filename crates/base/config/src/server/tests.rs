@@ -132,7 +132,7 @@ fn another_value(row: &crate::Setting) -> Value {
 fn topics_have_what_is_set_for_the_broker() {
     for row in table::rows(table::TOPIC) {
         for synonym in row.synonyms {
-            let of_broker = table::find(table::BROKER, synonym.name).unwrap();
+            let of_broker = table::find(table::broker(), synonym.name).unwrap();
             let value = another_value(of_broker);
             let config = server(&[(synonym.name, &value.to_string())]);
             let config = config.unwrap_or_else(|error| panic!("{}: {error}", synonym.name));

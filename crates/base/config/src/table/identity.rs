@@ -21,43 +21,6 @@ pub(super) const ROWS: &[Setting] = &[
         "Claim of OAUTHBEARER tokens with the user's groups, or a path such as \
          `realm_access.roles`; several are separated by commas. If empty, tokens carry no groups.",
     ),
-    string("console.oidc.authorization.parameters", "")
-        .own()
-        .works()
-        .doc("Additional query parameters of the authorization request, such as `audience=kafka`."),
-    string("console.oidc.client.id", "")
-        .own()
-        .works()
-        .doc("The console's client ID at the identity provider."),
-    password("console.oidc.client.secret")
-        .own()
-        .works()
-        .doc("The console's client secret. Without it, the console is a public client."),
-    string("console.oidc.issuer", "").own().works().doc(
-        "Issuer URL of the OpenID Connect provider for single sign-on to the console. If \
-         empty, single sign-on is off.",
-    ),
-    string("console.oidc.redirect.url", "").own().works().doc(
-        "Redirect URI that is registered at the provider: the console's URL in browsers, \
-         followed by `/auth/callback`.",
-    ),
-    string("console.oidc.scope", "openid")
-        .own()
-        .works()
-        .doc("Scopes of the authorization request, separated by spaces."),
-    long("console.oidc.session.max.ms", 28_800_000)
-        .at_least(1_000)
-        .own()
-        .works()
-        .doc("Time after which a user of the console must sign in again."),
-    string("console.oidc.ssl.truststore.location", "").own().works().doc(
-        "Truststore for verifying the provider. If empty, the system's CA certificates are \
-         used.",
-    ),
-    password("console.oidc.ssl.truststore.password")
-        .own()
-        .works()
-        .doc("Password of that truststore."),
     string("ldap.cluster.groups", "").own().works().doc(
         "With `ldap.tenant.group.prefix`, the comma-separated LDAP groups whose members log in \
          outside tenants. Users in none of these and in no tenant's group cannot log in.",

@@ -9,7 +9,6 @@ mod client_metrics;
 pub(crate) mod encryption;
 mod group;
 mod group_dynamic;
-mod http;
 mod iceberg;
 mod identity;
 mod log;
@@ -19,10 +18,8 @@ mod products;
 mod push;
 mod quorum;
 mod quota;
-mod registry;
 mod remote;
 mod replication;
-mod rest;
 mod sasl;
 mod security;
 mod share;
@@ -30,6 +27,8 @@ mod tenant;
 mod throttle;
 mod topic;
 mod txn;
+
+use std::sync::OnceLock;
 
 use crate::setting::Setting;
 
@@ -43,7 +42,7 @@ pub struct Area {
 }
 
 /// The settings of a broker or controller.
-pub const BROKER: &[Area] = &[
+pub(crate) const BROKER: &[Area] = &[
     Area { title: "Node", rows: broker::ROWS },
     Area { title: "Listeners and connections", rows: network::ROWS },
     Area { title: "Logs and topic defaults", rows: log::ROWS },
@@ -60,7 +59,7 @@ pub const BROKER: &[Area] = &[
     Area { title: "Encryption at rest", rows: encryption::ROWS },
     Area { title: "Tiered storage", rows: remote::ROWS },
     Area { title: "Metrics and health", rows: metrics::ROWS },
-    Area { title: "Schema Registry, REST Proxy, Kafka Connect and console", rows: products::ROWS },
+    Area { title: "Services", rows: products::ROWS },
     Area { title: "Iceberg catalog and warehouse", rows: iceberg::BROKER_ROWS },
 ];
 
@@ -87,19 +86,18 @@ pub const TENANT: &[Area] = &[Area { title: "Tenants", rows: tenant::ROWS }];
 pub const CLIENT_METRICS: &[Area] =
     &[Area { title: "Client metrics subscriptions", rows: client_metrics::ROWS }];
 
-/// The settings of a registry of schemas that runs by itself.
-pub const REGISTRY: &[Area] = &[
-    Area { title: "Schema Registry", rows: registry::ROWS },
-    Area { title: "Schema Registry: HTTPS and authentication", rows: http::SERVED },
-    Area { title: "Schema Registry: broker connection", rows: http::REGISTRY_TO_BROKERS },
-];
+static JOINED: OnceLock<Vec<Area>> = OnceLock::new();
 
-/// The settings of a proxy for HTTP that runs by itself.
-pub const REST: &[Area] = &[
-    Area { title: "REST Proxy", rows: rest::ROWS },
-    Area { title: "REST Proxy: HTTPS and authentication", rows: http::SERVED },
-    Area { title: "REST Proxy: broker connection", rows: http::REST_TO_BROKERS },
-];
+/// Adds the settings of services to [`broker`]. A program calls this before it reads a configuration;
+/// later calls have no effect.
+pub fn join(services: &[Area]) {
+    JOINED.get_or_init(|| [BROKER, services].concat());
+}
+
+/// All settings of a node: those of the broker and the controller, and those that were [`join`]ed.
+pub fn broker() -> &'static [Area] {
+    JOINED.get().map_or(BROKER, Vec::as_slice)
+}
 
 /// The row of `name` among `areas`.
 pub fn find(areas: &'static [Area], name: &str) -> Option<&'static Setting> {
@@ -115,7 +113,7 @@ pub fn rows(areas: &'static [Area]) -> impl Iterator<Item = &'static Setting> {
 }
 
 /// The row of `name`, looked up while compiling: a name that is not in the table does not build.
-pub(crate) const fn row(areas: &'static [Area], name: &str) -> &'static Setting {
+pub const fn row(areas: &'static [Area], name: &str) -> &'static Setting {
     let mut area = 0;
     while area < areas.len() {
         let rows = areas[area].rows;
@@ -149,50 +147,11 @@ const fn same_text(left: &str, right: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{DefaultValue, Value};
-
-    const ALL: [&[Area]; 7] =
-        [BROKER, BROKER_DYNAMIC_ONLY, TOPIC, GROUP, CLIENT_METRICS, REGISTRY, REST];
-
-    #[test]
-    fn rows_are_sorted_and_said_once() {
-        for areas in ALL {
-            for area in areas {
-                assert!(area.rows.is_sorted_by(|a, b| a.name < b.name), "{}", area.title);
-            }
-            let mut names: Vec<&str> = rows(areas).map(|row| row.name).collect();
-            names.sort_unstable();
-            let count = names.len();
-            names.dedup();
-            assert_eq!(names.len(), count);
-        }
-    }
-
-    #[test]
-    fn defaults_are_valid_and_documented() {
-        for row in ALL.into_iter().flat_map(rows) {
-            assert!(row.doc.ends_with(['.', '`']), "{} {}", row.name, row.doc);
-            let value = Value::default_of(row);
-            if row.default != DefaultValue::Required {
-                row.valid.check(row.name, value.as_ref()).unwrap();
-            }
-            if let Some(value) = value {
-                assert_eq!(row.parse(&value.to_string()), Ok(value), "{}", row.name);
-            }
-        }
-    }
 
     #[test]
     fn synonyms_are_broker_settings() {
         for synonym in rows(TOPIC).chain(rows(GROUP)).flat_map(|row| row.synonyms) {
             assert!(find(BROKER, synonym.name).is_some(), "{}", synonym.name);
         }
-    }
-
-    #[test]
-    fn the_table_is_complete() {
-        // kafka-configs, preface; besides, three client metrics settings and three throttles
-        let counts = ALL.map(|areas| rows(areas).filter(|row| !row.own).count());
-        assert_eq!(counts, [379, 3, 38, 27, 3, 30, 26]);
     }
 }

@@ -13,16 +13,21 @@ pub use tenants::{check_tenant_setting, is_open_to_tenants};
 /// Returns every built-in connector, sources first. A new connector crate is one line here.
 pub fn plugins(env: &Env) -> Vec<Plugin> {
     let crates = [
+        #[cfg(feature = "cdc")]
         connector_cdc::plugins(env),
+        #[cfg(feature = "jdbc")]
         connector_jdbc::plugins(env),
         connector_s3::plugins(env),
         connector_clickhouse::plugins(env),
         connector_http::plugins(env),
         connector_elasticsearch::plugins(env),
         connector_starrocks::plugins(env),
+        #[cfg(feature = "mongodb")]
         connector_mongodb::plugins(env),
+        #[cfg(feature = "redis")]
         connector_redis::plugins(env),
         connector_rabbitmq::plugins(env),
+        #[cfg(feature = "cassandra")]
         connector_cassandra::plugins(env),
         connector_syslog::plugins(env),
         connector_spooldir::plugins(env),

@@ -33,7 +33,7 @@ fn kind(resource_type: i8) -> &'static str {
 fn is_public(resource_type: i8, name: &str) -> bool {
     let row = match ResourceType::from_code(resource_type) {
         Some(ResourceType::Topic) => table::find(table::TOPIC, name),
-        Some(ResourceType::Broker) => table::find(table::BROKER, name)
+        Some(ResourceType::Broker) => table::find(table::broker(), name)
             .or_else(|| table::find(table::BROKER_DYNAMIC_ONLY, name))
             .or_else(|| config::tenant::row(name)),
         Some(ResourceType::BrokerLogger) => return true,

@@ -74,6 +74,7 @@ fn stores(keystore: &str, truststore: &str) -> Config {
 
 /// Has the broker's own parser check the settings, so that no pod is restarted with invalid ones.
 pub(super) fn check(plan: &Plan<'_>, node: &Node<'_>) -> Step {
+    service_config::join();
     let mut statics = StaticConfig::new();
     for (name, value) in render(plan, node, |listener| Ok((listener.name.clone(), listener.port)))?
     {

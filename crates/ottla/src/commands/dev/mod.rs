@@ -72,7 +72,7 @@ const START_GRACE: Duration = Duration::from_secs(10);
 
 /// Turns off the services that this build lacks.
 const LEFT_OUT: &[&str] = &[
-    #[cfg(not(feature = "connectors"))]
+    #[cfg(not(feature = "connect"))]
     "connect.listeners=",
     #[cfg(not(feature = "sql"))]
     "ksql.listeners=",

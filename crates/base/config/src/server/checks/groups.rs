@@ -1,7 +1,7 @@
 //! Settings of group coordinators that bound each other.
 
 use crate::error::Error;
-use crate::typed::{Typed, Values};
+use crate::fields::{Typed, Values};
 use crate::value::Value;
 
 /// A setting and the settings that bound it.
@@ -158,7 +158,7 @@ mod tests {
             ("group.streams.assignors", "sticky,com.example.Mine"),
             ("group.streams.topology.description.plugin.class", "com.example.Mine"),
         ] {
-            let row = crate::table::find(crate::table::BROKER, name).unwrap();
+            let row = crate::table::find(crate::table::broker(), name).unwrap();
             let values = Values::from([(row.name, row.parse(text).unwrap())]);
             let error = check_streams_plugins(&values).unwrap_err().to_string();
             let expected = format!("Invalid value com.example.Mine for configuration {name}: ");

@@ -4,8 +4,8 @@
 mod groups;
 
 use crate::error::Error;
+use crate::fields::{Typed, Values};
 use crate::server::{ConnectionOverrides, LogManagerConfig, ServerConfig};
-use crate::typed::{Typed, Values};
 
 /// Refuses settings that contradict each other.
 pub(super) fn check(config: &ServerConfig) -> Result<(), Error> {

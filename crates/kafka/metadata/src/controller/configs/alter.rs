@@ -337,7 +337,7 @@ fn edit_list(resource: &ConfigResource, op: &ConfigOp, old: Option<&Str>) -> Res
 fn areas(resource_type: ResourceType) -> &'static [Area] {
     match resource_type {
         ResourceType::Topic => table::TOPIC,
-        ResourceType::Broker => table::BROKER,
+        ResourceType::Broker => table::broker(),
         ResourceType::ClientMetrics | ResourceType::Group | ResourceType::BrokerLogger => &[],
     }
 }

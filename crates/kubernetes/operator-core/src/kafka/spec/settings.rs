@@ -48,6 +48,7 @@ const FREE: &[&str] = &[
 
 pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
+    service_config::join();
     for (name, field) in config.entries() {
         let is_reserved = RESERVED.iter().any(|prefix| name.starts_with(prefix))
             || hosted::reserved().any(|setting| setting == name);
@@ -60,7 +61,7 @@ pub(super) fn read(config: &Field<'_>) -> BTreeMap<String, String> {
         if name == "principal.builder.class" && value == oauth::PRINCIPAL_BUILDER {
             continue;
         }
-        let row = table::find(table::BROKER, name);
+        let row = table::find(table::broker(), name);
         if let Some(Err(error)) = row.map(|row| row.parse(&value)) {
             field.error(format!("is invalid: {error}"));
         }
@@ -100,7 +101,7 @@ pub(super) fn value(field: &Field<'_>) -> Option<String> {
 
 /// Tells whether a setting can change for all brokers while they run.
 pub(crate) fn is_dynamic(name: &str) -> bool {
-    table::find(table::BROKER, name)
+    table::find(table::broker(), name)
         .is_some_and(|row| row.mode == Mode::ClusterWide && row.effect == Effect::Works)
 }
 

@@ -1,15 +1,29 @@
-//! The settings of programs that run beside brokers or by themselves, typed.
+//! The settings of services that run without a broker.
 
-use crate::environment::Mapping;
-use crate::error::Error;
-use crate::static_config::{Origin, StaticConfig};
-use crate::table::{self, Area};
-use crate::typed::{Values, typed};
-use crate::value::{Password, Value};
+mod http;
+mod registry;
+mod rest;
+
+use config::table::{self, Area};
+use config::{Error, Mapping, Origin, Password, StaticConfig, typed};
+
+/// The settings of a standalone Schema Registry.
+pub const REGISTRY: &[Area] = &[
+    Area { title: "Schema Registry", rows: registry::ROWS },
+    Area { title: "Schema Registry: HTTPS and authentication", rows: http::SERVED },
+    Area { title: "Schema Registry: broker connection", rows: http::REGISTRY_TO_BROKERS },
+];
+
+/// The settings of a standalone REST Proxy.
+pub const REST: &[Area] = &[
+    Area { title: "REST Proxy", rows: rest::ROWS },
+    Area { title: "REST Proxy: HTTPS and authentication", rows: http::SERVED },
+    Area { title: "REST Proxy: broker connection", rows: http::REST_TO_BROKERS },
+];
 
 typed! {
     /// How a registry of schemas runs.
-    pub struct RegistryConfig from REGISTRY {
+    pub struct RegistryConfig in REGISTRY => {
         allowed_origins: Vec<String> = "access.control.allow.origin",
         /// `NONE` or `BASIC`.
         authentication_method: String = "authentication.method",
@@ -31,7 +45,7 @@ typed! {
 
 typed! {
     /// How a proxy for HTTP runs.
-    pub struct RestConfig from REST {
+    pub struct RestConfig in REST => {
         allowed_origins: Vec<String> = "access.control.allow.origin",
         /// `NONE` or `BASIC`.
         authentication_method: String = "authentication.method",
@@ -52,8 +66,7 @@ impl RegistryConfig {
     /// # Errors
     /// For the first value that is not acceptable.
     pub fn new(settings: &StaticConfig) -> Result<(Self, Vec<String>), Error> {
-        let (values, others) = values(table::REGISTRY, settings)?;
-        Ok((Self::read(&values)?, others))
+        Ok((Self::parse(settings)?, unknown_names(REGISTRY, settings)))
     }
 
     /// Sets what the environment says: `SCHEMA_REGISTRY_HOST_NAME` is `host.name`.
@@ -71,8 +84,7 @@ impl RestConfig {
     /// # Errors
     /// For the first value that is not acceptable.
     pub fn new(settings: &StaticConfig) -> Result<(Self, Vec<String>), Error> {
-        let (values, others) = values(table::REST, settings)?;
-        Ok((Self::read(&values)?, others))
+        Ok((Self::parse(settings)?, unknown_names(REST, settings)))
     }
 
     /// Sets what the environment says: `KAFKA_REST_HOST_NAME` is `host.name`.
@@ -92,18 +104,9 @@ pub fn set_sql_environment(
     set_environment("KSQL_", settings, variables);
 }
 
-/// The values of a table, and names that it does not have.
-fn values(areas: &'static [Area], settings: &StaticConfig) -> Result<(Values, Vec<String>), Error> {
-    let mut values = Values::new();
-    for row in table::rows(areas) {
-        let value = match settings.get(row.name) {
-            Some(text) => Some(row.parse(text)?),
-            None => Value::default_of(row),
-        };
-        values.extend(value.map(|value| (row.name, value)));
-    }
+fn unknown_names(areas: &'static [Area], settings: &StaticConfig) -> Vec<String> {
     let others = settings.iter().filter(|(name, _)| table::find(areas, name).is_none());
-    Ok((values, others.map(|(name, _)| name.to_owned()).collect()))
+    others.map(|(name, _)| name.to_owned()).collect()
 }
 
 /// Variables are named as in Confluent's images.

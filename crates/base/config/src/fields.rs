@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 
 use crate::error::Error;
 use crate::setting::{DefaultValue, Kind, Setting};
+use crate::static_config::StaticConfig;
+use crate::table::{self, Area};
 use crate::value::{Password, Value};
 
 /// Values by name, checked against the table; a setting without value is absent.
-pub(crate) type Values = BTreeMap<&'static str, Value>;
+pub type Values = BTreeMap<&'static str, Value>;
 
 /// A Rust type that a setting can have.
-pub(crate) trait Typed: Sized {
+pub trait Typed: Sized {
     const KIND: Kind;
     /// Whether the field can be without value.
     const OPTIONAL: bool = false;
@@ -56,7 +58,7 @@ impl<T: Typed> Typed for Option<T> {
 }
 
 /// The row of a field, checked while compiling.
-pub(crate) const fn checked<T: Typed>(row: &'static Setting) -> &'static Setting {
+pub const fn checked<T: Typed>(row: &'static Setting) -> &'static Setting {
     assert!(row.kind.same(T::KIND), "the field has another type than the setting");
     let nullable = matches!(row.default, DefaultValue::Null);
     assert!(T::OPTIONAL || !nullable, "the setting may have no value: make the field an Option");
@@ -64,15 +66,43 @@ pub(crate) const fn checked<T: Typed>(row: &'static Setting) -> &'static Setting
 }
 
 /// The value of a field.
-pub(crate) fn take<T: Typed>(row: &'static Setting, values: &Values) -> Result<T, Error> {
+pub fn take<T: Typed>(row: &'static Setting, values: &Values) -> Result<T, Error> {
     T::take(values.get(row.name)).ok_or_else(|| Error::Missing { name: row.name.to_owned() })
 }
 
-/// Declares a struct of settings of one table, with a `read` function.
+/// The values of all rows of `areas`: those in `settings`, or else the defaults.
+pub fn parse(areas: &'static [Area], settings: &StaticConfig) -> Result<Values, Error> {
+    let mut values = Values::new();
+    for row in table::rows(areas) {
+        let value = match settings.get(row.name) {
+            Some(text) => Some(row.parse(text)?),
+            None => Value::default_of(row),
+        };
+        values.extend(value.map(|value| (row.name, value)));
+    }
+    Ok(values)
+}
+
+/// Declares a struct of settings. `from TABLE` names a table of this crate. `in AREAS =>` names
+/// another crate's table of read-only settings, and adds a `parse` function.
+#[macro_export]
 macro_rules! typed {
+    ($(#[$meta:meta])* pub struct $name:ident from $table:ident $fields:tt) => {
+        $crate::typed! { @declare $(#[$meta])* $name, $crate::table::$table, $fields }
+    };
+    ($(#[$meta:meta])* pub struct $name:ident in $areas:expr => $fields:tt) => {
+        $crate::typed! { @declare $(#[$meta])* $name, $areas, $fields }
+
+        impl $name {
+            /// # Errors
+            /// For the first value that is not valid.
+            pub fn parse(settings: &$crate::StaticConfig) -> Result<Self, $crate::Error> {
+                Self::read(&$crate::fields::parse($areas, settings)?)
+            }
+        }
+    };
     (
-        $(#[$meta:meta])*
-        pub struct $name:ident from $table:ident {
+        @declare $(#[$meta:meta])* $name:ident, $areas:expr, {
             $( $(#[$field_meta:meta])* $field:ident: $type:ty = $key:literal, )*
         }
     ) => {
@@ -87,20 +117,15 @@ macro_rules! typed {
         }
 
         impl $name {
-            pub(crate) fn read(
-                values: &crate::typed::Values,
-            ) -> Result<Self, crate::error::Error> {
-                use crate::{setting::Setting, table, typed};
+            pub(crate) fn read(values: &$crate::fields::Values) -> Result<Self, $crate::Error> {
                 Ok(Self {
                     $( $field: {
-                        const ROW: &Setting =
-                            typed::checked::<$type>(table::row(table::$table, $key));
-                        typed::take(ROW, values)?
+                        const ROW: &$crate::Setting =
+                            $crate::fields::checked::<$type>($crate::table::row($areas, $key));
+                        $crate::fields::take(ROW, values)?
                     }, )*
                 })
             }
         }
     };
 }
-
-pub(crate) use typed;

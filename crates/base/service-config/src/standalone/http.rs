@@ -1,8 +1,8 @@
 //! How programs that run by themselves serve HTTP, and how they reach brokers, in the words of
 //! Confluent's.
 
-use crate::setting::{Setting, list, password, string};
-use crate::valid::Items;
+use config::Items;
+use config::setting::{Setting, list, password, string};
 
 /// The rows for those who are served, by name.
 pub(super) const SERVED: &[Setting] = &[

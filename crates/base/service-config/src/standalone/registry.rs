@@ -1,7 +1,7 @@
 //! The settings of a registry of schemas that runs by itself, in the words of Confluent's.
 
-use crate::setting::{Setting, boolean, int, list, string};
-use crate::valid::Items;
+use config::Items;
+use config::setting::{Setting, boolean, int, list, string};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[

@@ -1,7 +1,7 @@
 //! The settings of a proxy for HTTP that runs by itself, in the words of Confluent's.
 
-use crate::setting::{Setting, list, password, string};
-use crate::valid::Items;
+use config::Items;
+use config::setting::{Setting, list, password, string};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
