@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use env::{Env, Executor, ListenOptions, Network, Port, Task, watch};
+use sorting::SharedSort as _;
 use tokio::sync::Notify;
 
 use crate::accept::accept;
@@ -407,7 +408,7 @@ impl Shared {
             shard.select(|member| !self.admission.is_protected(member.listener))
         };
         let mut open: Vec<_> = self.shards.iter().flat_map(open).collect();
-        open.sort_by_key(|member| std::cmp::Reverse(member.quiet()));
+        open.shared_sort_by_key(|member| std::cmp::Reverse(member.quiet()));
         for member in open.into_iter().take(excess) {
             member.close();
         }

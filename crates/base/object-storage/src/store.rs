@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Backoff, Env};
 use futures_util::future::{Either, select};
+use sorting::SharedSort as _;
 
 use crate::{Backend, Error, ErrorKind, Object, Page, PutMode, Upload};
 
@@ -191,7 +192,7 @@ impl Store {
             page = self.list_page(directory, page.next).await?;
             objects.append(&mut page.objects);
         }
-        objects.sort_by(|a, b| a.key.cmp(&b.key));
+        objects.shared_sort_by(|a, b| a.key.cmp(&b.key));
         Ok(objects)
     }
 

@@ -9,6 +9,7 @@ use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
 use node::http_address::resolve_any;
 use node::settings;
+use sorting::SharedSort as _;
 
 use crate::Host;
 use crate::relaying::Relaying;
@@ -247,7 +248,7 @@ impl<'a> Listeners<'a> {
         let mut names: Vec<_> = names
             .filter(|name| !listeners.is_controller(name) && fits(protocol(self.config, name)))
             .collect();
-        names.sort_by_key(|name| **name != listeners.inter_broker);
+        names.shared_sort_by_key(|name| **name != listeners.inter_broker);
         names.into_iter().cloned().collect()
     }
 
@@ -306,7 +307,7 @@ impl<'a> Listeners<'a> {
                 .to_owned()
         };
         let mut listeners = self.all(|protocol| protocol == SecurityProtocol::Ssl);
-        listeners.sort_by_key(|listener| requires_certificate(self.config, listener));
+        listeners.shared_sort_by_key(|listener| requires_certificate(self.config, listener));
         let listener = listeners.first().ok_or_else(wants_login)?;
         let with_key = requires_certificate(self.config, listener);
         if with_key {

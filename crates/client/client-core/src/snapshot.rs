@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::{ErrorCode, Str, Uuid};
 
@@ -46,7 +47,7 @@ impl Cluster {
                     snapshot.errors.insert(name.clone(), error);
                 }
                 if !partitions.is_empty() {
-                    partitions.sort_by_key(|partition| partition.partition_index);
+                    partitions.shared_sort_by_key(|partition| partition.partition_index);
                     snapshot.topics.insert(name, TopicSnapshot { id: topic.topic_id, partitions });
                 }
             }

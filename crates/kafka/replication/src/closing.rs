@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use log::Log;
 use parking_lot::Mutex;
+use sorting::SharedSort as _;
 
 use crate::flush::{ONE_BY_ONE, flush_together};
 use crate::partition::Partition;
@@ -26,7 +27,7 @@ impl Replicas {
         let began = self.env().now();
         let mut partitions = self.online();
         // Sorted to keep simulations deterministic.
-        partitions.sort_unstable_by(|a, b| (b.topic(), b.index()).cmp(&(a.topic(), a.index())));
+        partitions.shared_sort_by(|a, b| (b.topic(), b.index()).cmp(&(a.topic(), a.index())));
         let mut empty = partitions.clone();
         empty.retain(|partition| partition.lock().log.is_empty_and_unflushed());
         if empty.len() > ONE_BY_ONE {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use replica::EpochEntry;
+use sorting::SharedSort as _;
 use wire::stored::remote::remote_log_segment_metadata_record as add;
 use wire::stored::remote::remote_log_segment_metadata_update_record as update;
 use wire::stored::remote::remote_partition_delete_metadata_record as delete;
@@ -250,7 +251,7 @@ fn decode_add(record: &RemoteLogSegmentMetadataRecord) -> Result<RemoteSegment, 
     let mut epochs: Vec<EpochEntry> = epochs
         .map(|entry| EpochEntry { epoch: entry.leader_epoch, start_offset: entry.offset })
         .collect();
-    epochs.sort_by_key(|entry| entry.epoch);
+    epochs.shared_sort_by_key(|entry| entry.epoch);
     let tags = &record.unknown_tagged_fields;
     let cleaned = |mut field: Reader| -> Result<Cleaned, Error> {
         let (leader_epoch, generation) = (field.i32()?, field.i32()?);

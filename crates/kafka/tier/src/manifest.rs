@@ -12,6 +12,7 @@ use bytes::Bytes;
 use records::crc32c;
 use replica::EpochEntry;
 use serde_json::{Map, Value, json};
+use sorting::SharedSort as _;
 
 use crate::indexes::ChunkChecksums;
 use crate::{Cleaned, Error, Indexes, ObjectEncryption, RemoteSegment, SegmentState};
@@ -146,7 +147,7 @@ impl Manifest {
         });
         let epochs = epochs.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty());
         let mut epochs = epochs.ok_or_else(|| invalid("segmentLeaderEpochs"))?;
-        epochs.sort_by_key(|entry| entry.epoch);
+        epochs.shared_sort_by_key(|entry| entry.epoch);
         let cleaned: Option<(i32, i32, i64)> =
             serde_json::from_value(metadata["ottlaCleaned"].clone()).map_err(Error::corrupt)?;
         Ok(RemoteSegment {

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
 use wire::Uuid;
 
 use crate::{Event, PartitionId, RemoteSegment, SegmentState, Segments};
@@ -83,7 +84,9 @@ impl Deletions {
 /// Earlier releases did not mark compacted segments in their manifests, and a mix of such segments
 /// with their originals could bring back a key without its tombstone.
 pub fn without_replaced(mut found: Vec<RemoteSegment>) -> Vec<RemoteSegment> {
-    found.sort_by_key(|it| (it.start_offset, Reverse((it.next_offset, it.event_timestamp_ms))));
+    found.shared_sort_by_key(|it| {
+        (it.start_offset, Reverse((it.next_offset, it.event_timestamp_ms)))
+    });
     found.dedup_by(|old, new| {
         old.next_offset <= new.next_offset
             && old.event_timestamp_ms <= new.event_timestamp_ms

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use replica::EpochEntry;
+use sorting::SharedSort as _;
 
 use crate::segments::ByEnd;
 use crate::shared_map::SharedMap;
@@ -113,7 +114,7 @@ impl RemoteLog {
         let matching =
             segments.map(|it| (it, it.matching_end(&self.history).unwrap_or(it.start_offset)));
         let mut candidates: Vec<_> = matching.collect();
-        candidates.sort_by_key(|(it, end)| {
+        candidates.shared_sort_by_key(|(it, end)| {
             (Reverse(it.cleaned), *end != it.next_offset, it.start_offset, it.id)
         });
         for (segment, end) in candidates {
@@ -219,7 +220,7 @@ impl RemoteLog {
         let expired = segments.finished().take_while(|segment| segment.next_offset <= log_start);
         let mut obsolete: Vec<_> =
             segments.pending().chain(expired).chain(replaced).cloned().collect();
-        obsolete.sort_by_key(|segment| segment.start_offset);
+        obsolete.shared_sort_by_key(|segment| segment.start_offset);
         obsolete
     }
 }

@@ -7,6 +7,7 @@
 //! even in a cluster with the same cluster ID.
 
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 
 use crate::small_topic::{Contents, SmallTopic};
 use crate::{Error, TableName};
@@ -37,7 +38,7 @@ impl Entries {
     /// One entry for each name, sorted.
     pub(crate) fn tables(&self) -> Vec<&Entry> {
         let mut tables = Vec::from_iter(&self.all);
-        tables.sort_by(|a, b| a.table.cmp(&b.table));
+        tables.shared_sort_by(|a, b| a.table.cmp(&b.table));
         tables.dedup_by(|a, b| a.table == b.table);
         tables
     }

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use iceberg::{DataFile, FileKind, Partition, Partitioner, TableMetadata, Value};
 use iceberg_files::{DataWriter, Layout};
 use object_storage::Upload;
+use sorting::SharedSort as _;
 
 use crate::budget::{Account, Budget};
 use crate::error::Error;
@@ -177,7 +178,7 @@ impl Output {
         }
         while self.account.must_free() && !self.open.is_empty() {
             let mut open: Vec<_> = self.open.iter().collect();
-            open.sort_by_key(|(_, (_, file))| Reverse(file.memory()));
+            open.shared_sort_by_key(|(_, (_, file))| Reverse(file.memory()));
             let count = open.len().div_ceil(CONCURRENT_UPLOADS).min(CONCURRENT_UPLOADS);
             let largest = open[..count].iter().map(|(partition, _)| (*partition).clone()).collect();
             self.close(largest).await?;

@@ -9,6 +9,7 @@ use config::ServerConfig;
 use config::endpoint::{HostPort, SecurityProtocol};
 use node::Node;
 use service::Services;
+use sorting::SharedSort as _;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The server that Ottla's commands use without `--server`.
@@ -104,7 +105,7 @@ impl Started<'_> {
             plaintext = plaintext.or_else(|| protocol.is_none().then_some(address));
         }
         let mut services = self.services.clone();
-        services.sort_by_key(|(name, ..)| *name != "console");
+        services.shared_sort_by_key(|(name, ..)| *name != "console");
         rows.extend(services.into_iter().map(|(_, title, url)| (title, url.to_owned())));
         rows.extend(self.metrics.iter().map(|at| ("Metrics", format!("http://{at}/metrics"))));
         rows.extend(controllers.iter().map(|(_, address)| ("Controller", address.to_string())));

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 
 use clap::Arg;
+use sorting::SharedSort as _;
 
 use crate::launch::start::{self, StartArguments};
 #[cfg(feature = "connect")]
@@ -39,7 +40,7 @@ pub(crate) fn with_other_tools() -> Vec<clap::Command> {
         all.extend([mirror_maker::definition(), connect_internal_topics::definition()]);
         all.extend(connect_worker::definitions());
     }
-    all.sort_by(|a, b| a.get_name().cmp(b.get_name()));
+    all.shared_sort_by(|a, b| a.get_name().cmp(b.get_name()));
     all
 }
 

@@ -9,6 +9,7 @@ use amqp_core::definitions::Definitions;
 use amqp_core::policy::Policy;
 use amqp_core::topology::Change;
 use client_core::Str;
+use sorting::SharedSort as _;
 
 use crate::account::Account;
 use crate::error::Result;
@@ -65,7 +66,7 @@ pub(crate) async fn import(
     };
     // With the highest priority first, no live queue is briefly under a policy that another overrides.
     let mut by_priority = Vec::from_iter(&all.policies);
-    by_priority.sort_by_key(|it| std::cmp::Reverse((it.priority, it.name.clone())));
+    by_priority.shared_sort_by_key(|it| std::cmp::Reverse((it.priority, it.name.clone())));
     for policy in by_priority {
         note(format!("policy '{}'", policy.name), policies::set(node, policy).await.map(drop))?;
     }

@@ -12,6 +12,7 @@ use metadata::{Image, ResourceType};
 use metrics::Text;
 use parking_lot::{Mutex, MutexGuard};
 use security::{JobDenial, Owner, Resource};
+use sorting::SharedSort as _;
 use tls::Connector;
 use tokio::sync::{oneshot, watch};
 use wire::Str;
@@ -137,7 +138,9 @@ impl Scheduler {
         }
         // A new subscription does not displace one that runs.
         let entries = self.entries();
-        plan.sort_by_key(|(group, _)| entries.get(group).is_none_or(|it| it.running.is_none()));
+        plan.shared_sort_by_key(|(group, _)| {
+            entries.get(group).is_none_or(|it| it.running.is_none())
+        });
         let runnable = plan.iter_mut().filter(|(_, planned)| planned.is_ok());
         for (_, planned) in runnable.skip(usize::try_from(max).unwrap_or(0)) {
             let reason = format!("its broker already runs push.max.subscriptions ({max})");

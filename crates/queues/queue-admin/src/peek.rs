@@ -2,6 +2,7 @@
 
 use client_core::queue::{self, header};
 use client_core::{Admin, BoxFuture, ConsumedRecord, Isolation, TopicPartition, check};
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::extension::report::QUEUE_RECORDS;
 use wire::messages::DescribeConfigsRequest;
@@ -130,7 +131,7 @@ pub(crate) fn header_text<'a>(record: &'a ConsumedRecord, name: &str) -> Option<
 }
 
 fn keep_oldest(all: &mut Vec<Peeked>, max: usize) {
-    all.sort_by_key(|peeked| peeked.record.timestamp);
+    all.shared_sort_by_key(|peeked| peeked.record.timestamp);
     all.truncate(max);
 }
 

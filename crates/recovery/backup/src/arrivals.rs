@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client_core::{Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 use wire::Uuid;
 use wire::extensions::ArrivalsRequest;
 use wire::extensions::arrivals_response::ArrivalSpan;
@@ -62,7 +63,7 @@ pub(crate) async fn read(cluster: &Cluster, layout: &ClusterSnapshot) -> Partiti
     for (name, topic) in &layout.topics {
         for partition in &topic.partitions {
             let (mut replicas, index) = (partition.isr_nodes.clone(), partition.partition_index);
-            replicas.sort_by_key(|id| *id != partition.leader_id);
+            replicas.shared_sort_by_key(|id| *id != partition.leader_id);
             let of_replica = |id| of_brokers.get_mut(&id)?.remove(&(topic.id, index));
             let spans = best(replicas.into_iter().filter_map(of_replica).collect());
             all.extend((!spans.is_empty()).then(|| ((name.clone(), index), spans)));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client_core::{BoxFuture, Cluster, ClusterSnapshot, Partitions, check};
 use futures_util::future::join_all;
+use sorting::SharedSort as _;
 use tier::read_failure;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::fetch_response::PartitionData;
@@ -127,7 +128,7 @@ impl<K: Copy + Ord> Reader<K> {
     /// Gives up on the stalled partitions whose errors last, and returns an error to retry.
     fn settle(&mut self, is_overdue: bool) -> Result<Option<Error>, Error> {
         let (mut stalled, mut first) = (Vec::from_iter(std::mem::take(&mut self.stalled)), None);
-        stalled.sort_by_key(|(_, error)| error.is_none());
+        stalled.shared_sort_by_key(|(_, error)| error.is_none());
         for (key, error) in stalled {
             let Some(Cursor { topic, index, offset, .. }) = self.cursors.get(&key).cloned() else {
                 continue;

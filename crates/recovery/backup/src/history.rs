@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use client_core::{Admin, Cluster};
 use object_storage::Store;
+use sorting::SharedSort as _;
 use wire::extension::report;
 
 use crate::Error;
@@ -58,7 +59,7 @@ impl Witnesses {
             ids.extend(own.map(|(_, id)| id.to_string()));
         }
         let mut topics = Vec::from_iter(&layout.topics);
-        topics.sort_by_key(|(name, _)| !system_topics::is_reserved(name));
+        topics.shared_sort_by_key(|(name, _)| !system_topics::is_reserved(name));
         ids.extend(topics.iter().map(|(_, topic)| topic.id.to_string()));
         Ok(Witnesses { cluster_id: layout.cluster_id, ids })
     }

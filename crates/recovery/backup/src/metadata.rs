@@ -9,6 +9,7 @@ use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, QuotaOp, ResourcePattern, TOPIC_RESOURCE,
     check,
 };
+use sorting::SharedSort as _;
 use system_topics::settings::is_local;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::{ErrorCode, Reader, Str, Writer};
@@ -164,7 +165,7 @@ pub(crate) async fn read(
 
 async fn quotas(admin: &Admin) -> Result<Vec<Quota>, Error> {
     let quotas = admin.describe_quotas(&[], false).await?.into_iter().map(|mut entry| {
-        entry.entity.sort();
+        entry.entity.shared_sort();
         let name =
             |(kind, name): (Str, Option<Str>)| (kind.to_string(), name.map(|it| it.to_string()));
         let values = entry.values.into_iter().map(|(key, value)| (key.to_string(), value));

@@ -3,6 +3,7 @@
 use schema::tags::TagChange;
 use schema::{Checks, Identity};
 use serde::Deserialize;
+use sorting::SharedSort as _;
 
 use crate::error::Error;
 use crate::parsed::{Parsed, Referenced};
@@ -75,7 +76,7 @@ impl Draft {
         let mut parsed = Parsed::read(self.schema_type, &self.schema, &referenced, checks)?;
         if reading.normalize {
             parsed = parsed.normalized(&referenced)?;
-            self.references.sort_by(|a, b| {
+            self.references.shared_sort_by(|a, b| {
                 (&a.subject, a.version, &a.name).cmp(&(&b.subject, b.version, &b.name))
             });
             self.references.dedup();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use metadata::{Acl, Cidr};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use crate::authorizer::Asked;
@@ -170,7 +171,7 @@ impl AclRules {
 
 impl OfType {
     fn link_prefixes(&mut self) {
-        self.prefixed.sort_by(|a, b| a.prefix.cmp(&b.prefix));
+        self.prefixed.shared_sort_by(|a, b| a.prefix.cmp(&b.prefix));
         for at in 1..self.prefixed.len() {
             self.prefixed[at].shorter =
                 self.longest_prefix(Some(at - 1), &self.prefixed[at].prefix);

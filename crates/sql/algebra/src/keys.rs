@@ -3,6 +3,7 @@
 //! Each value in a plan is an attribute, and so is the identity of each operator's rows. Columns
 //! are a key if they determine that identity. Nulls count as equal throughout.
 
+use sorting::SharedSort as _;
 use sql_scalar::{Kind, Scalar};
 
 use crate::expression::{is_exact, is_volatile, without_widening};
@@ -23,7 +24,8 @@ impl Rel {
             let is_key = |key: &[usize]| dependencies.identify(&rows, key, given);
             let mut key = Vec::from_iter(0..rows.columns.len());
             let mut candidates = is_key(&key).then(|| key.clone())?;
-            candidates.sort_by_key(|&column| !rows.preferred.contains(&rows.columns[column]));
+            candidates
+                .shared_sort_by_key(|&column| !rows.preferred.contains(&rows.columns[column]));
             for column in candidates.into_iter().rev() {
                 let smaller: Vec<_> = key.iter().copied().filter(|&it| it != column).collect();
                 if is_key(&smaller) {

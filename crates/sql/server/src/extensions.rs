@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use env::Files;
+use sorting::SharedSort as _;
 use sql_expr::Functions;
 
 use crate::config::{Config, EXTENSION_DIR};
@@ -20,7 +21,7 @@ pub(crate) fn functions(files: &Files, config: &Config) -> Result<Functions, Sta
         reason,
     };
     let mut entries = files.read_dir(directory).map_err(|error| invalid(error.to_string()))?;
-    entries.sort();
+    entries.shared_sort();
     for entry in entries.iter().filter(|entry| !entry.is_dir) {
         let path = Path::new(directory).join(&entry.name);
         let name = path.display().to_string();

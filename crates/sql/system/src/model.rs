@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
 use sql_scalar::quote_ident;
 use twox_hash::XxHash3_64;
 
@@ -122,7 +123,7 @@ impl Model {
         for catalog in catalogs::ALL.iter() {
             model.add(catalog.oid, catalog.schema, &catalog.relation);
         }
-        objects.relations.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        objects.relations.shared_sort_by(|a, b| a.name.cmp(&b.name));
         for relation in objects.relations {
             let oid = model.allocate(&["relation", &relation.name]);
             model.add(oid, PUBLIC, &Arc::new(relation));

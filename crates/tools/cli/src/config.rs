@@ -4,6 +4,7 @@ use clap::{Subcommand, ValueEnum};
 use client_core::{Admin, ConfigChange, ConfigEntry, Error as ClientError};
 use config::table::{self, TOPIC, find};
 use kafka_tools::error::Error;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::Context;
@@ -162,7 +163,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         if kind == Kind::Broker && !names.contains(&Str::new()) {
             names.push(Str::new());
         }
-        names.sort();
+        names.shared_sort();
         for name in names {
             // The topic may have been deleted since it was listed.
             let Ok(entries) = context.admin.describe_config_synonyms(kind as i8, &name).await
@@ -198,7 +199,7 @@ async fn show(context: &mut Context<'_>, of: &Of, all: bool) -> Result<(), Error
         .describe_config_synonyms(kind, &name)
         .await
         .map_err(|error| of.failed(error))?;
-    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    entries.shared_sort_by(|a, b| a.name.cmp(&b.name));
     let entries = entries.iter().filter(|entry| all || entry.config_source != DEFAULT);
     let rows = entries.map(|entry| {
         let source = usize::try_from(entry.config_source).ok().and_then(|at| SOURCES.get(at));

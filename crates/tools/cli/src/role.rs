@@ -5,6 +5,7 @@ use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::ServiceResource::{Connector, ServiceAccount, Subject};
 use security::{Acl, ROLES, Role, RoleAssignment, RoleBinding, RoleError, RoleMember, Scope};
+use sorting::SharedSort as _;
 use wire::ErrorCode;
 
 use super::Context;
@@ -174,7 +175,7 @@ fn rows(acls: Vec<Acl>, is_tenant: impl Fn(&str) -> bool) -> Vec<[String; 4]> {
         [principal, role, scope + &within, state.to_owned()]
     };
     let mut rows: Vec<_> = RoleAssignment::all(acls, is_tenant).into_iter().map(row).collect();
-    rows.sort();
+    rows.shared_sort();
     rows
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Subcommand;
 use client_core::{Admin, NewTopic, Partitions};
 use kafka_tools::error::Error;
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
@@ -104,7 +105,7 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     let ends = Lookup::of(&context.admin, partitions_of(topic), END, Duration::ZERO).await?;
     let (problem, ends) = (ends.problem(), ends.offsets);
     let mut partitions: Vec<_> = topic.partitions.iter().collect();
-    partitions.sort_by_key(|partition| partition.partition_index);
+    partitions.shared_sort_by_key(|partition| partition.partition_index);
     let ids =
         |ids: &[i32]| Cell::Text(ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
     let rows = partitions.into_iter().map(|partition| {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use env::Instant;
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 use tokio::sync::Mutex;
 use web::url::encode;
 
@@ -118,7 +119,7 @@ impl Cache {
         stale.retain(|(at, _)| {
             at.is_none_or(|at| now.saturating_duration_since(at) >= TOPICS_AGE_MAX)
         });
-        stale.sort();
+        stale.shared_sort();
         for (_, name) in stale.into_iter().take(TOPIC_REQUESTS_MAX) {
             let target = format!("/connectors/{}/topics", encode(&name));
             let body = get_from_connect(console, &target).await.unwrap_or_default();

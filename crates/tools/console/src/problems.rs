@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 
 use crate::api::groups;
 use crate::connectors::Connector;
@@ -390,7 +391,7 @@ fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<
     let failed: BTreeSet<&str> = failed.filter_map(|sink| sink.group.as_deref()).collect();
     let late = |group: &&Group| is_lagging(group) && !failed.contains(group.id.as_str());
     let mut groups: Vec<&Group> = picture.groups.iter().flatten().filter(late).collect();
-    groups.sort_by_key(|group| std::cmp::Reverse(group.lag()));
+    groups.shared_sort_by_key(|group| std::cmp::Reverse(group.lag()));
     for group in groups.iter().take(EACH_MAX) {
         let about = if group.uncommitted() > 0 { "~" } else { "" };
         let (id, lag) = (&group.id, format!("{about}{}", grouped(group.lag())));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use client_core::Admin;
 use env::Env;
+use sorting::SharedSort as _;
 use wire::ApiKey;
 use wire::messages::ApiVersionsResponse;
 
@@ -37,7 +38,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     given.require(&["bootstrap-server"])?;
     let admin = admin(env, given, terminal).await?;
     let mut brokers = admin.cluster().metadata(Some(&[])).await?.brokers;
-    brokers.sort_by_key(|broker| broker.node_id);
+    brokers.shared_sort_by_key(|broker| broker.node_id);
     for broker in brokers {
         let (address, rack) = ((&*broker.host, broker.port), broker.rack.as_deref());
         terminal.say(describe_node(&admin, broker.node_id, address, rack).await)?;

@@ -2,6 +2,7 @@
 
 use client_core::{Admin, Error as ClientError};
 use env::Env;
+use sorting::SharedSort as _;
 use wire::ErrorCode;
 
 use crate::arguments::{
@@ -134,7 +135,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         }
         Some("api-versions") => {
             let mut nodes = admin.describe_cluster(false).await?.brokers;
-            nodes.sort_by_key(|node| node.broker_id);
+            nodes.shared_sort_by_key(|node| node.broker_id);
             for node in nodes {
                 let address = (&*node.host, node.port);
                 let shown = describe_node(&admin, node.broker_id, address, node.rack.as_deref());

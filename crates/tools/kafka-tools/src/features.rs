@@ -6,6 +6,7 @@ use client_core::{Admin, FeatureChange};
 use env::Env;
 use metadata::MetadataVersion;
 use metadata::features::{default_levels, required_metadata_version};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use crate::arguments::{
@@ -151,7 +152,7 @@ fn level_name(feature: &str, level: i16) -> String {
 async fn describe(admin: &Admin, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     let node = given.parsed::<i32>("node-id")?;
     let mut described = admin.describe_features(node).await?;
-    described.supported_features.sort_by(|a, b| a.name.cmp(&b.name));
+    described.supported_features.shared_sort_by(|a, b| a.name.cmp(&b.name));
     for feature in &described.supported_features {
         let name = &*feature.name;
         let finalized = described.finalized_features.iter().find(|found| found.name == *name);

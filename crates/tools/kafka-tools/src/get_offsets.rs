@@ -2,6 +2,7 @@
 
 use client_core::{Error as ClientError, Partitions};
 use env::Env;
+use sorting::SharedSort as _;
 use wire::Str;
 
 use crate::connect::admin_with;
@@ -119,7 +120,7 @@ async fn offsets(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<()
         }
     }
     // The lines are sorted as text, so partition 10 comes before 2.
-    lines.sort();
+    lines.shared_sort();
     for (_, line) in lines {
         terminal.say(line)?;
     }

@@ -1,6 +1,7 @@
 //! `--print-metrics`: prints the metrics of a client with the names of the Java clients.
 
 use client_core::Producer;
+use sorting::SharedSort as _;
 
 use crate::error::Error;
 use crate::java::decimal;
@@ -51,7 +52,7 @@ pub(crate) fn of_consumer(
 
 /// Prints the metrics, sorted by name.
 pub(crate) fn tell(terminal: &mut Terminal, mut metrics: Vec<Metric>) -> Result<(), Error> {
-    metrics.sort_by(|one, other| one.0.cmp(&other.0));
+    metrics.shared_sort_by(|one, other| one.0.cmp(&other.0));
     let width = metrics.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
     terminal.say(format!("\n{:width$}   Value", "Metric Name"))?;
     for (name, value) in metrics {

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
+use sorting::SharedSort as _;
+
 /// The value of an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Takes {
@@ -166,7 +168,7 @@ impl Options {
     pub(crate) fn help(&self) -> String {
         const WIDTH: usize = 39;
         let mut specs: Vec<&Spec> = self.all().collect();
-        specs.sort_by_key(|spec| spec.name);
+        specs.shared_sort_by_key(|spec| spec.name);
         let mut help = format!("{:WIDTH$}  {:WIDTH$}\n", "Option", "Description");
         let _ = writeln!(help, "{:WIDTH$}  {:WIDTH$}", "------", "-----------");
         for spec in specs {

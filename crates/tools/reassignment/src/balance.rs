@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::SharedSort as _;
+
 use crate::layout::{Layout, Move};
 use crate::leaders;
 
@@ -83,7 +85,7 @@ fn spread_over_disks(layout: &mut Layout) {
 /// disk that can give anything to the emptiest that can take it.
 fn next_move(layout: &Layout, disks: &Disks, average: u64) -> Option<(usize, i32, i32)> {
     let mut ids: Vec<i32> = disks.keys().copied().collect();
-    ids.sort_by_key(|id| (layout.load(*id), *id));
+    ids.shared_sort_by_key(|id| (layout.load(*id), *id));
     let (low, high) = (average - average / TOLERANCE, average + average / TOLERANCE);
     for from in ids.iter().rev() {
         for to in &ids {

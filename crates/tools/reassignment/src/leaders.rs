@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use sorting::SharedSort as _;
 use wire::Str;
 
 use crate::layout::Layout;
@@ -99,7 +100,7 @@ impl<'a> Leaders<'a> {
     fn path(&self, tolerance: usize) -> Option<Vec<i32>> {
         let mut busiest: Vec<i32> =
             self.counts.iter().filter(|(_, count)| **count > 0).map(|(id, _)| *id).collect();
-        busiest.sort_by_key(|id| std::cmp::Reverse(self.load(*id)));
+        busiest.shared_sort_by_key(|id| std::cmp::Reverse(self.load(*id)));
         busiest.into_iter().find_map(|from| self.path_from(from, tolerance))
     }
 

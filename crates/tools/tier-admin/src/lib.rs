@@ -7,6 +7,7 @@ mod damage;
 use client_core::{Admin, Cluster, Error, TOPIC_RESOURCE};
 use futures_util::future::join_all;
 use serde::Serialize;
+use sorting::SharedSort as _;
 use wire::extension::Extension;
 use wire::extensions::{CheckRemoteLogRequest, CheckRemoteLogResponse};
 use wire::messages::AlterReplicaLogDirsRequest;
@@ -59,7 +60,7 @@ pub async fn tiered_among(cluster: &Cluster, topics: &[Str]) -> Result<Vec<Str>,
             }
         }
     }
-    tiered.sort();
+    tiered.shared_sort();
     Ok(tiered)
 }
 
@@ -96,7 +97,7 @@ pub async fn check(cluster: &Cluster, topics: &[Str], mode: Mode) -> Result<Repo
             }
         }
     }
-    report.damage.sort();
+    report.damage.shared_sort();
     Ok(report)
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };
@@ -60,7 +61,7 @@ impl Admin {
         Box::pin(async move {
             let mut topics = self.cluster.metadata(None).await?.topics;
             topics.retain(|topic| topic.name.is_some());
-            topics.sort_by(|a, b| a.name.cmp(&b.name));
+            topics.shared_sort_by(|a, b| a.name.cmp(&b.name));
             Ok(topics)
         })
     }
@@ -232,7 +233,7 @@ impl Admin {
                 }
             };
             let mut partitions: Vec<_> = topic.partitions.into_iter().map(partition).collect();
-            partitions.sort_by_key(|partition| partition.partition_index);
+            partitions.shared_sort_by_key(|partition| partition.partition_index);
             found.push(TopicDescription {
                 name: topic.name.unwrap_or_default(),
                 id: topic.topic_id,
@@ -240,7 +241,7 @@ impl Admin {
                 partitions,
             });
         }
-        found.sort_by(|a, b| a.name.cmp(&b.name));
+        found.shared_sort_by(|a, b| a.name.cmp(&b.name));
         Ok(found)
     }
 

@@ -3,6 +3,7 @@
 use std::slice;
 
 use authentication::{Mechanism, ScramHash};
+use sorting::SharedSort as _;
 use wire::extension::SERVICE_ACCOUNT_PREFIX;
 use wire::{ErrorCode, Str};
 
@@ -42,7 +43,7 @@ impl Admin {
             // end its session. So its mechanism comes last.
             let own = self.whoami().await?.unwrap_or_default().mechanism;
             let mut hashes = [ScramHash::Sha256, ScramHash::Sha512];
-            hashes.sort_by_key(|hash| own == Mechanism::Scram(*hash).name());
+            hashes.shared_sort_by_key(|hash| own == Mechanism::Scram(*hash).name());
             for hash in hashes {
                 let mut salt = vec![0; SALT_BYTES];
                 self.cluster.env().random().fill(&mut salt);

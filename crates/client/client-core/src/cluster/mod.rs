@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use env::Env;
+use sorting::SharedSort as _;
 use wire::extension::tag::{PRINCIPAL, TENANT};
 use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::messages::{
@@ -462,7 +463,7 @@ impl Cluster {
                 })
                 .await?;
             let mut partitions = response.partitions;
-            partitions.sort_by_key(|partition| partition.partition_index);
+            partitions.shared_sort_by_key(|partition| partition.partition_index);
             Ok(partitions)
         })
     }

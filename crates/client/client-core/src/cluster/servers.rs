@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use env::Instant;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use wire::messages::MetadataResponse;
 
 use crate::connection::{Connection, Dialing, within};
@@ -191,7 +192,7 @@ impl Servers {
         state.searches = state.searches.max(1);
         drop(state);
         let avoided = self.avoided();
-        servers.sort_by_key(|server| avoided.contains_key(server));
+        servers.shared_sort_by_key(|server| avoided.contains_key(server));
         servers
     }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use env::{Env, Instant};
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use tokio::sync::{Notify, oneshot};
 use wire::Str;
 use wire::messages::MetadataResponse;
@@ -212,7 +213,7 @@ impl Watchdog {
         let question = Question::about(overdue.clone().filter(|_| with_roles));
         let suspects: BTreeSet<&Address> = overdue.map(|target| &target.address).collect();
         let mut servers = self.servers.in_order(&self.servers.lookups);
-        servers.sort_by_key(|server| suspects.contains(server));
+        servers.shared_sort_by_key(|server| suspects.contains(server));
         let Some((source, first)) = self.ask(servers.clone(), &question, CHECK_TIMEOUT).await
         else {
             return false;

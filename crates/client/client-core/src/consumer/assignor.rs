@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::Str;
 
 /// A member, as the leader of its group sees it.
@@ -22,7 +23,7 @@ pub(crate) fn range(members: &[Member], counts: &BTreeMap<Str, i32>) -> Assignme
     let mut assignment: Assignment =
         members.iter().map(|member| (member.id.clone(), BTreeMap::new())).collect();
     let mut sorted: Vec<&Member> = members.iter().collect();
-    sorted.sort_by(|a, b| {
+    sorted.shared_sort_by(|a, b| {
         let key = |member: &Member| {
             (member.instance_id.is_none(), member.instance_id.clone(), member.id.clone())
         };

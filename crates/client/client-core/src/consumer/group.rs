@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use sorting::SharedSort as _;
 use wire::consumer_protocol::consumer_protocol_assignment as assigned;
 use wire::consumer_protocol::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use wire::{Reader, Str, Writer};
@@ -78,7 +79,7 @@ impl GroupProtocol for RangeProtocol {
         let members = members.collect::<Result<Vec<_>, Error>>()?;
         let mut topics: Vec<Str> =
             members.iter().flat_map(|member| member.topics.iter().cloned()).collect();
-        topics.sort();
+        topics.shared_sort();
         topics.dedup();
         let mut counts = BTreeMap::new();
         if !topics.is_empty() {
@@ -100,7 +101,7 @@ const PROTOCOL_VERSION: i16 = 1;
 
 fn encode_subscription(topics: &[Str]) -> Result<Bytes, Error> {
     let mut topics = topics.to_vec();
-    topics.sort();
+    topics.shared_sort();
     let subscription =
         ConsumerProtocolSubscription { topics, ..ConsumerProtocolSubscription::default() };
     let mut writer = Writer::contiguous();

@@ -24,6 +24,7 @@ use std::fmt;
 use std::time::Duration;
 
 use env::Instant;
+use sorting::SharedSort as _;
 use wire::Str;
 
 pub use commit::{commit_offsets, committed_offsets};
@@ -204,7 +205,7 @@ impl Consumer {
     /// Reads these partitions, without any group assignment.
     pub fn assign(&mut self, partitions: &[TopicPartition]) {
         let mut topics: Vec<Str> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
-        topics.sort();
+        topics.shared_sort();
         topics.dedup();
         self.subscribe_to(Subscription::Assigned(topics));
         self.assigned =

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use env::Instant;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::cluster::Cluster;
@@ -86,7 +87,7 @@ impl Topics {
         let found = response.topics.into_iter().next().ok_or_else(unknown)?;
         check(found.error_code, None)?;
         let mut partitions = found.partitions;
-        partitions.sort_by_key(|partition| partition.partition_index);
+        partitions.shared_sort_by_key(|partition| partition.partition_index);
         let in_order = partitions.iter().enumerate().all(|(at, p)| p.partition_index == at as i32);
         if partitions.is_empty() || !in_order {
             return Err(Error::refused(ErrorCode::LeaderNotAvailable.code(), None));

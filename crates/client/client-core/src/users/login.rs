@@ -1,6 +1,7 @@
 //! Authenticates a user to the brokers, with a password or a token.
 
 use authentication::Claims;
+use sorting::SharedSort as _;
 use web::header::HeaderValue;
 use web::{Authorization, BearerToken, Credentials};
 use wire::Str;
@@ -19,7 +20,7 @@ impl<T> Users<T> {
         first: Option<&str>,
     ) -> Result<Accepted<'_>, LoginError> {
         let mut mechanisms: Vec<&str> = self.logins.mechanisms.iter().map(String::as_str).collect();
-        mechanisms.sort_by_key(|mechanism| Some(*mechanism) != first);
+        mechanisms.shared_sort_by_key(|mechanism| Some(*mechanism) != first);
         let (own_name, impersonated) = impersonation::split(&user.name);
         for mechanism in mechanisms {
             let line = login_line(mechanism, own_name, &user.password);

@@ -5,6 +5,7 @@ mod tenants;
 
 use connector::Plugin;
 use env::Env;
+use sorting::SharedSort as _;
 
 pub use connector_sql::{PREDICATES, TRANSFORMS};
 pub use reference::reference_page;
@@ -35,7 +36,7 @@ pub fn plugins(env: &Env) -> Vec<Plugin> {
         connector_datagen::plugins(env),
     ];
     let mut plugins: Vec<_> = crates.into_iter().flatten().collect();
-    plugins.sort_by_key(|plugin| matches!(plugin, Plugin::Sink(_)));
+    plugins.shared_sort_by_key(|plugin| matches!(plugin, Plugin::Sink(_)));
     plugins
 }
 

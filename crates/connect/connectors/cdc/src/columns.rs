@@ -1,6 +1,7 @@
 //! The settings that select, mask and annotate columns, and that choose the record key.
 
 use connector::{Kind, Schema, SettingError, Settings};
+use sorting::SharedSort as _;
 
 use crate::filter::{IncludeExclude, Names};
 use crate::mask::{Hash, Mask};
@@ -50,7 +51,7 @@ impl ColumnRules {
                 masks.push((Names::parse(name, list)?, mask));
             }
         }
-        masks.sort_by_key(|(_, mask)| mask.rank());
+        masks.shared_sort_by_key(|(_, mask)| mask.rank());
         Ok(ColumnRules {
             selection: IncludeExclude::read(settings, &s::COLUMN_INCLUDE, &s::COLUMN_EXCLUDE)?,
             keys: key_patterns(settings.text(&s::KEY_COLUMNS)?.unwrap_or_default())?,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 
 use crate::columns::ColumnRules;
 
@@ -75,7 +76,7 @@ impl WarningLog {
     #[cfg(test)]
     pub(crate) fn logged(&self) -> Vec<String> {
         let mut logged: Vec<String> = self.state().logged.iter().cloned().collect();
-        logged.sort();
+        logged.shared_sort();
         logged
     }
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 use connector::{SinkRecord, TopicPartition};
+use sorting::SharedSort as _;
 
 /// The memory for records that wait, per task.
 const BYTES_MAX: usize = 64 << 20;
@@ -83,7 +84,7 @@ impl Conflicts {
         let all = self.partitions.values().flat_map(HashMap::values);
         let mut lost: Vec<_> = all.filter(|it| it.is_lost_update).cloned().collect();
         // If two partitions have a record for one document, the later record is written last.
-        lost.sort_by_key(|it| (it.record.record.timestamp, it.record.offset));
+        lost.shared_sort_by_key(|it| (it.record.record.timestamp, it.record.offset));
         lost
     }
 

@@ -6,6 +6,7 @@ use ::schema::json::{Json, Value as JsonValue};
 use ::schema::json_schema::{Part, Schema as JsonSchema};
 use connector::{Field, Kind, Schema};
 use indexmap::IndexMap;
+use sorting::SharedSort as _;
 
 use super::Options;
 use super::classify::{Form, Shape, Type, classify};
@@ -215,7 +216,7 @@ impl Reader {
     /// Connect writes the places of fields into their schemas; others follow in their order.
     fn object(&mut self, properties: Properties<'_>) -> Result<Schema, Error> {
         let mut properties: Vec<_> = properties.into_iter().collect();
-        properties.sort_by_key(|(_, (part, _))| {
+        properties.shared_sort_by_key(|(_, (part, _))| {
             let index = part.json().get("connect.index").and_then(Json::as_number);
             index.and_then(|index| index.as_i64()).unwrap_or(i64::MAX)
         });

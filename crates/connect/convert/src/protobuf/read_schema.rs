@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ::schema::protobuf::{EnumType, FieldType, MessageType, Schema as ProtobufSchema, ValueType};
 use bytes::Bytes;
 use connector::{Kind, Schema, Value, logical};
+use sorting::SharedSort as _;
 
 use super::scalar::Scalar;
 use super::special::Special;
@@ -134,7 +135,7 @@ impl Reader {
         for field in of.fields.iter().filter(|field| field.oneof.is_none()) {
             self.field(&mut made, of, field)?;
         }
-        made.message.fields.sort_by_key(|field| field.number);
+        made.message.fields.shared_sort_by_key(|field| field.number);
         let schema = Schema::of_fields(made.schemas).named(self.name(&of.full_name));
         let message = Arc::new(made.message);
         self.known.insert(of.full_name.clone(), (schema.clone(), Arc::clone(&message)));

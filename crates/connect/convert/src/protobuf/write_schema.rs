@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ::schema::Checks;
 use ::schema::protobuf::Schema as ProtobufSchema;
 use connector::{Kind, Schema};
+use sorting::SharedSort as _;
 
 use super::Options;
 use super::read_schema::{ENUM, PRECISION, TAG, TYPE, UNION, WRAPPER};
@@ -211,7 +212,7 @@ impl Writer {
             }
         }
         self.level -= 1;
-        body.message.fields.sort_by_key(|field| field.number);
+        body.message.fields.shared_sort_by_key(|field| field.number);
         let Body { fields, oneofs, types, message, .. } = body;
         Ok((format!("message {name} {{\n{fields}{oneofs}{types}}}\n"), message))
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use log::LogDir;
+use sorting::SharedSort as _;
 use wire::messages::{
     DescribeLogDirsRequest, DescribeLogDirsResponse,
     describe_log_dirs_response::{
@@ -106,7 +107,7 @@ fn replicas_by_dir(
 
 fn to_wire(topics: Topics) -> Vec<DescribeLogDirsTopic> {
     let topics = topics.into_iter().map(|(name, mut partitions)| {
-        partitions.sort_by_key(|partition| partition.partition_index);
+        partitions.shared_sort_by_key(|partition| partition.partition_index);
         DescribeLogDirsTopic { name, partitions, ..DescribeLogDirsTopic::default() }
     });
     topics.collect()

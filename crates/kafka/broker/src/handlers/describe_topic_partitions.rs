@@ -3,6 +3,7 @@
 
 use ::metadata::{Image, Partition, Topic};
 use requests::{Operation, Resource};
+use sorting::SharedSort as _;
 use wire::messages::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     describe_topic_partitions_response::{
@@ -36,7 +37,7 @@ pub(crate) async fn handle(
         message.topics.into_iter().map(|topic| topic.name).collect()
     };
     names.retain(|name| *name >= from_topic);
-    names.sort();
+    names.shared_sort();
     names.dedup();
     let may_not = |name: &mut Str| !request.may(Operation::Describe, Resource::Topic(name));
     let denied: Vec<Str> = names.extract_if(.., may_not).collect();

@@ -1,6 +1,7 @@
 //! ApiVersions on a controller listener.
 
 use requests::{RequestContext, advertised};
+use sorting::SharedSort as _;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
 use crate::dispatch::SERVED;
@@ -14,7 +15,7 @@ impl Handle {
         request: &ApiVersionsRequest,
     ) -> ApiVersionsResponse {
         let mut api_keys: Vec<_> = SERVED.iter().map(|api| advertised(*api, false)).collect();
-        api_keys.sort_unstable_by_key(|api| api.api_key);
+        api_keys.shared_sort_by_key(|api| api.api_key);
         let kraft_version = self.quorum().status().borrow().kraft_version;
         let image = self.metadata().image();
         requests::api_versions(context, request, api_keys, &image, kraft_version)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::configure::{ConfiguredSubtopology, InternalTopic};
@@ -60,7 +61,7 @@ impl StreamsGroup {
             Some(configured) => configured.subtopologies.iter().map(configured_part).collect(),
             None => topology.subtopologies.iter().map(plain_part).collect(),
         };
-        subtopologies.sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));
+        subtopologies.shared_sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));
         let members = self.members.iter().map(|(member_id, member, metadata)| {
             let current = member.current();
             let target = self.targets.get(member_id);
@@ -107,7 +108,7 @@ fn configured_part((id, part): (&Str, &ConfiguredSubtopology)) -> DescribedSubto
 fn plain_part(part: &Subtopology) -> DescribedSubtopology {
     let names = |names: &[Str]| {
         let mut names = names.to_vec();
-        names.sort();
+        names.shared_sort();
         names
     };
     DescribedSubtopology {
@@ -120,6 +121,6 @@ fn plain_part(part: &Subtopology) -> DescribedSubtopology {
 }
 
 fn sorted(mut topics: Vec<TopologyTopic>) -> Vec<TopologyTopic> {
-    topics.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
+    topics.shared_sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
     topics
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use java_compat::hash_map_order;
+use sorting::SharedSort as _;
 use wire::Str;
 
 use crate::limits::{SUBTOPOLOGIES_MAX, TOPOLOGY_ITEMS_MAX};
@@ -103,7 +104,7 @@ impl Topology {
 
     fn sorted(&self) -> Vec<&Subtopology> {
         let mut parts: Vec<_> = self.subtopologies.iter().collect();
-        parts.sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));
+        parts.shared_sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));
         parts
     }
 

@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 
 use env::{FileLock, Files};
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -313,7 +314,7 @@ impl LogDir {
             return Ok(());
         }
         let mut entries: Vec<_> = offsets.iter().map(|(name, offset)| (name, *offset)).collect();
-        entries.sort();
+        entries.shared_sort();
         self.write_checkpoint(checkpoint, &encode_offsets(entries.into_iter()))
     }
 

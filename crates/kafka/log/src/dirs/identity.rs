@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use env::{Env, FileLock, Files, LockError};
+use sorting::SharedSort as _;
 use wire::Uuid;
 
 use super::LogDirsOptions;
@@ -77,7 +78,7 @@ pub(crate) fn establish(env: &Env, options: &LogDirsOptions) -> Result<Identity,
         lock: Err(error),
         has_encrypted_logs: false,
     }));
-    dirs.sort_by_key(|dir| options.dirs.iter().position(|path| *path == dir.path));
+    dirs.shared_sort_by_key(|dir| options.dirs.iter().position(|path| *path == dir.path));
     Ok(Identity { cluster_id, is_new, dirs })
 }
 

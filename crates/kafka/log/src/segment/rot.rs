@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use records::BatchView;
+use sorting::SharedSort as _;
 
 use crate::segment::Segment;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
@@ -50,7 +51,7 @@ impl Rot {
         let is_new = !known.contains(&stretch);
         if is_new {
             known.push(stretch);
-            known.sort_by_key(|stretch| stretch.position);
+            known.shared_sort_by_key(|stretch| stretch.position);
         }
         is_new
     }

@@ -4,6 +4,7 @@
 //! the next rack. Only unfenced brokers become leaders. A fenced broker gets a replica when no
 //! unfenced broker of its rack is left (kafka-semantics 199).
 
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::Random;
@@ -124,7 +125,7 @@ impl Racks {
             let circle = if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced };
             circle.brokers.push(broker.id);
         }
-        racks.sort_by(|a, b| a.name.cmp(&b.name));
+        racks.shared_sort_by(|a, b| a.name.cmp(&b.name));
         for rack in &mut racks {
             rack.fenced.start(random);
             rack.unfenced.start(random);

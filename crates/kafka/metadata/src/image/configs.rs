@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::table;
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::stored::metadata::ConfigRecord;
 
@@ -147,7 +148,7 @@ impl ConfigsImage {
             .filter(|(resource, _)| resource.resource_type == resource_type)
             .map(|(resource, configs)| (&resource.name, configs))
             .collect();
-        found.sort_unstable_by(|a, b| a.0.cmp(b.0));
+        found.shared_sort_by(|a, b| a.0.cmp(b.0));
         found
     }
 

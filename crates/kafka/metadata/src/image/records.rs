@@ -1,5 +1,6 @@
 //! Writes an image as the records of a snapshot.
 
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::stored::metadata::{
     ConfigRecord, FeatureLevelRecord, MetadataRecord, ProducerIdsRecord, TopicRecord,
@@ -83,7 +84,7 @@ impl Image {
 
     fn config_records(&self, records: &mut Vec<MetadataRecord>) {
         let mut resources: Vec<_> = self.configs.iter().collect();
-        resources.sort_unstable_by(|a, b| a.0.cmp(b.0));
+        resources.shared_sort_by(|a, b| a.0.cmp(b.0));
         for (resource, configs) in resources {
             let configs = configs.iter().map(|(name, value)| {
                 MetadataRecord::Config(ConfigRecord {

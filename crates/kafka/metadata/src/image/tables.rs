@@ -4,6 +4,7 @@ use config::ENCRYPTION_KEY;
 use config::iceberg::{
     DEFAULT_NAMESPACE, ENABLE, ERRORS_SUFFIX, NAME_LEN_MAX, PLAINTEXT_ALLOW, TABLE, TableConfig,
 };
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::{ConfigMap, Image, ResourceType, Tenant};
@@ -25,7 +26,7 @@ impl<'a> TopicTable<'a> {
         let topics = image.configs.of_type(ResourceType::Topic).into_iter();
         let mut all: Vec<_> =
             topics.filter_map(|(topic, settings)| Self::of(image, topic, settings)).collect();
-        all.sort_by(|a, b| a.topic.cmp(b.topic));
+        all.shared_sort_by(|a, b| a.topic.cmp(b.topic));
         all
     }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use env::{Env, Worker, panic_message};
 use log::{CleanError, Cleanable, Cleaning, CleaningOptions, CleaningSummary, Pace, Step, Survey};
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use wire::Str;
@@ -212,7 +213,7 @@ impl Cleaner {
             }
         }
         self.done.looked(self.env.now(), dirtiest);
-        due.sort_by(|(_, a), (_, b)| b.cmp_dirt(a));
+        due.shared_sort_by(|(_, a), (_, b)| b.cmp_dirt(a));
         let mut state = self.state();
         let mut due = due.into_iter();
         let (partition, cleanable) =

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use replica::{AlterPartitionAnswer, FollowerFetch, IsrProposal, LogOffsets, Outcome, Refusal};
+use sorting::SharedSort as _;
 
 use super::Partition;
 use super::log_view::{ReadAsk, ReadOutcome};
@@ -125,7 +126,7 @@ impl Partition {
             return Vec::new();
         };
         let mut others: Vec<i32> = placed.isr.iter().copied().filter(|id| *id != own).collect();
-        others.sort_by_key(|id| *id != placed.leader);
+        others.shared_sort_by_key(|id| *id != placed.leader);
         others
     }
 

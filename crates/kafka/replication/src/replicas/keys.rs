@@ -12,6 +12,7 @@ use encryption::{KeyringFigures, Wanted};
 use log::{LockedLog, Log, ReplicaKind, TopicPartition};
 use metadata::Image;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::SharedSort as _;
 use tokio::sync::Notify;
 use wire::Str;
 
@@ -114,7 +115,7 @@ impl Replicas {
         let mut all = self.online();
         all.retain(|partition| partition.lock().log.settings().encryption_key.is_some());
         // Sorted to keep simulations deterministic.
-        all.sort_unstable_by(|a, b| (a.topic(), a.index()).cmp(&(b.topic(), b.index())));
+        all.shared_sort_by(|a, b| (a.topic(), a.index()).cmp(&(b.topic(), b.index())));
         all
     }
 

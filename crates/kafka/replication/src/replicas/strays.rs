@@ -6,6 +6,7 @@
 
 use log::{Stray, TopicPartition};
 use metadata::{Image, Topic};
+use sorting::SharedSort as _;
 use wire::Uuid;
 
 use super::{Replicas, Slot};
@@ -25,7 +26,7 @@ impl Replicas {
                 (is_alone && stray.has_records()).then_some((topic.id, index, stray))
             })
             .collect();
-        found.sort_by_key(|(topic_id, index, _)| (*topic_id, *index));
+        found.shared_sort_by_key(|(topic_id, index, _)| (*topic_id, *index));
         for same in found.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
             let (topic_id, index, stray) = same[0];
             let Some(topic) = image.topics.by_id(topic_id) else { continue };

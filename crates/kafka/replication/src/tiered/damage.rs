@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use sorting::SharedSort as _;
 use tier::{METADATA_TOPIC, Piece};
 use wire::Uuid;
 use wire::extensions::check_remote_log_response::DamagedRange;
@@ -79,7 +80,7 @@ impl Tiering {
             it.end_offset = it.end_offset.min(partition.local_log_start_offset());
             it.start_offset < it.end_offset
         });
-        ranges.sort_by_key(|it| it.start_offset);
+        ranges.shared_sort_by_key(|it| it.start_offset);
         ranges
     }
 }

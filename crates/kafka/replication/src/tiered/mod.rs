@@ -53,6 +53,7 @@ use config::ServerConfig;
 use env::{Env, Task, watch};
 use log::LogDir;
 use parking_lot::Mutex;
+use sorting::SharedSort as _;
 use tier::{PartitionId, RemoteLog, Segments};
 use tokio::sync::{Notify, Semaphore};
 
@@ -330,7 +331,7 @@ impl fmt::Debug for Tiering {
 fn tiered_replicas(replicas: &Replicas) -> Vec<Arc<Partition>> {
     let mut tiered = replicas.online();
     tiered.retain(|partition| partition.is_tiered());
-    tiered.sort_by_key(|partition| id_of(partition));
+    tiered.shared_sort_by_key(|partition| id_of(partition));
     tiered
 }
 

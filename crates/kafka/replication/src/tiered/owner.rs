@@ -8,6 +8,7 @@ use bytes::Bytes;
 use env::Instant;
 use object_storage::ErrorKind;
 use parking_lot::Mutex;
+use sorting::SharedSort as _;
 use tier::owner::{
     self, CHECK_INTERVAL_MAX, Candidate, Claim, Marker, Refusal, Standing, Step, Verdict,
 };
@@ -255,7 +256,7 @@ impl Tiering {
         let all = self.metadata.all();
         let newest = all.iter().filter_map(|(_, it)| it.finished().max_by_key(|it| it.next_offset));
         let mut newest: Vec<_> = newest.collect();
-        newest.sort_by_key(|segment| std::cmp::Reverse(segment.event_timestamp_ms));
+        newest.shared_sort_by_key(|segment| std::cmp::Reverse(segment.event_timestamp_ms));
         let mut result = Ok(());
         for segment in newest.into_iter().take(PROBES) {
             let key = self.bucket.key(segment, ObjectKind::Log);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use log::{TieredState, checkpoint, producer_snapshot};
 use replica::EpochEntry;
+use sorting::SharedSort as _;
 use tier::{ObjectKind, RemoteSegment};
 use wire::Response;
 use wire::messages::OffsetForLeaderEpochRequest;
@@ -112,9 +113,9 @@ impl Tiering {
             segments.finished().filter(|it| it.next_offset >= local_start).collect();
         let starts_late = self.config.load().remote_log.follower_fetch_last_tiered_offset_enable;
         if starts_late && following.is_empty() {
-            candidates.sort_by_key(|segment| Reverse(segment.next_offset))
+            candidates.shared_sort_by_key(|segment| Reverse(segment.next_offset))
         } else {
-            candidates.sort_by_key(|segment| segment.next_offset)
+            candidates.shared_sort_by_key(|segment| segment.next_offset)
         }
         let mut epoch_ends = BTreeMap::new();
         for segment in candidates {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use log::{LogReader, TimestampOffset};
 use records::batches;
+use sorting::SharedSort as _;
 use tier::{ObjectKind, Piece, RemoteLog};
 
 use super::{Failure, RemoteError, Tiering, id_of};
@@ -65,7 +66,7 @@ impl Tiering {
             return Ok(local);
         }
         let rank = |found: &TimestampOffset| (found.timestamp, Reverse(found.offset));
-        pieces.sort_by_key(|piece| Reverse(piece.segment.max_timestamp_ms));
+        pieces.shared_sort_by_key(|piece| Reverse(piece.segment.max_timestamp_ms));
         let mut best = local;
         for piece in pieces {
             let largest = piece.segment.max_timestamp_ms;

@@ -2,6 +2,7 @@
 
 use security::ScramHash;
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AlterUserScramCredentialsRequest,
@@ -53,7 +54,7 @@ fn entity<'a>(parts: impl Iterator<Item = (&'a Str, &'a Option<Str>)>) -> String
     let parts =
         parts.map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
     let mut parts: Vec<_> = parts.collect();
-    parts.sort();
+    parts.shared_sort();
     parts.join(",")
 }
 

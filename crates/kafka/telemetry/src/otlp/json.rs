@@ -3,6 +3,8 @@
 
 use std::fmt::Write as _;
 
+use sorting::SharedSort as _;
+
 use super::Error;
 use super::schema::{Field, Kind, METRICS_DATA, Occurs};
 use super::wire::{Fields, Value, fixed64, varint};
@@ -57,7 +59,7 @@ impl Writer<'_> {
             }
         }
         // Sort by field; the values of a repeated field keep their order.
-        found.sort_by_key(|(index, _)| *index);
+        found.shared_sort_by_key(|(index, _)| *index);
         self.out.push('{');
         let mut separator = "";
         for (index, field) in schema.iter().enumerate() {

@@ -2,6 +2,7 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, Tag};
+use sorting::SharedSort as _;
 use web::Request;
 use web::url::{decode, encode, encode_but};
 
@@ -47,7 +48,7 @@ fn canonical_request(request: &Request, signed_headers: &str) -> Option<String> 
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         query.push([encode(&decode(name)?), encode(&decode(value)?)]);
     }
-    query.sort();
+    query.shared_sort();
     let query = Vec::from_iter(query.iter().map(|pair| pair.join("="))).join("&");
     let mut lines =
         vec![request.method.to_string(), encode_but(&decode(&request.path)?, b"/"), query];

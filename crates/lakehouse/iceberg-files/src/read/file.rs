@@ -8,6 +8,7 @@ use iceberg::Value;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use parquet::file::properties::DEFAULT_PAGE_SIZE;
 use parquet::file::reader::SerializedPageReader;
+use sorting::SharedSort as _;
 
 use super::cursor::Cursor;
 use super::fetched::Fetched;
@@ -60,7 +61,7 @@ impl File {
         if ranges.iter().any(|range| range.is_empty() || range.end > file_size) {
             return Err(corrupt("a column chunk lies outside the file"));
         }
-        ranges.sort_unstable_by_key(|range| range.start);
+        ranges.shared_sort_by_key(|range| range.start);
         Ok(ranges)
     }
 

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
+
 use super::HOUR_MS;
 use crate::{Content, DataFile, Entry, FileChanges, FileFormat, LiveFiles, TableMetadata};
 
@@ -93,7 +95,7 @@ impl Rewrite {
         };
         // The partitions with the most files go first, so none waits forever.
         let mut partitions: Vec<_> = partitions.into_values().collect();
-        partitions.sort_by_key(Vec::len);
+        partitions.shared_sort_by_key(Vec::len);
         let (mut groups, mut bytes, mut files) = (Vec::new(), 0, 0);
         while bytes < TARGET_BYTES
             && files < MAX_FILES
@@ -131,7 +133,7 @@ fn is_readable(Entry { file, .. }: &Entry) -> bool {
 
 /// Chooses the files of one partition that become one file.
 fn choose(mut files: Vec<Candidate<'_>>, is_active: bool) -> Vec<Candidate<'_>> {
-    files.sort_by_key(|file| file.size);
+    files.shared_sort_by_key(|file| file.size);
     // A file is merged only if the result is much larger, so each row is copied only a few times.
     let (min_files, growth_percent) = if is_active { (MIN_FILES, 500) } else { (2, 150) };
     let (mut similar, mut sum) = (0, 0);
@@ -149,6 +151,6 @@ fn choose(mut files: Vec<Candidate<'_>>, is_active: bool) -> Vec<Candidate<'_>> 
             group.push(file);
         }
     }
-    group.sort_by_key(|file| file.data.sequence_number);
+    group.shared_sort_by_key(|file| file.data.sequence_number);
     group
 }

@@ -11,6 +11,7 @@ pub use commit::{Commit, Requirement, Update};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 pub use snapshot::{MAIN, RefKind, Snapshot, SnapshotLogEntry, SnapshotRef, TAG};
+use sorting::SharedSort as _;
 
 use crate::{Error, PartitionSpec, Partitioner, Properties, Schema};
 
@@ -105,7 +106,7 @@ impl TableMetadata {
             return Err(Error::Unsupported(format!("Iceberg format version {version}")));
         }
         let mut table = Self::deserialize(json).map_err(|error| invalid(&error))?;
-        table.snapshots.sort_by_key(|snapshot| snapshot.sequence_number);
+        table.snapshots.shared_sort_by_key(|snapshot| snapshot.sequence_number);
         // Java writes -1 for an empty table, and `refs` is optional.
         table.current_snapshot_id.take_if(|id| *id == -1);
         if let Some(id) = table.current_snapshot_id {

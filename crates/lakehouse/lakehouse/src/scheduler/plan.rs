@@ -6,6 +6,7 @@ use client_core::Placement;
 use config::ServerConfig;
 use metadata::{Image, TenantState, TopicTable};
 use security::{JobDenial, Owner};
+use sorting::SharedSort as _;
 use system_topics::settings::TABLE_OWNER;
 use wire::Str;
 
@@ -64,7 +65,7 @@ pub(super) fn plan(
         *earlier += 1;
     }
     // A new table does not displace one that runs.
-    plan.sort_by_key(|(topic, _)| entries.get(topic).and_then(Entry::settings).is_none());
+    plan.shared_sort_by_key(|(topic, _)| entries.get(topic).and_then(Entry::settings).is_none());
     let runnable = plan.iter_mut().filter(|(_, planned)| planned.is_ok());
     for (_, planned) in runnable.skip(lake.max_tables.unsigned_abs() as usize) {
         let reason = format!("its broker already writes iceberg.max.tables ({})", lake.max_tables);

@@ -7,6 +7,7 @@ use amqp_core::definitions::{BindingDefinition, Object, export};
 use client_core::Str;
 use serde_json::{Value as Json, json};
 use siphasher::sip::SipHasher24;
+use sorting::SharedSort as _;
 use web::{Response, header, url};
 
 use super::{Call, Failure, Result, body_with, exchanges, lists, queues, saved};
@@ -19,7 +20,7 @@ fn properties_key(binding: &BindingDefinition) -> String {
         return if key.is_empty() { "~".to_owned() } else { key };
     }
     let (mut arguments, mut hasher) = (binding.arguments.clone(), SipHasher24::new());
-    arguments.0.sort_by(|(a, _), (b, _)| a.cmp(b));
+    arguments.0.shared_sort_by(|(a, _), (b, _)| a.cmp(b));
     hasher.write(&arguments.to_fields());
     format!("{key}~{:x}", hasher.finish())
 }

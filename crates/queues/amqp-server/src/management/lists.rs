@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use java_compat::Regex;
 use serde_json::{Value as Json, json};
+use sorting::SharedSort as _;
 use web::Response;
 
 use super::{Call, Failure, Result, ok};
@@ -47,7 +48,7 @@ fn filtered(call: &Call, mut rows: Vec<Json>) -> Result<Vec<Json>> {
 impl Selection {
     pub(super) fn new(call: &Call, mut rows: Vec<Json>) -> Result<Self> {
         for key in ["name", "vhost"].into_iter().chain(call.query.get("sort")) {
-            rows.sort_by(|a, b| compare(field(a, key), field(b, key)));
+            rows.shared_sort_by(|a, b| compare(field(a, key), field(b, key)));
         }
         if call.flag("sort_reverse") {
             rows.reverse();

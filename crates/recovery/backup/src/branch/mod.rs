@@ -13,6 +13,7 @@ use client_core::{
     Admin, BoxFuture, Cluster, ClusterSnapshot, NewTopic, Partitions, TopicSnapshot, check,
 };
 use futures_util::future::join_all;
+use sorting::SharedSort as _;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::extensions::{StageBranchRequest, StageBranchResponse};
 use wire::offset_spec::EARLIEST;
@@ -146,8 +147,9 @@ impl Branch<'_> {
             self.layout.partitions.iter().map(|it| it.replica_nodes.len()).min().unwrap_or(1);
         let replicas = self.layout.partitions.iter().map(|partition| {
             let mut replicas = partition.replica_nodes.clone();
-            replicas
-                .sort_by_key(|id| (*id != partition.leader_id, !partition.isr_nodes.contains(id)));
+            replicas.shared_sort_by_key(|id| {
+                (*id != partition.leader_id, !partition.isr_nodes.contains(id))
+            });
             replicas.truncate(count);
             replicas
         });

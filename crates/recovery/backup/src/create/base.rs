@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use env::Env;
 use object_storage::Store;
+use sorting::SharedSort as _;
 
 use crate::Error;
 use crate::history::{History, Witnesses};
@@ -52,7 +53,7 @@ impl Base {
     ) -> Result<Self, Error> {
         let mut listed = repository::list_in(store, PROGRESS, &[]).await?;
         listed.extend(repository::list_in(store, BACKUPS, &[]).await?);
-        listed.sort_by(|a, b| a.id.cmp(&b.id));
+        listed.shared_sort_by(|a, b| a.id.cmp(&b.id));
         let history = witnesses.history(store, &listed).await?;
         listed.retain(|entry| entry.is_of(&history));
         let mut base = Base {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use client_core::{ClusterSnapshot, Partitions, TopicSnapshot};
+use sorting::SharedSort as _;
 use system_topics::settings::MIRROR_LINK;
 use system_topics::{CONSUMER_OFFSETS, Names};
 use wire::Str;
@@ -61,7 +62,7 @@ async fn try_describe(
     let warnings = check_patterns(options, &cut.layout)?;
     contents.groups.append(&mut cut.groups);
     contents.groups.retain(|group| !group.offsets.is_empty());
-    contents.groups.sort_by(|a, b| a.id.cmp(&b.id));
+    contents.groups.shared_sort_by(|a, b| a.id.cmp(&b.id));
     let lacks_secrets = metadata::read(cluster, uploader.key.as_ref(), &mut contents).await?;
     let summary = Summary {
         id: format_time(cut.time_ms).replace(['-', ':'], ""),

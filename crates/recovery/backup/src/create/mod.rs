@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use client_core::{BoxFuture, Cluster};
 use encryption::KeyStore;
 use object_storage::Store;
+use sorting::SharedSort as _;
 use system_topics::CONSUMER_OFFSETS;
 use wire::Str;
 
@@ -247,6 +248,6 @@ fn complete(
         contents.topics.extend(base.carry(&mut failed, id.as_deref(), uploader.key.as_ref()));
         contents.failed.push(failed);
     }
-    contents.topics.sort_by(|a, b| a.name.cmp(&b.name));
+    contents.topics.shared_sort_by(|a, b| a.name.cmp(&b.name));
     Ok(())
 }

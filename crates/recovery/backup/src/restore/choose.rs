@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::Cluster;
 use object_storage::Store;
+use sorting::SharedSort as _;
 
 use super::RestoreOptions;
 use super::mark::{Mark, Marks};
@@ -132,7 +133,7 @@ fn ranked<'a>(
         .filter(|it| options.backup.as_ref().is_none_or(|id| it.id == *id))
         .collect();
     if let Some(at_ms) = options.at_ms {
-        candidates.sort_by_key(|it| (time(it) < at_ms, time(it).abs_diff(at_ms)));
+        candidates.shared_sort_by_key(|it| (time(it) < at_ms, time(it).abs_diff(at_ms)));
     }
     // Of the histories of a cluster ID, the one with backups on both sides of the time existed then.
     let alive = all
@@ -194,11 +195,11 @@ fn begun_at(
 async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summary>, Error> {
     let mut readable =
         Vec::from_iter(all.iter().filter_map(|it| Some((it, it.summary.as_ref().ok()?))));
-    readable.sort_by_key(|(_, summary)| !is_selective(summary));
+    readable.shared_sort_by_key(|(_, summary)| !is_selective(summary));
     let newest = BTreeMap::from_iter(readable.into_iter().map(|it| (History::from(it.1), it)));
     let mut rebuilds = Vec::<&Summary>::new();
     let mut newest = Vec::from_iter(newest.into_values());
-    newest.sort_by_key(|(_, summary)| summary.time_ms);
+    newest.shared_sort_by_key(|(_, summary)| summary.time_ms);
     // The last history of each cluster ID that is not a rebuild.
     let mut real = BTreeMap::<&str, (&Listed, &Summary)>::new();
     for (listed, summary) in newest {

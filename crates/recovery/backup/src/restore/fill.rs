@@ -4,6 +4,7 @@ use bytes::Bytes;
 use client_core::{BoxFuture, ClusterSnapshot};
 use futures_util::{StreamExt as _, stream};
 use records::{BatchView, EndTxnMarker};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::pace::Pace;
@@ -51,7 +52,7 @@ impl Plan {
     ) -> Result<Vec<Filled>, Error> {
         let mut topics: Vec<_> = self.pending(places).collect();
         // Tiered topics are paced by the space that the others leave.
-        topics.sort_by_key(|(_, topic)| is_uploaded(topic));
+        topics.shared_sort_by_key(|(_, topic)| is_uploaded(topic));
         let names: Vec<Str> = topics.iter().map(|(_, topic)| topic.name.clone()).collect();
         let cluster = &self.cluster;
         let layout =

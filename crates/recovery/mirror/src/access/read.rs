@@ -1,6 +1,7 @@
 //! Reads the items of a source and of its mirror.
 
 use client_core::{AclRule, Admin, Cluster, ResourcePattern, check};
+use sorting::SharedSort as _;
 use wire::extension::Extension as _;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::messages::AlterReplicaLogDirsRequest;
@@ -196,7 +197,7 @@ async fn quotas(admin: &Admin) -> Result<Items, client_core::Error> {
             (kind.to_string(), name.as_ref().map(Str::to_string))
         };
         let mut entity: Vec<_> = entry.entity.iter().map(part).collect();
-        entity.sort();
+        entity.shared_sort();
         items.extend(entry.values.iter().map(|(key, value)| {
             (
                 Item::Quota(entity.clone(), key.to_string()),

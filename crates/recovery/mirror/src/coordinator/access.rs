@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use client_core::{Cluster, ClusterSnapshot};
+use sorting::SharedSort as _;
 use wire::ErrorCode;
 
 use super::Notes;
@@ -133,7 +134,7 @@ impl Round<'_> {
             self.copied.contains(item) && self.ours.get(item) != Some(value)
         });
         // Without a DENY, the other ACLs would grant more than they do on the source.
-        due.sort_by_key(|(item, _)| (item.kind() != Kind::Tenant, !item.denies()));
+        due.shared_sort_by_key(|(item, _)| (item.kind() != Kind::Tenant, !item.denies()));
         for (item, value) in due {
             let tenant = item.tenant().filter(|it| {
                 self.source.contains_key(it)
@@ -191,7 +192,7 @@ impl Round<'_> {
         gone.retain(|item| {
             !(matches!(item, Item::Group(id) if is_selected(id)) && self.source.contains_key(item))
         });
-        gone.sort_by_key(|item| (item.kind() == Kind::Tenant, item.denies()));
+        gone.shared_sort_by_key(|item| (item.kind() == Kind::Tenant, item.denies()));
         for item in gone {
             if let Some(own) = self.ours.get(item) {
                 match access::write(local, item, Some(own), None).await {

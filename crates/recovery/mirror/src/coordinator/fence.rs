@@ -3,6 +3,7 @@
 //! Each fence is recorded before it is set, so that a cancelled promotion lifts them all.
 
 use client_core::{Cluster, ClusterSnapshot};
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use crate::Error;
@@ -87,7 +88,7 @@ pub(super) async fn lift(
             .filter(|(name, _)| state.topics.get(*name).is_none_or(|it| !it.has_left()));
         let mut due: Vec<(Str, bool)> =
             due.map(|(name, is_set)| (Str::copy_from(name), *is_set)).collect();
-        due.sort_by_key(|(name, _)| state.services.start_rank(name));
+        due.shared_sort_by_key(|(name, _)| state.services.start_rank(name));
         due
     });
     let is_ottla = !due.is_empty() && access::is_ottla(source).await?;

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use sorting::SharedSort as _;
+
 use crate::state::{Lag, Status};
 
 const SAMPLES_MAX: usize = 64;
@@ -58,7 +60,7 @@ impl Lags {
     pub(super) fn write(&self, status: &mut Status) {
         let mut behind: Vec<_> = self.0.iter().map(|(name, topic)| (name, topic.lag)).collect();
         behind.retain(|(_, lag)| lag.records > 0 || lag.synced_ms < status.time_ms);
-        behind.sort_by_key(|(_, lag)| lag.synced_ms);
+        behind.shared_sort_by_key(|(_, lag)| lag.synced_ms);
         status.lag_records = behind.iter().map(|(_, lag)| lag.records).sum();
         status.synced_ms = behind.get(LISTED_MAX).map_or(status.time_ms, |(_, lag)| lag.synced_ms);
         let listed = behind.into_iter().take(LISTED_MAX);

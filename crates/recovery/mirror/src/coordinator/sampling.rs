@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use client_core::{Cluster, ClusterSnapshot};
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::offset_spec::LATEST;
 
@@ -126,7 +127,7 @@ impl Coordinator {
         let Context { store, name, link, .. } = &*self.context;
         let topics = store.with(name, |state| unmirrored::topics(&link.options, state, remote))?;
         let mut sizes = Vec::from_iter(unmirrored::sizes(source, &topics).await?);
-        sizes.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
+        sizes.shared_sort_by_key(|(_, size)| std::cmp::Reverse(*size));
         self.status.unmirrored_records = sizes.iter().map(|(_, size)| size).sum();
         self.status.unmirrored = sizes.into_iter().take(TEXTS_MAX).collect();
         Ok(())

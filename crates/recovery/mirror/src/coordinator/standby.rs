@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::{Cluster, ClusterSnapshot, Isolation};
+use sorting::SharedSort as _;
 use system_topics::{Backup, Instance, Mirror, Names, SystemTopic};
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
@@ -193,7 +194,7 @@ async fn take_over(context: &Context, defining: &Str, topics: &Topics<'_>) -> Re
     if !is_held || services::running(local, std::slice::from_ref(defining)).await?.is_some() {
         return Err(Error::Unavailable("this cluster's own is stopping".to_owned()));
     }
-    own.sort_by_key(|(topic, _)| *topic == defining);
+    own.shared_sort_by_key(|(topic, _)| *topic == defining);
     for (topic, count) in own {
         empty(context, topic, count).await?;
         gate::set(local, topic, Some(name)).await?;

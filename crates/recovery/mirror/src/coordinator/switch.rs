@@ -9,6 +9,7 @@ use std::time::Duration;
 use client_core::Cluster;
 use futures_util::future::join_all;
 use records::BatchBuilder;
+use sorting::SharedSort as _;
 use system_topics::schema_ids::RESERVATION_KEY;
 use wire::Str;
 use wire::extensions::ImportRequest;
@@ -139,7 +140,7 @@ async fn open_all(context: &Context, only: Option<&[Str]>, is_complete: bool) ->
             gated.push((topic, value == name, known));
         }
     }
-    gated.sort_by_key(|(topic, ..)| services.start_rank(topic));
+    gated.shared_sort_by_key(|(topic, ..)| services.start_rank(topic));
     for stage in gated.chunk_by(|a, b| services.start_rank(&a.0) == services.start_rank(&b.0)) {
         // One topic that is offline does not keep the others of its stage closed.
         let mut result = Ok(());

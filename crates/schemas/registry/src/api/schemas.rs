@@ -1,6 +1,7 @@
 //! Schemas by id, by GUID, and in lists.
 
 use serde::Serialize;
+use sorting::SharedSort as _;
 use web::Response;
 
 use super::call::{Call, deleted_filter, paginate};
@@ -60,7 +61,7 @@ fn places<'a>(state: &'a State, call: &Call) -> Result<Vec<SubjectVersion<'a>>, 
         version: version.version,
     };
     let mut places: Vec<_> = state.sharing_id(first).filter(is_wanted).map(place).collect();
-    places.sort_by_key(|place| place.subject);
+    places.shared_sort_by_key(|place| place.subject);
     Ok(places)
 }
 

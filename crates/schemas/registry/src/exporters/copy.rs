@@ -6,6 +6,7 @@ use std::sync::Arc;
 use schema::Identity;
 use schema_client::{Client, RequestError, SchemaRegistry};
 use serde::Serialize;
+use sorting::SharedSort as _;
 use web::Method;
 use web::header::HeaderName;
 use web::url::encode;
@@ -163,7 +164,7 @@ impl<'a> Destination<'a> {
         let lost =
             copied.versions.iter().filter(|(key_of, there)| here.get(key_of) != Some(&there.id));
         let mut lost: Vec<_> = lost.map(|(key_of, there)| (there.id, key_of.clone())).collect();
-        lost.sort_by(|a, b| b.cmp(a));
+        lost.shared_sort_by(|a, b| b.cmp(a));
         copied.gone.extend(lost.into_iter().map(|(_, key_of)| key_of));
         while let Some(key_of) = copied.gone.front() {
             let (subject, version) = key_of;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Backoff, Env};
+use sorting::SharedSort as _;
 use tokio::sync::watch;
 
 use super::copy::{Copied, Destination, Failure};
@@ -133,7 +134,9 @@ async fn export(
         let subjects = state.subjects(ALL_CONTEXTS, Filter::All);
         let subjects = subjects.filter(|(subject, _)| info.takes(subject));
         let mut versions: Vec<_> = subjects.flat_map(|(_, versions)| versions).cloned().collect();
-        versions.sort_by(|a, b| (a.id, &a.subject, a.version).cmp(&(b.id, &b.subject, b.version)));
+        versions.shared_sort_by(|a, b| {
+            (a.id, &a.subject, a.version).cmp(&(b.id, &b.subject, b.version))
+        });
         versions
     });
     destination.copy(versions.await, copied).await

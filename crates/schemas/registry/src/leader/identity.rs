@@ -1,6 +1,7 @@
 //! What registries tell each other in their group.
 
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 
 use crate::relay;
 
@@ -55,7 +56,7 @@ pub(super) fn elect(members: &[(String, Identity)]) -> Assignment {
     let reachable = members.iter().filter(|(id, _)| !relay::is_used_by(id));
     let mut urls: Vec<String> = reachable.map(|(_, identity)| identity.url()).collect();
     let count = urls.len();
-    urls.sort();
+    urls.shared_sort();
     urls.dedup();
     let able = members.iter().filter(|(_, identity)| identity.master_eligibility);
     let leading: Vec<_> = able.clone().filter(|(_, identity)| identity.leader).collect();

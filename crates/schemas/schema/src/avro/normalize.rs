@@ -1,6 +1,8 @@
 //! The form that `normalize=true` stores: elements whose order is irrelevant are sorted, and
 //! defaults are spelled as their types would print them.
 
+use sorting::SharedSort as _;
+
 use super::logical::{self, Logical};
 use super::{Kind, Name, TypeId, Types};
 use crate::json::{Json, Number, Object, Value, write_f32};
@@ -32,7 +34,7 @@ pub(super) fn normalize(types: &Types) -> Types {
                 record.is_error = false;
                 normalize_names(&mut record.aliases, &mut record.doc);
                 for field in &mut record.fields {
-                    field.aliases.sort_by(|a, b| java_order(a, b));
+                    field.aliases.shared_sort_by(|a, b| java_order(a, b));
                     field.default =
                         field.default.take().and_then(|json| default(types, field.kind, json));
                     field.properties = sorted(&field.properties);
@@ -55,7 +57,7 @@ fn whole(value: i64) -> Json {
 }
 
 fn normalize_names(aliases: &mut [Name], doc: &mut Option<String>) {
-    aliases.sort_by(|a, b| java_order(&a.full(), &b.full()));
+    aliases.shared_sort_by(|a, b| java_order(&a.full(), &b.full()));
     doc.take_if(|doc| doc.is_empty());
 }
 
@@ -68,7 +70,7 @@ fn java_order(one: &str, other: &str) -> std::cmp::Ordering {
 fn sorted(object: &Object) -> Object {
     let mut fields: Vec<_> =
         object.iter().map(|(name, value)| (name.clone(), sorted_json(value))).collect();
-    fields.sort_by(|(one, _), (other, _)| java_order(one, other));
+    fields.shared_sort_by(|(one, _), (other, _)| java_order(one, other));
     fields.into_iter().collect()
 }
 

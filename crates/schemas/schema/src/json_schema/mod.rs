@@ -15,6 +15,8 @@ mod validate;
 
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
+
 use crate::json::{self, Dialect, Json, Object, Value};
 use crate::{Checks, Error, ReferencedSchema};
 
@@ -79,7 +81,9 @@ fn sorted(json: &Json) -> Json {
             let mut fields: Vec<_> =
                 object.iter().map(|(name, value)| (name.clone(), sorted(value))).collect();
             // Java sorts strings by their UTF-16 units.
-            fields.sort_by(|(one, _), (other, _)| one.encode_utf16().cmp(other.encode_utf16()));
+            fields.shared_sort_by(|(one, _), (other, _)| {
+                one.encode_utf16().cmp(other.encode_utf16())
+            });
             Value::Object(Box::new(fields.into_iter().collect::<Object>()))
         }
         other => other.clone(),

@@ -1,6 +1,7 @@
 //! The claims of a token, for those who need more of it than its subject.
 
 use serde_json::{Map, Value};
+use sorting::SharedSort as _;
 
 use super::BadToken;
 use super::jwt::{Jwt, find};
@@ -112,7 +113,7 @@ impl Claims {
     pub fn grant(&self) -> String {
         let mut lasting: Vec<_> =
             self.claims.iter().filter(|(name, _)| !PER_TOKEN.contains(&name.as_str())).collect();
-        lasting.sort_by_key(|(name, _)| *name);
+        lasting.shared_sort_by_key(|(name, _)| *name);
         Value::from_iter(lasting.into_iter().map(|(name, value)| (name, value.clone()))).to_string()
     }
 }

@@ -1,6 +1,7 @@
 //! Orders adjacent inner joins: as written, except that an input waits until a condition connects
 //! it with those before it.
 
+use sorting::SharedSort as _;
 use sql_scalar::Scalar;
 
 use super::join::{for_side, implied_constants, set_conditions};
@@ -109,7 +110,8 @@ impl Product {
     fn into_joins(mut self, pushdown: Pushdown, columns: &mut [Scalar]) -> Rel {
         let order = self.order();
         let mut sources = Vec::from_iter(0..self.owners.len());
-        sources.sort_by_key(|&column| order.iter().position(|&it| it == self.owners[column]));
+        sources
+            .shared_sort_by_key(|&column| order.iter().position(|&it| it == self.owners[column]));
         let mut positions = vec![0; sources.len()];
         sources.iter().enumerate().for_each(|(position, &source)| positions[source] = position);
         for scalar in columns.iter_mut().chain(&mut self.predicates) {

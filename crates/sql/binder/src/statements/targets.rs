@@ -1,5 +1,6 @@
 //! What all writes share, and `UPDATE` and `DELETE`.
 
+use sorting::SharedSort as _;
 use sql_algebra::Rel;
 use sql_scalar::{CastContext, Result, Scalar, Type, code};
 use sqlparser::ast::{Expr, Ident, TableWithJoins};
@@ -85,7 +86,7 @@ impl Binder<'_> {
             checks.push((check.name.clone(), test));
         }
         // PostgreSQL tests them in this order.
-        checks.sort_by(|a, b| a.0.cmp(&b.0));
+        checks.shared_sort_by(|a, b| a.0.cmp(&b.0));
         Ok(Target { table, checks, returning: vec![] })
     }
 

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::ops::Range;
 
+use sorting::SharedSort as _;
 use sql_expr::Slot;
 use sql_syntax::{Expr, ExprKind, Name, Position, Query, SelectItem};
 use sql_types::SqlType;
@@ -168,7 +169,7 @@ impl Scope {
                 _ => {}
             });
         }
-        columns.sort_by_key(|(source, ..)| source.is_none());
+        columns.shared_sort_by_key(|(source, ..)| source.is_none());
         columns
             .into_iter()
             .try_for_each(|(source, name, at)| self.locate(source, name, at).map(drop))

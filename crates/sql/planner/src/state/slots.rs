@@ -1,6 +1,7 @@
 //! Names each position of a row by what it holds, so that the rows of two plans can be matched.
 
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 use sql_expr::Aggregate;
 use sql_syntax::{Expr, ExprKind, Name};
 use sql_types::SqlType;
@@ -216,7 +217,7 @@ fn needs(expr: &Expr, columns: &[usize], row: &[Traced]) -> Vec<Path> {
         }
         _ => column(expr, columns, row).map(|traced| traced.needs.clone()).unwrap_or_default(),
     };
-    paths.sort();
+    paths.shared_sort();
     paths.dedup();
     paths
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
 use sql_syntax::{ColumnDefinition, Constraint, CreateSource, SourceKind};
 use sql_types::{Field, SqlType};
 
@@ -118,7 +119,7 @@ fn source(
         Ok::<_, crate::Error>(encoding)
     };
     let (key, value) = (encode(Part::Key, key_options)?, encode(Part::Value, value_options)?);
-    columns.sort_by_key(|column| column.role != Role::Key);
+    columns.shared_sort_by_key(|column| column.role != Role::Key);
     if columns.is_empty() {
         reject!(at create.target.position, "No columns supplied. The statement does not define any columns.");
     }

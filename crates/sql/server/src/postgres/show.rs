@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use sorting::SharedSort as _;
 use sql_scalar::Value;
 
 use super::columns::Columns;
@@ -24,7 +25,7 @@ pub(super) async fn rows(state: &State, name: Option<&str>) -> Result<VecDeque<V
     Ok(match name {
         None => {
             let mut all: Vec<_> = state.settings.all().collect();
-            all.sort_by_key(|(name, _)| name.to_ascii_lowercase());
+            all.shared_sort_by_key(|(name, _)| name.to_ascii_lowercase());
             all.into_iter().map(|(name, value)| row(&[name, value, ""])).collect()
         }
         Some(name) if is_listing(name) => {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use client_core::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
+use sorting::SharedSort as _;
 use sql::InputRecord;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -161,7 +162,8 @@ impl<T> Feed<T> {
                 partitions.push(Partition { id, topic, queue, head: None, next, end });
             }
         }
-        partitions.sort_by_key(|it| topics.iter().position(|(topic, _)| **topic == *it.topic));
+        partitions
+            .shared_sort_by_key(|it| topics.iter().position(|(topic, _)| **topic == *it.topic));
         consumer.assign(&partitions.iter().map(|it| it.id.clone()).collect::<Vec<_>>());
         partitions.iter().for_each(|it| consumer.seek(&it.id, it.next));
         Ok(Self {

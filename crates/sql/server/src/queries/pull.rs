@@ -7,6 +7,7 @@ use ottla_streams::{KafkaStreams, QueryError, StorePartition, TaskRole};
 use security::Operation;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use sorting::SharedSort as _;
 use sql::{Merger, PullPlan, ResultRow, ScanPosition};
 use sql_syntax::{Position, parse_statement};
 use sql_types::Value;
@@ -333,7 +334,7 @@ impl Pull {
             .chain(standbys.map(|host| (host, lag_max)));
         let mut candidates: Vec<_> =
             candidates.map(|(host, lag_max)| ((host.host, host.port), lag_max)).collect();
-        candidates.sort_by_key(|(address, _)| server.peers.is_suspect(address));
+        candidates.shared_sort_by_key(|(address, _)| server.peers.is_suspect(address));
         for (address, standby_lag_max) in candidates {
             let chunk = if Some(&address) == server.peers.own() {
                 read_here(server, application, (&self.subject, &self.plan, part), standby_lag_max)

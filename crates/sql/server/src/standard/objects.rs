@@ -8,6 +8,7 @@ use env::Instant;
 use parking_lot::Mutex;
 use security::Operation;
 use serde_json::{Value as Json, json};
+use sorting::SharedSort as _;
 use sql::Planner;
 use sql::standard::Described;
 use sql_system::{Objects, Relation, RelationKind};
@@ -70,7 +71,7 @@ impl Session {
         let kinds = LISTINGS.iter().find(|it| it.0 == name).map_or(&[][..], |it| it.1);
         let mut all = Box::pin(self.relations(kinds.contains(&RelationKind::Table))).await?;
         all.retain(|it| kinds.contains(&it.relation.kind));
-        all.sort_by(|left, right| left.relation.name.cmp(&right.relation.name));
+        all.shared_sort_by(|left, right| left.relation.name.cmp(&right.relation.name));
         Ok(all)
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use client_core::{BoxFuture, Cluster, Isolation};
 use security::Operation;
+use sorting::SharedSort as _;
 use sql::ResultColumn;
 use sql::standard::{QueryPlan, Scope};
 use sql::table::ksql_type;
@@ -95,7 +96,7 @@ impl Session {
                 readers.extend(self.topic_inputs(&env, &plan, topics).await?);
             }
             // A join need not keep the rows of the input that comes last.
-            readers.sort_by_key(Reader::size);
+            readers.shared_sort_by_key(Reader::size);
             let kind = if plan.is_subscription { RowsKind::Push } else { RowsKind::Stream };
             let mut rows = Rows::task(self, (kind, registration, admission), |batches| {
                 self.spawn(&env, Box::pin(runner.run(readers, batches)))

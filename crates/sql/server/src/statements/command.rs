@@ -7,6 +7,7 @@ use client_core::{Admin, NewTopic};
 use schema_client::NewSchema;
 use security::Operation;
 use serde_json::{Value as Json, json};
+use sorting::SharedSort as _;
 use sql::{Catalog, CommandPlan, Facts, Plan, Registration, TopicOrigin};
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
@@ -417,7 +418,7 @@ pub(crate) async fn terminate_cluster(session: Session, patterns: Vec<String>) -
         let sinks = snapshot.catalog.queries().filter_map(|query| query.sink.as_ref());
         let mut topics: Vec<String> = sinks.map(|sink| sink.topic.clone()).collect();
         topics.retain(|topic| patterns.iter().any(|it| it.matches(topic).unwrap_or(false)));
-        topics.sort();
+        topics.shared_sort();
         topics.dedup();
         let subjects = topics.iter().flat_map(|it| [format!("{it}-key"), format!("{it}-value")]);
         let subjects: Vec<String> = subjects.filter(|_| user.registry.is_some()).collect();

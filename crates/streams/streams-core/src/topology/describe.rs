@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use sorting::SharedSort as _;
+
 use super::java_order::{TreeSet, sort_as_hash_map};
 use super::{NodeId, NodeKind, Plan};
 
@@ -53,7 +55,7 @@ pub(super) fn describe(plan: &Plan) -> String {
         let note = if global { " for global store (will not generate tasks)" } else { "" };
         text += &format!("  Sub-topology: {number}{note}\n");
         let mut nodes = group.clone();
-        nodes.sort_by_key(|&id| (Reverse(ranking.paths[id]), &plan.nodes[id].name));
+        nodes.shared_sort_by_key(|&id| (Reverse(ranking.paths[id]), &plan.nodes[id].name));
         for id in nodes {
             let node = &plan.nodes[id];
             let name = &node.name;

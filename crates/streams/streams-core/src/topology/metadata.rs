@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
+
 use super::{NodeId, NodeKind, Plan, Source};
 use crate::StoreDescriptor;
 
@@ -103,7 +105,8 @@ impl TopologyMetadata {
     pub fn repartition_topics(&self) -> Vec<(&Subtopology, &SourceTopic)> {
         let sources = self.all().flat_map(|part| part.sources.iter().map(move |it| (part, it)));
         let mut topics: Vec<_> = sources.filter(|(_, it)| it.repartition.is_some()).collect();
-        topics.sort_by_key(|(_, it)| self.plan.order.iter().position(|node| *node == it.node));
+        topics
+            .shared_sort_by_key(|(_, it)| self.plan.order.iter().position(|node| *node == it.node));
         topics
     }
 

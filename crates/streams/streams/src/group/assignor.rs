@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use sorting::SharedSort as _;
 use streams_core::TaskId;
 
 use super::TaskSets;
@@ -49,7 +50,7 @@ pub(super) fn assign(seats: &[Seat], tasks: &[(TaskId, bool)], standbys: usize) 
     let mut spare = tasks.len() % seats.len().max(1);
     let mut unassigned: Vec<TaskId> = tasks.iter().map(|(id, _)| *id).collect();
     // Each seat's first tasks are then of different sub-topologies.
-    unassigned.sort_by_key(|id| (id.partition, id.subtopology));
+    unassigned.shared_sort_by_key(|id| (id.partition, id.subtopology));
     let preferences: [fn(&Seat, &TaskId) -> bool; 3] = [
         |seat, id| seat.tasks.active.contains(id),
         |seat, id| seat.tasks.standby.contains(id),

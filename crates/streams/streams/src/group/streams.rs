@@ -8,6 +8,7 @@ use client_core::{
     StreamsMemberConfig, StreamsStatus, StreamsTasks, TopicPartition,
 };
 use env::Instant;
+use sorting::SharedSort as _;
 use streams_core::{InternalTopic, Subtopology, TaskId};
 
 use super::{Event, TaskSets, admin};
@@ -37,7 +38,7 @@ pub(super) fn describe(instance: &Instance, part: &Subtopology) -> client_core::
         BTreeSet::from_iter(topics).into_iter().map(|topic| Str::copy_from(topic)).collect()
     }
     let internal = |mut topics: Vec<&InternalTopic>| {
-        topics.sort_by_key(|topic| &topic.name);
+        topics.shared_sort_by_key(|topic| &topic.name);
         let described = topics.into_iter().map(|topic| client_core::InternalTopic {
             name: Str::copy_from(&topic.name),
             partitions: topic.partitions.unwrap_or(0),
@@ -67,7 +68,7 @@ fn host(at: EndpointPartitions) -> StreamsMetadata {
 
 /// Joins the entries of the threads of each instance.
 pub(super) fn by_instance(mut threads: Vec<StreamsMetadata>) -> Vec<StreamsMetadata> {
-    threads.sort_by(|a, b| a.host.cmp(&b.host));
+    threads.shared_sort_by(|a, b| a.host.cmp(&b.host));
     threads.dedup_by(|next, first| {
         let is_same = next.host == first.host;
         if is_same {

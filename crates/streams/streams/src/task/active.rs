@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client_core::{CommittedOffset, CommittedOffsets, Consumer, PartitionRecords, TopicPartition};
 use env::Instant;
+use sorting::SharedSort as _;
 use streams_core::{Error, StateStore, Task, TaskId};
 
 use super::input::{Input, InputStart};
@@ -103,7 +104,7 @@ impl ActiveTask {
             .filter(|_| instance.config.has_watermarks());
         start
             .inputs
-            .sort_by_key(|input| ordered.map(|part| !part.sources[input.source].is_table()));
+            .shared_sort_by_key(|input| ordered.map(|part| !part.sources[input.source].is_table()));
         let (feedback, others): (Vec<_>, _) = (start.inputs.into_iter())
             .map(|input| Input::new(instance, input))
             .partition(|input| ordered.is_some() && instance.flow.is_feedback(&input.partition.0));

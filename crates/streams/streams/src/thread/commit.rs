@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use client_core::{Admin, CommittedOffsets, TopicPartition};
 use env::Instant;
+use sorting::SharedSort as _;
 
 use super::StreamThread;
 use crate::epochs;
@@ -209,7 +210,7 @@ impl StreamThread {
     async fn evict(&mut self) -> Result<(), Fault> {
         let sized = self.tasks.local_stores().map(|store| (store.evictable_bytes(), store.clone()));
         let mut stores: Vec<_> = sized.collect();
-        stores.sort_by_key(|(bytes, _)| *bytes);
+        stores.shared_sort_by_key(|(bytes, _)| *bytes);
         let mut used: usize = stores.iter().map(|(bytes, _)| bytes).sum();
         let goal = used / 8 * 5;
         while let Some((bytes, store)) = stores.pop().filter(|_| used > goal) {

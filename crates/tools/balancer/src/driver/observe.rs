@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use config::ServerConfig;
 use metadata::{Image, ResourceType};
 use reassignment::{Broker, MIN_IN_SYNC};
+use sorting::SharedSort as _;
 use system_topics::settings::BALANCER_JOURNAL;
 
 use super::{Error, cluster_setting};
@@ -61,6 +62,6 @@ pub(super) fn observation(
             });
         }
     }
-    partitions.sort_by_key(|it| it.key);
+    partitions.shared_sort_by_key(|it| it.key);
     Ok(Observation { now_ms, settings: Settings::of(config), journal, brokers, partitions })
 }

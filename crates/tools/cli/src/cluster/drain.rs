@@ -5,6 +5,7 @@ use client_core::{Admin, Partitions};
 use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
 use reassignment::{Drained, Layout, Move, Partition, Survey, throttle, topics_of};
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Uuid};
 
 use super::super::Context;
@@ -198,7 +199,7 @@ async fn give_up(
     let mut moves = reassignment::drain(&layout, node).moves;
     for change in &mut moves {
         // The first one that is up will lead, so those that have some records come before new ones.
-        change.to.sort_by_key(|id| !change.from.contains(id));
+        change.to.shared_sort_by_key(|id| !change.from.contains(id));
     }
     let targets: Partitions<Option<Vec<i32>>> = (moves.iter())
         .map(|change| ((change.topic.clone(), change.index), Some(change.to.clone())))

@@ -9,6 +9,7 @@ use kafka_tools::error::Error;
 use kafka_tools::terminal::Terminal;
 use reassignment::pace::{Health, Throttle};
 use reassignment::{CHANGES_MAX, COPIES_MAX, Move, Survey, is_unknown_topic, throttle};
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -101,7 +102,7 @@ impl<'a> Moving<'a> {
         rate: u64,
     ) -> Result<Self, Error> {
         // What copies nothing takes effect at once.
-        moves.sort_by_key(Move::copies_records);
+        moves.shared_sort_by_key(Move::copies_records);
         let (env, admin) = (context.env.clone(), context.admin.clone());
         let up = survey.brokers.iter().filter(|broker| !broker.is_fenced);
         let brokers: Vec<i32> = up.map(|broker| broker.broker_id).collect();

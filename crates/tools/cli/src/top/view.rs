@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use sorting::SharedSort as _;
 
 use super::sample::Sample;
 use crate::lag::span;
@@ -112,13 +113,13 @@ impl View {
         // Rows with equal values are sorted by name, so that they do not change places.
         match order {
             Order::Records => {
-                topics.sort_by_key(|row| (-row.records, &row.name));
-                groups.sort_by_key(|row| (-row.lag.unwrap_or(-1), &row.name));
+                topics.shared_sort_by_key(|row| (-row.records, &row.name));
+                groups.shared_sort_by_key(|row| (-row.lag.unwrap_or(-1), &row.name));
             }
             Order::Size => {
                 let bytes = |row: &TopicRow| row.bytes.map_or(0, |(came, went)| came + went);
-                topics.sort_by_key(|row| (-bytes(row), &row.name));
-                groups.sort_by_key(|row| (-row.behind_ms.unwrap_or(-1), &row.name));
+                topics.shared_sort_by_key(|row| (-bytes(row), &row.name));
+                groups.shared_sort_by_key(|row| (-row.behind_ms.unwrap_or(-1), &row.name));
             }
             Order::Name => {}
         }

@@ -13,6 +13,7 @@ use create::Create;
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use security::LoginModule;
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::Context;
@@ -194,7 +195,7 @@ async fn quotas(context: &Context<'_>, name: &Str) -> Result<Vec<(Str, f64)>, Er
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let mut users = context.admin.describe_scram(None).await?;
-    users.sort();
+    users.shared_sort();
     let rules = authorization::all(context).await?;
     let mut rows = Vec::new();
     for (name, mechanisms) in users {

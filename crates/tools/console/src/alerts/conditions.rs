@@ -1,6 +1,7 @@
 //! Finds what alerts are about.
 
 use client_core::Admin;
+use sorting::SharedSort as _;
 
 use super::settings::Settings;
 use crate::api::groups::{committed, look_up};
@@ -78,7 +79,7 @@ async fn late(
 ) -> Result<(), Error> {
     let is_behind = |group: &&Group| group.lag() > 0 && !settings.excepts(&group.id);
     let mut groups: Vec<&Group> = picture.groups.iter().flatten().filter(is_behind).collect();
-    groups.sort_by_key(|group| std::cmp::Reverse(group.lag()));
+    groups.shared_sort_by_key(|group| std::cmp::Reverse(group.lag()));
     let admin = Admin::new(console.cluster());
     let limit_ms = i64::try_from(settings.lag_seconds).unwrap_or(i64::MAX).saturating_mul(1_000);
     let oldest_ms = picture.time_ms.saturating_sub(limit_ms).max(0);

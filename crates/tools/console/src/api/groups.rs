@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::{Admin, OffsetResult, TopicPartition};
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use web::Response;
 use wire::Str;
 
@@ -174,7 +175,7 @@ async fn partitions(console: &Console, lags: &[PartitionLag], members: &[Member]
         .flat_map(|member| member.partitions.iter().map(move |partition| (partition, member)))
         .collect();
     let mut late: Vec<&PartitionLag> = lags.iter().filter(|it| it.lag > Some(0)).collect();
-    late.sort_by_key(|partition| std::cmp::Reverse(partition.lag));
+    late.shared_sort_by_key(|partition| std::cmp::Reverse(partition.lag));
     let mut waiting_since = BTreeMap::new();
     for partition in late.into_iter().take(TIMED_MAX) {
         let Some(next) = partition.committed.or_else(|| Some(partition.end? - partition.lag?))

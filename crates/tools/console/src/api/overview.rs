@@ -1,6 +1,7 @@
 //! The cluster's identity and health: one sentence, the problems, and what to do about them.
 
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use web::Response;
 
 use crate::call::{Call, json as answer};
@@ -20,7 +21,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         problems.push(Problem::unreachable(failure));
     }
     problems.extend(find(picture, connectors.as_deref().unwrap_or_default()));
-    problems.sort_by_key(|problem| !problem.is_error());
+    problems.shared_sort_by_key(|problem| !problem.is_error());
     let settings = call.console.settings();
     let version = match settings.node_id {
         Some(_) => Some(env!("CARGO_PKG_VERSION").to_owned()),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use serde::{Deserialize, Serialize};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::{Key, Metric, Scope};
@@ -107,7 +108,7 @@ impl Tier {
 impl Column {
     fn ranked(&self) -> Vec<&str> {
         let mut sums: Vec<_> = self.subjects.iter().map(|(name, it)| (sum(it), name)).collect();
-        sums.sort_by(|a, b| b.0.total_cmp(&a.0));
+        sums.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
         sums.into_iter().map(|(_, name)| name.as_str()).collect()
     }
 
@@ -122,7 +123,7 @@ impl Column {
             (**value > 0.0 || !is_complete) && !self.subjects.contains_key(name.as_str())
         };
         let mut new: Vec<(&Str, &f64)> = by_subject.iter().filter(is_new).collect();
-        new.sort_by(|a, b| b.1.total_cmp(a.1).then(a.0.cmp(b.0)));
+        new.shared_sort_by(|a, b| b.1.total_cmp(a.1).then(a.0.cmp(b.0)));
         let is_full = self.subjects.len() + new.len() > SUBJECTS_MAX;
         for (name, value) in new.into_iter().take(SUBJECTS_MAX) {
             self.subjects.insert(name.to_string(), vec![Some(stored(*value))]);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::Cluster;
+use sorting::SharedSort as _;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -46,7 +47,7 @@ pub(super) async fn survey(
                 denied.filter(|at| picture.began.saturating_duration_since(*at) < DENIED_PAUSE);
             group.denied.is_some() || picture.topics.is_empty()
         }));
-        groups.sort_by(|a, b| a.kind.cmp(&b.kind));
+        groups.shared_sort_by(|a, b| a.kind.cmp(&b.kind));
         for of_kind in groups.chunk_by_mut(|a, b| a.kind == b.kind) {
             for batch in of_kind.chunks_mut(GROUPS_MAX) {
                 complete(cluster, batch, picture, connectors).await?;
@@ -54,7 +55,7 @@ pub(super) async fn survey(
         }
         all.extend(groups);
     }
-    all.sort_by(|a, b| a.id.cmp(&b.id));
+    all.shared_sort_by(|a, b| a.id.cmp(&b.id));
     // While a coordinator moves, two brokers may list a group.
     all.dedup_by(|a, b| a.id == b.id);
     Ok(all)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use client_core::Cluster;
 use env::Instant;
+use sorting::SharedSort as _;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::picture::{Broker, ClusterSnapshot, Partition, Topic};
@@ -22,11 +23,11 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         dirs: Vec::new(),
     });
     let mut brokers: Vec<Broker> = brokers.collect();
-    brokers.sort_by_key(|broker| broker.id);
+    brokers.shared_sort_by_key(|broker| broker.id);
     let mut sets = Sets::default();
     let mut topics: Vec<Topic> =
         metadata.topics.into_iter().filter_map(|found| topic(found, &mut sets)).collect();
-    topics.sort_by(|a, b| a.name.cmp(&b.name));
+    topics.shared_sort_by(|a, b| a.name.cmp(&b.name));
     mark_connect_topics(&mut topics);
     Ok(ClusterSnapshot {
         began,
@@ -93,7 +94,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
         bytes: None,
     });
     let mut partitions: Vec<Partition> = partitions.collect();
-    partitions.sort_by_key(|partition| partition.index);
+    partitions.shared_sort_by_key(|partition| partition.index);
     // The picture outlives the answer.
     let name = found.name?.detach();
     Some(Topic {

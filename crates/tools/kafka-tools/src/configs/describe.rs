@@ -1,6 +1,7 @@
 //! `kafka-configs --describe`.
 
 use client_core::ConfigEntry;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::entity::Kind;
@@ -52,7 +53,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         let source = if all { None } else { dynamic_source(kind, &name) };
         let mut entries = context.admin.describe_config_synonyms(resource, &name).await?;
         entries.retain(|entry| source.is_none_or(|source| entry.config_source == source));
-        entries.sort_by(|a, b| a.name.cmp(&b.name));
+        entries.shared_sort_by(|a, b| a.name.cmp(&b.name));
         for entry in &entries {
             context.terminal.say(line(entry))?;
         }

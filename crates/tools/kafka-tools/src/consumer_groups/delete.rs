@@ -1,6 +1,7 @@
 //! `kafka-consumer-groups --delete` and `--delete-offsets`.
 
 use client_core::Error as ClientError;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error};
@@ -73,7 +74,7 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
             rows.extend(failed.map(|(topic, at)| (topic, Some(at), Some(shown(&error)))));
         }
     }
-    rows.sort_by_key(|(topic, partition, _)| format!("{topic}{}", partition.unwrap_or(-1)));
+    rows.shared_sort_by_key(|(topic, partition, _)| format!("{topic}{}", partition.unwrap_or(-1)));
     let width = rows.iter().map(|row| row.0.chars().count()).max().unwrap_or(0).max(15);
     let line = |topic: &str, partition: &str, status: &str| {
         padded([(topic, width), (partition, 10), (status, 15)])

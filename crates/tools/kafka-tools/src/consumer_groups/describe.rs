@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::{GroupOffset, Partitions};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::description::{Description, Member, describe};
@@ -71,7 +72,7 @@ async fn offsets(
     let mut rows = Vec::new();
     let mut owners: Vec<&Member> =
         group.members.iter().filter(|member| !member.assignment.is_empty()).collect();
-    owners.sort_by_key(|member| std::cmp::Reverse(member.assignment.len()));
+    owners.shared_sort_by_key(|member| std::cmp::Reverse(member.assignment.len()));
     for owner in owners {
         rows.extend(owner.assignment.iter().map(|key| (key.clone(), Some(owner))));
     }

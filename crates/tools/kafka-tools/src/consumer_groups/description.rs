@@ -1,6 +1,7 @@
 //! The description of a group, for both the consumer protocol and the classic one.
 
 use client_core::{Admin, Error as ClientError};
+use sorting::SharedSort as _;
 use wire::consumer_protocol::ConsumerProtocolAssignment;
 use wire::messages::consumer_group_describe_response::Assignment;
 use wire::{Bytes, ErrorCode, Reader, Str};
@@ -137,6 +138,6 @@ fn assigned(bytes: Bytes) -> Vec<(Str, i32)> {
 }
 
 fn sorted(mut partitions: Vec<(Str, i32)>) -> Vec<(Str, i32)> {
-    partitions.sort();
+    partitions.shared_sort();
     partitions
 }

@@ -8,6 +8,7 @@ use metadata::{
     BrokerRegistration, ControllerRegistration, Endpoint, Image, LeaderRecoveryState, LevelRange,
     Partition, QuotaEntity, ScramCredential, Topic,
 };
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::tree::Node;
@@ -94,7 +95,7 @@ fn list(items: impl IntoIterator<Item = impl Display>) -> String {
 fn endpoints(endpoints: &[Endpoint]) -> String {
     const PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
     let mut sorted: Vec<&Endpoint> = endpoints.iter().collect();
-    sorted.sort_by(|one, other| one.name.cmp(&other.name));
+    sorted.shared_sort_by(|one, other| one.name.cmp(&other.name));
     list(sorted.into_iter().map(|endpoint| {
         let protocol = usize::try_from(endpoint.security_protocol).ok();
         let protocol = protocol.and_then(|at| PROTOCOLS.get(at)).copied().unwrap_or("UNKNOWN");

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::{Error as ClientError, Partitions};
 use env::Random;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error, plan};
@@ -124,7 +125,7 @@ fn alternating(brokers: &[Broker]) -> Vec<&Broker> {
     for broker in brokers {
         racks.entry(&broker.1).or_default().push(broker);
     }
-    racks.values_mut().for_each(|rack| rack.sort());
+    racks.values_mut().for_each(|rack| rack.shared_sort());
     let longest = racks.values().map(Vec::len).max().unwrap_or(0);
     (0..longest)
         .flat_map(|at| racks.values().filter_map(move |rack| rack.get(at).copied()))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{Error as ClientError, Partitions};
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error, Place, Replica, plural};
@@ -145,6 +146,6 @@ async fn ask(
             }
         }
     }
-    started.sort_by(|a, b| (a.2, &a.0, a.1).cmp(&(b.2, &b.0, b.1)));
+    started.shared_sort_by(|a, b| (a.2, &a.0, a.1).cmp(&(b.2, &b.0, b.1)));
     Ok(started)
 }

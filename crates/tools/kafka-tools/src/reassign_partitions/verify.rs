@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::{Context, Error, Replica, moves, plan, throttle};
@@ -58,7 +59,7 @@ async fn log_dirs(
             lines.push((replica, moves::told(replica, target, state)));
         }
     }
-    lines.sort_by(|(a, _), (b, _)| (a.2, &a.0, a.1).cmp(&(b.2, &b.0, b.1)));
+    lines.shared_sort_by(|(a, _), (b, _)| (a.2, &a.0, a.1).cmp(&(b.2, &b.0, b.1)));
     let lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
     context.terminal.say(lines.join("\n"))?;
     let is_active = |state: &moves::State| {

@@ -1,6 +1,7 @@
 //! `kafka-share-groups --delete` and `--delete-offsets`.
 
 use client_core::Error as ClientError;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use crate::error::Error;
@@ -53,7 +54,7 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
     let group = Str::copy_from(context.given.one("group")?.unwrap_or_default());
     let mut topics: Vec<Str> =
         context.given.all("topic").iter().map(|topic| Str::copy_from(topic)).collect();
-    topics.sort();
+    topics.shared_sort();
     topics.dedup();
     let rows: Vec<(Str, Option<String>)> =
         match context.admin.delete_share_group_offsets(&group, &topics).await {

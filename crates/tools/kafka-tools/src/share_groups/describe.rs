@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::share_group_describe_response::{DescribedGroup, Member};
 
@@ -112,7 +113,7 @@ fn members(context: &mut Context<'_>, group: &DescribedGroup, verbose: bool) -> 
         return Ok(());
     }
     let mut members: Vec<&Member> = group.members.iter().collect();
-    members.sort_by(|one, other| one.member_id.cmp(&other.member_id));
+    members.shared_sort_by(|one, other| one.member_id.cmp(&other.member_id));
     let width = |part: fn(&Member) -> &str| widest(members.iter().map(|member| part(member)));
     let first = widest([&*group.group_id].into_iter());
     let widths = [
@@ -155,6 +156,6 @@ fn assignment(member: &Member) -> String {
         format!("{}:{}", topic.topic_name, partitions.join(","))
     });
     let mut topics: Vec<String> = topics.collect();
-    topics.sort();
+    topics.shared_sort();
     topics.join(";")
 }

@@ -1,5 +1,7 @@
 //! The options of `kafka-share-groups`, and their valid combinations.
 
+use sorting::SharedSort as _;
+
 use crate::error::Error;
 use crate::group_tool::{available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
@@ -133,7 +135,7 @@ fn reset(given: &Given) -> Result<(), Error> {
 fn one_of(given: &Given, options: &[&str]) -> Result<(), Error> {
     if !options.iter().any(|option| given.has(option)) {
         let mut names: Vec<String> = options.iter().map(|name| format!("[{name}]")).collect();
-        names.sort();
+        names.shared_sort();
         let names = names.join(", ");
         return usage(format!("Option [reset-offsets] takes one of these options: {names}"));
     }

@@ -1,6 +1,7 @@
 //! `kafka-storage info`.
 
 use env::Env;
+use sorting::SharedSort as _;
 
 use super::directories::{Directories, identity};
 use crate::error::Error;
@@ -46,7 +47,7 @@ pub(super) fn run(
         ];
         fields.push(Some(format!("version={}", meta.version)));
         let mut fields: Vec<String> = fields.into_iter().flatten().collect();
-        fields.sort();
+        fields.shared_sort();
         terminal.say(format!("Found metadata: {{{}}}\n", fields.join(", ")))?;
     }
     if problems.is_empty() {

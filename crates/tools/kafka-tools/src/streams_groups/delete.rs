@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::Error as ClientError;
+use sorting::SharedSort as _;
 use wire::{ErrorCode, Str};
 
 use super::internal_topics::{self, input_topics};
@@ -145,7 +146,7 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
             rows.extend(failed.map(|(topic, at)| (topic, at, Some(shown(&error)))));
         }
     }
-    rows.sort_by_key(|(topic, partition, _)| format!("{topic}{partition}"));
+    rows.shared_sort_by_key(|(topic, partition, _)| format!("{topic}{partition}"));
     let width = rows.iter().map(|row| row.0.chars().count()).max().unwrap_or(0).max(15);
     let header = padded([("TOPIC", width), ("PARTITION", 10), ("STATUS", 15)]);
     context.terminal.say(format!("\n{header}"))?;

@@ -1,6 +1,7 @@
 //! `kafka-streams-groups --describe`.
 
 use client_core::{GroupOffset, Partitions};
+use sorting::SharedSort as _;
 use wire::Str;
 use wire::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Member, TaskIds,
@@ -156,7 +157,7 @@ fn read_partitions(group: &DescribedGroup) -> Vec<(Str, i32)> {
             }
         }
     }
-    partitions.sort();
+    partitions.shared_sort();
     partitions.dedup();
     partitions
 }

@@ -1,5 +1,7 @@
 //! The options of `kafka-streams-groups`, and their valid combinations.
 
+use sorting::SharedSort as _;
+
 use crate::error::Error;
 use crate::group_tool::{available, check_describe, usage};
 use crate::options::{Given, Options, Refusal, Spec, Takes, flag, value};
@@ -95,7 +97,7 @@ const SCENARIOS: [&str; 8] = [
 /// Returns the error for a reset without one of these options.
 pub(super) fn no_scenario<T>() -> Result<T, Error> {
     let mut all = SCENARIOS.map(|name| format!("[{name}]"));
-    all.sort();
+    all.shared_sort();
     let all = all.join(", ");
     usage(format!("Option '[reset-offsets]' requires one of the following scenarios: [{all}]"))
 }

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use sorting::SharedSort as _;
+
 use super::{Model, Reason, Resource, TOLERANCE, exchange};
 
 /// The resources that only copies can even out, and those that follow the leader.
@@ -154,7 +156,7 @@ impl Search<'_> {
         let gap =
             |other: &usize| ((own - model.deviation(*other, resource)) * own.signum(), *other);
         let mut others = Vec::from_iter(model.members.iter().map(gap).filter(|it| it.0 > FREE));
-        others.sort_by(|a, b| b.0.total_cmp(&a.0));
+        others.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
         let limit = self.reason.fill_limit(model.disk_limit);
         for (_, other) in others {
             let (from, to) = if own > 0.0 { (node, other) } else { (other, node) };

@@ -9,6 +9,7 @@ use env::Instant;
 use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use tokio::sync::Mutex;
 use web::Response;
 use web::url::encode;
@@ -96,7 +97,7 @@ async fn end_idle(env: env::Env, entries: Arc<parking_lot::Mutex<Entries>>) {
                 .filter(|(_, entry)| is_idle(entry))
                 .map(|(key, _)| key.clone())
                 .collect();
-            keys.sort();
+            keys.shared_sort();
             keys.iter().filter_map(|key| entries.remove(key)).collect()
         };
         for entry in idle {

@@ -2,6 +2,7 @@
 
 use client_core::TOPIC_RESOURCE;
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use web::Response;
 use wire::Str;
 use wire::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
@@ -22,7 +23,7 @@ async fn find(call: &Call) -> Result<MetadataResponseTopic, Error> {
     let metadata = call.proxy.cluster().metadata(Some(std::slice::from_ref(&name))).await?;
     let found = metadata.topics.into_iter().next().filter(|topic| topic.error_code == 0);
     let mut found = found.ok_or_else(|| Error::new(40401, "Topic not found."))?;
-    found.partitions.sort_by_key(|partition| partition.partition_index);
+    found.partitions.shared_sort_by_key(|partition| partition.partition_index);
     Ok(found)
 }
 

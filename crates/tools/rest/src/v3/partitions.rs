@@ -1,6 +1,7 @@
 //! Partitions, their replicas and offsets, and replicas that move.
 
 use serde_json::{Value, json};
+use sorting::SharedSort as _;
 use web::Response;
 use web::url::encode;
 use wire::Str;
@@ -41,7 +42,7 @@ pub(super) async fn list(call: Call) -> Result<Response, Error> {
     let place = ClusterLinks::of(&call).await?;
     let topic = Str::copy_from(call.argument(1));
     let mut partitions = find(&call, &topic).await?.partitions;
-    partitions.sort_by_key(|partition| partition.partition_index);
+    partitions.shared_sort_by_key(|partition| partition.partition_index);
     let data = partitions.iter().map(|found| partition(&place, &topic, found)).collect();
     let path = format!("/topics/{}/partitions", encode(&topic));
     Ok(answer(&place.list("Partition", &path, data)))

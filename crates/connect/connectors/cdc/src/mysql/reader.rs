@@ -6,6 +6,7 @@ use connector::Error;
 use env::Env;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
+use sorting::SharedSort as _;
 
 use super::catalog::{At, Catalog};
 use super::config::Config;
@@ -140,7 +141,7 @@ async fn blocking_snapshot(output: &mut Output<'_>, queries: &mut Conn) -> Resul
             _ => tracing::warn!("cannot read {}.{} for the blocking snapshot", id.0, id.1),
         }
     }
-    tables.sort_by_key(|mapped| config.options.tables.order(&mapped.table.name()));
+    tables.shared_sort_by_key(|mapped| config.options.tables.order(&mapped.table.name()));
     let own = jobs.iter().filter_map(|job| Some((job.path.join("."), job.condition.clone()?)));
     let statements: Vec<(String, String)> = own.collect();
     begin(queries).await?;

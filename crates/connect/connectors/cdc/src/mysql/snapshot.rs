@@ -3,6 +3,7 @@
 use env::Env;
 use mysql_async::Conn;
 use mysql_async::prelude::Queryable;
+use sorting::SharedSort as _;
 
 use super::config::{Config, Locking};
 use super::connection::MySqlError;
@@ -238,7 +239,7 @@ impl Snapshot<'_> {
                 tables.push(self.config.mapped(id, definition)?);
             }
         }
-        tables.sort_by_key(|mapped| options.tables.order(&mapped.table.name()));
+        tables.shared_sort_by_key(|mapped| options.tables.order(&mapped.table.name()));
         let names = tables.iter().map(|mapped| mapped.table.name()).collect();
         let progress =
             Progress::resume(place.progress.as_deref(), &options.settings_fingerprint, names);

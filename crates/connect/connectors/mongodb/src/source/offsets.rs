@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocumentBuf};
 use connector::{JsonObject, SettingError, Settings, SourceOffsets};
+use sorting::SharedSort as _;
 
 use super::settings::PARTITION;
 use crate::capture::{Plan, ResumeToken, Start};
@@ -42,7 +43,7 @@ impl Offsets {
         };
         let former = of_hosts(&plan.uri.hosts.iter().map(with_port).collect::<Vec<_>>());
         let mut sorted = plan.uri.hosts.clone();
-        sorted.sort();
+        sorted.shared_sort();
         let partition = match settings.required(&PARTITION)? {
             "" if stored.get(&former).is_some() => former,
             "" => of_hosts(&sorted),

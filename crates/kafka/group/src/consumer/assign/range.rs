@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::SharedSort as _;
 use wire::Uuid;
 
 use super::Candidate;
@@ -22,7 +23,7 @@ pub(super) fn assign(
     partitions: &BTreeMap<Uuid, i32>,
 ) -> Vec<Partitions> {
     let mut order: Vec<usize> = (0..candidates.len()).collect();
-    order.sort_by_key(|index| {
+    order.shared_sort_by_key(|index| {
         let candidate = &candidates[*index];
         (candidate.instance_id.is_none(), &candidate.instance_id, &candidate.member_id)
     });

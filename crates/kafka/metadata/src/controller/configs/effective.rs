@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use config::table::{self, TOPIC};
 use config::{Setting, Value};
+use sorting::SharedSort as _;
 use wire::Str;
 
 use super::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION_ENABLE};
@@ -58,7 +59,7 @@ impl Controller {
             .filter(|row| row.is_listed() || of_topic.contains_key(row.name))
             .map(|row| self.effective_topic_config(row, Some(of_topic)))
             .collect();
-        all.sort_by_key(|it| it.name);
+        all.shared_sort_by_key(|it| it.name);
         all
     }
 

@@ -6,6 +6,7 @@ mod options;
 use std::sync::Arc;
 
 use indexmap::IndexMap;
+use sorting::SharedSort as _;
 
 use super::elements::{
     Definition, Enum, Extend, Extensions, Field, File, Group, Kind, Message, Reserved, Syntax,
@@ -19,7 +20,7 @@ pub(super) fn normalize(file: &File, names: &Names) -> File {
     let mut file = file.clone();
     file.syntax = file.syntax.filter(|syntax| *syntax == Syntax::Proto3);
     for imports in [&mut file.imports, &mut file.public_imports] {
-        imports.sort();
+        imports.shared_sort();
         imports.dedup();
     }
     file.options = normal.options(&file.options, &scope);
@@ -70,11 +71,11 @@ impl Normal<'_> {
         for oneof in &mut oneofs {
             oneof.fields = self.fields(&oneof.fields, name);
             oneof.options = self.options(&oneof.options, name);
-            oneof.groups.sort_by_key(|group| group.number);
+            oneof.groups.shared_sort_by_key(|group| group.number);
         }
-        oneofs.sort_by_key(|oneof| oneof.fields.first().map(|field| field.number));
+        oneofs.shared_sort_by_key(|oneof| oneof.fields.first().map(|field| field.number));
         let mut groups = message.groups.clone();
-        groups.sort_by_key(|group| group.number);
+        groups.shared_sort_by_key(|group| group.number);
         let single = |of: &Extensions| {
             let options = self.options(&of.options, name);
             let numbers = of.numbers.iter().cloned().map(one_number);
@@ -82,7 +83,7 @@ impl Normal<'_> {
         };
         let mut extensions: Vec<_> =
             message.extensions.iter().flat_map(|of| -> Vec<Extensions> { single(of) }).collect();
-        extensions.sort_by_key(|extensions| extensions.numbers.first().map(place));
+        extensions.shared_sort_by_key(|extensions| extensions.numbers.first().map(place));
         Message {
             name: message.name.clone(),
             reserved: reserved(&message.reserved),
@@ -98,7 +99,7 @@ impl Normal<'_> {
 
     fn fields(&self, fields: &[Field], scope: &str) -> Vec<Field> {
         let mut fields: Vec<_> = fields.iter().map(|field| self.field(field, scope)).collect();
-        fields.sort_by_key(|field| field.number);
+        fields.shared_sort_by_key(|field| field.number);
         fields
     }
 
@@ -142,7 +143,7 @@ impl Normal<'_> {
 
     fn enumeration(&self, of: &Enum, name: &str) -> Enum {
         let mut constants = of.constants.clone();
-        constants.sort_by(|a, b| (a.number, &a.name).cmp(&(b.number, &b.name)));
+        constants.shared_sort_by(|a, b| (a.number, &a.name).cmp(&(b.number, &b.name)));
         for constant in &mut constants {
             constant.options = self.options(&constant.options, name);
         }
@@ -159,8 +160,8 @@ impl Normal<'_> {
             groups.extend_from_slice(&extend.groups);
         }
         let extends = merged.into_iter().map(|(name, (mut fields, mut groups))| {
-            fields.sort_by_key(|field| field.number);
-            groups.sort_by_key(|group| group.number);
+            fields.shared_sort_by_key(|field| field.number);
+            groups.shared_sort_by_key(|group| group.number);
             Extend { name, fields, groups }
         });
         extends.filter(|extend| !extend.fields.is_empty() || !extend.groups.is_empty()).collect()
@@ -170,7 +171,7 @@ impl Normal<'_> {
 /// A statement for each number or name, names last.
 fn reserved(statements: &[Vec<Reserved>]) -> Vec<Vec<Reserved>> {
     let mut values: Vec<_> = statements.iter().flatten().cloned().map(one_number).collect();
-    values.sort_by_key(place);
+    values.shared_sort_by_key(place);
     values.into_iter().map(|value| vec![value]).collect()
 }
 

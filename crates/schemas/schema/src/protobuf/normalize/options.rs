@@ -1,6 +1,7 @@
 //! Options in their normal form: sorted, with full names, and subfields merged into one value.
 
 use indexmap::IndexMap;
+use sorting::SharedSort as _;
 
 use super::Normal;
 use crate::protobuf::elements::{Field, Kind, Label, Message, Setting, Value};
@@ -21,7 +22,7 @@ impl Normal<'_> {
             let value = self.value(&option.value, scope);
             named.push((Setting { name, is_custom: option.is_custom, value }, extension));
         }
-        named.sort_by(|(one, _), (other, _)| one.name.cmp(&other.name));
+        named.shared_sort_by(|(one, _), (other, _)| one.name.cmp(&other.name));
         let mut normal: Vec<Setting> = Vec::with_capacity(named.len());
         for (option, extension) in named {
             let single = extension.filter(|of| of.field.label != Some(Label::Repeated));

@@ -4,6 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use sorting::SharedSort as _;
+
 use super::scalars;
 use crate::Error;
 use crate::error::Path;
@@ -91,7 +93,7 @@ impl<'a> Layouts<'a> {
             Some(Slot { form, ..self.slot(name, oneof, &group.field(), is_proto3)? })
         });
         let mut slots = slots.chain(groups).collect::<Option<Vec<_>>>()?;
-        slots.sort_by_key(|slot| slot.number);
+        slots.shared_sort_by_key(|slot| slot.number);
         let mut json_names = HashSet::new();
         if !slots.iter().all(|slot| json_names.insert(slot.json_name.clone())) {
             return None;

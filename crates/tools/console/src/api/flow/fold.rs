@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::SharedSort as _;
+
 /// The node for whatever fits nowhere else.
 const OTHERS: &str = "others";
 
@@ -27,7 +29,7 @@ impl<'a> Fold<'a> {
             let alone = names.into_iter().map(|(name, _)| name).collect();
             return Self { alone, prefixes: BTreeMap::new(), others: 0 };
         }
-        names.sort_by(|a, b| b.1.total_cmp(&a.1));
+        names.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         let rest = names.split_off(nodes_max / 2);
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (name, _) in &rest {
@@ -35,7 +37,7 @@ impl<'a> Fold<'a> {
         }
         let mut prefixes: Vec<(&str, usize)> =
             counts.into_iter().filter(|(_, count)| *count > 1).collect();
-        prefixes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        prefixes.shared_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         prefixes.truncate(nodes_max - nodes_max / 2 - 1);
         let folded: usize = prefixes.iter().map(|(_, count)| count).sum();
         Self {

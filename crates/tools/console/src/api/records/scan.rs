@@ -8,6 +8,7 @@ use bytes::Bytes;
 use client_core::ConsumedRecord;
 use env::Instant;
 use serde_json::json;
+use sorting::SharedSort as _;
 use tokio::sync::mpsc;
 use web::{BodyStream, Response};
 use wire::Str;
@@ -291,9 +292,9 @@ impl Scan<'_> {
 
 fn keep_first(found: &mut Vec<Found>, count: usize, is_backward: bool) {
     if is_backward {
-        found.sort_unstable_by_key(|found| Reverse(found.order))
+        found.shared_sort_by_key(|found| Reverse(found.order))
     } else {
-        found.sort_unstable_by_key(|found| found.order)
+        found.shared_sort_by_key(|found| found.order)
     }
     found.truncate(count);
 }
