@@ -145,6 +145,7 @@ impl Driver {
                     producer,
                     commits,
                     client_version,
+                    connection: 0,
                     new_producer_id,
                 });
             }
@@ -161,6 +162,12 @@ impl Driver {
         let Some(Response::InitProducerId(Ok(producer))) = init else { return };
         let partitions = BTreeSet::from([TopicPartition { topic: Str::from("t"), partition: 0 }]);
         let client_version = TransactionVersion::V2;
-        self.ask(AddPartitions { transactional_id: id(), producer, partitions, client_version });
+        self.ask(AddPartitions {
+            transactional_id: id(),
+            producer,
+            partitions,
+            client_version,
+            connection: 0,
+        });
     }
 }

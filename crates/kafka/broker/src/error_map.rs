@@ -218,6 +218,8 @@ pub(crate) fn txn(error: &txn::Error) -> ErrorCode {
         txn::Error::ProducerFenced => ErrorCode::ProducerFenced,
         txn::Error::InvalidProducerIdMapping => ErrorCode::InvalidProducerIdMapping,
         txn::Error::InvalidTxnState => ErrorCode::InvalidTxnState,
+        // The handler closes the connection instead of responding.
+        txn::Error::SupersededConnection => ErrorCode::NetworkException,
         txn::Error::TransactionalIdNotFound => ErrorCode::TransactionalIdNotFound,
         // Handlers supply the producer ID themselves.
         txn::Error::ProducerIdNeeded | txn::Error::EpochExhausted => ErrorCode::UnknownServerError,

@@ -8,9 +8,10 @@ use client_core::Cluster;
 use env::Env;
 use records::{BatchBuilder, EndTxnMarker, batches};
 use wire::messages::{
-    DeleteTopicsRequest, EndTxnRequest, FetchRequest, FindCoordinatorRequest,
-    InitProducerIdRequest, ProduceRequest, StreamsGroupHeartbeatRequest, TxnOffsetCommitRequest,
-    WriteTxnMarkersRequest,
+    AddPartitionsToTxnRequest, DeleteTopicsRequest, EndTxnRequest, FetchRequest,
+    FindCoordinatorRequest, InitProducerIdRequest, ProduceRequest, StreamsGroupHeartbeatRequest,
+    TxnOffsetCommitRequest, WriteTxnMarkersRequest,
+    add_partitions_to_txn_request::AddPartitionsToTxnTopic,
     delete_topics_request::DeleteTopicState,
     fetch_request::{FetchPartition, FetchTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
@@ -109,6 +110,42 @@ impl<'a> Producer<'a> {
         let answer = connection.call_version(&request, PRODUCE_ADDING, LIMIT).await;
         let answer = answer.map_err(|_| Lost)?;
         Ok(answer.responses[0].partition_responses[0].error_code)
+    }
+
+    /// Adds the partition as a client without KIP-890 does.
+    async fn add_without_bump(&self) -> Result<(), Lost> {
+        let topic =
+            AddPartitionsToTxnTopic { name: TOPIC, partitions: vec![0], ..Default::default() };
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: ID,
+            v3_and_below_producer_id: self.producer_id,
+            v3_and_below_producer_epoch: self.epoch,
+            v3_and_below_topics: vec![topic],
+            ..AddPartitionsToTxnRequest::default()
+        };
+        retry(self.env, async || {
+            let connection = self.cluster.any().await.map_err(|_| Lost)?;
+            let response = connection.call_version(&request, 3, LIMIT).await.map_err(|_| Lost)?;
+            let topic = &response.results_by_topic_v3_and_below[0];
+            Ok((topic.results_by_partition[0].partition_error_code, ()))
+        })
+        .await
+    }
+
+    async fn end_without_bump(&self, committed: bool) -> Result<(), Lost> {
+        let request = EndTxnRequest {
+            transactional_id: ID,
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            committed,
+            ..EndTxnRequest::default()
+        };
+        retry(self.env, async || {
+            let connection = self.cluster.any().await.map_err(|_| Lost)?;
+            let response = connection.call_version(&request, 3, LIMIT).await.map_err(|_| Lost)?;
+            Ok((response.error_code, ()))
+        })
+        .await
     }
 
     async fn end(&mut self, committed: bool) -> Result<(), Lost> {
@@ -283,6 +320,31 @@ fn transactions_are_whole_whenever_the_node_dies() {
         });
     }
     assert!(unknown > 0, "no seed was in doubt: the node dies at harmless times only");
+}
+
+#[test]
+fn requests_of_one_transaction_do_not_pass_for_those_of_the_next() {
+    on_a_node(1, async |broker, user| {
+        std::mem::forget(start_with(&broker.start(), SETTINGS).await);
+        let env = user.start();
+        let (old, new) = (client(&env), client(&env));
+        create_topic(&old, "9223372036854775807").await;
+        let delayed = Producer::begin(&old, &env).await.ok().expect("a producer");
+        let mut producer = Producer { cluster: &new, ..delayed };
+        assert!(producer.add_without_bump().await.is_ok() && producer.send("a").await.is_ok());
+        assert!(producer.end_without_bump(true).await.is_ok());
+
+        assert!(producer.add_without_bump().await.is_ok() && producer.send("b").await.is_ok());
+        assert!(delayed.end_without_bump(true).await.is_err(), "the connection is closed");
+        assert!(producer.end_without_bump(false).await.is_ok());
+
+        // As librdkafka does if the response for "b" was lost.
+        producer.sequence -= 1;
+        assert!(producer.add_without_bump().await.is_ok());
+        let code = producer.try_to_send(TOPIC, "c").await.ok();
+        assert_eq!(code, Some(ErrorCode::OutOfOrderSequenceNumber.code()));
+        assert_eq!(committed_values(&new).await, ["a"]);
+    });
 }
 
 #[test]

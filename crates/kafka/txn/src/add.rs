@@ -10,7 +10,13 @@ use crate::transaction::{ProducerIdAndEpoch, Status, TopicPartition, Transaction
 
 impl State {
     pub(crate) fn add(&mut self, request: AddPartitions, ctx: &mut Context<'_>) {
-        match self.added(&request, ctx.now_ms) {
+        let added = self.added(&request, ctx.now_ms);
+        if added.is_ok()
+            && let Some(newest) = self.connections(&request.transactional_id)
+        {
+            newest.add = newest.add.max(request.connection);
+        }
+        match added {
             Err(error) => ctx.out.answer(Response::AddPartitions(Err(error))),
             Ok(None) => ctx.out.answer(Response::AddPartitions(Ok(()))),
             Ok(Some(next)) => {
@@ -23,7 +29,7 @@ impl State {
 
     /// The transaction with the new partitions. `None` if it already has all of them.
     fn added(&self, request: &AddPartitions, now_ms: i64) -> Result<Option<Transaction>, Error> {
-        let AddPartitions { transactional_id, producer, partitions, client_version } = request;
+        let AddPartitions { transactional_id, producer, partitions, client_version, .. } = request;
         // This comes first, because the running change may give the producer the id that it uses.
         let current = self.settled(transactional_id)?;
         let current = current.ok_or(Error::InvalidProducerIdMapping)?;

@@ -30,6 +30,11 @@ impl State {
                 (end, producer.unwrap_or(ProducerIdAndEpoch::NONE))
             }
         };
+        if end.is_ok()
+            && let Some(newest) = self.connections(&request.transactional_id)
+        {
+            newest.end = newest.end.max(request.connection);
+        }
         // Older clients keep their epoch.
         let told = |producer| if bumps_epoch { producer } else { ProducerIdAndEpoch::NONE };
         match end {
@@ -56,7 +61,11 @@ fn end_without_bump(entry: &Entry, request: &EndTxn, now_ms: i64) -> Result<End,
     if entry.is_changing() {
         return Err(Error::ConcurrentTransactions);
     }
+    let connections = entry.connections.as_ref();
+    let is_delayed =
+        connections.is_some_and(|it| it.is_superseded(request.producer, request.connection));
     match (current.status, request.commits) {
+        (Status::Ongoing, _) if is_delayed => Err(Error::SupersededConnection),
         (Status::Ongoing, commits) => {
             Ok(End::Prepared(current.prepare(commits, TransactionVersion::V0, None, now_ms)))
         }

@@ -27,6 +27,9 @@ pub enum Error {
     /// The transaction's state does not allow it (kafka-semantics 145).
     #[error("the operation is invalid in the current transaction state")]
     InvalidTxnState,
+    /// The EndTxn may be a delayed copy of the previous transaction's. A new connection can retry it.
+    #[error("the producer has moved to a newer connection")]
+    SupersededConnection,
     /// The transactional id does not exist (kafka-semantics 155).
     #[error("unknown transactional ID")]
     TransactionalIdNotFound,

@@ -3,6 +3,7 @@
 //! [`Shard`] is the machine, [`Request`] lists what it can be asked, [`Record`] is what it stores.
 
 mod add;
+mod connections;
 mod effect;
 mod end;
 mod ending;

@@ -48,6 +48,8 @@ pub struct AddPartitions {
     pub partitions: BTreeSet<TopicPartition>,
     /// How the client does transactions.
     pub client_version: TransactionVersion,
+    /// The number of the connection that carried the request; a newer one has a higher number.
+    pub connection: u64,
 }
 
 /// Asks which partitions are part of a transaction (kafka-semantics 142).
@@ -67,6 +69,8 @@ pub struct EndTxn {
     pub commits: bool,
     /// How the client does transactions.
     pub client_version: TransactionVersion,
+    /// The number of the connection that carried the request; a newer one has a higher number.
+    pub connection: u64,
     /// A new producer id. Without one the answer may be [`Error::ProducerIdNeeded`].
     pub new_producer_id: Option<i64>,
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use coordinator::Outcome;
 use wire::Str;
 
+use crate::connections::Connections;
 use crate::effect::Timer;
 use crate::ending::Ending;
 use crate::error::Error;
@@ -46,6 +47,7 @@ pub(crate) struct Entry {
     pub(crate) next: Option<Option<Box<Transaction>>>,
     /// The progress of a transaction that is being ended.
     pub(crate) ending: Option<Ending>,
+    pub(crate) connections: Option<Connections>,
 }
 
 impl Entry {

@@ -28,6 +28,7 @@ pub(crate) async fn handle(
         producer: ProducerIdAndEpoch { id: message.producer_id, epoch: message.producer_epoch },
         partitions: BTreeSet::from([offsets]),
         client_version: TransactionVersion::V0,
+        connection: request.connection.id(),
     };
     let code = match broker.transactions.call(&message.transactional_id, add).await {
         Ok(Ok(())) => ErrorCode::None,

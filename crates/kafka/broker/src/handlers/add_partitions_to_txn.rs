@@ -104,6 +104,7 @@ fn add(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Result
         } else {
             TransactionVersion::V0
         },
+        connection: request.connection.id(),
     };
     let knows_fenced = request.version >= PRODUCER_FENCED_FROM;
     let topics = transaction.topics.clone();

@@ -1,5 +1,6 @@
 //! EndTxn: commits or aborts a transaction (kafka-semantics 145 to 147).
 
+use requests::Reply;
 use txn::{EndTxn, ProducerIdAndEpoch, TransactionVersion};
 use wire::ErrorCode;
 use wire::messages::{EndTxnRequest, EndTxnResponse};
@@ -12,20 +13,26 @@ const PRODUCER_FENCED_FROM: i16 = 2;
 /// The first version in which every commit or abort bumps the producer epoch.
 const EPOCH_BUMP_FROM: i16 = 5;
 
-pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> EndTxnResponse {
+pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> Reply<EndTxnResponse> {
     let (code, producer) = match end(&request, message).await {
         Ok(producer) => (ErrorCode::None, producer),
         Err(ErrorCode::ProducerFenced) if request.version < PRODUCER_FENCED_FROM => {
             (ErrorCode::InvalidProducerEpoch, ProducerIdAndEpoch::NONE)
         }
+        // An error code would make a client that is still there retry on the same connection.
+        Err(ErrorCode::NetworkException) => {
+            return Reply::Close(
+                "an EndTxn arrived after its producer had moved to a newer connection",
+            );
+        }
         Err(code) => (code, ProducerIdAndEpoch::NONE),
     };
-    EndTxnResponse {
+    Reply::Send(EndTxnResponse {
         error_code: code.code(),
         producer_id: producer.id,
         producer_epoch: producer.epoch,
         ..EndTxnResponse::default()
-    }
+    })
 }
 
 /// Tries first without a new producer ID, which is needed only once in 32,766 epochs.
@@ -45,6 +52,7 @@ async fn end(request: &Request, message: EndTxnRequest) -> Result<ProducerIdAndE
         producer: ProducerIdAndEpoch { id: message.producer_id, epoch: message.producer_epoch },
         commits: message.committed,
         client_version,
+        connection: request.connection.id(),
         new_producer_id: None,
     };
     loop {

@@ -164,8 +164,15 @@ impl Broker {
         let (producer, partitions) = (*producer, partitions.clone());
         let id = transactional_id.clone();
         if *support == Support::Add {
-            let client_version = TransactionVersion::V2;
-            let add = AddPartitions { transactional_id: id, producer, partitions, client_version };
+            // With this version, the epoch identifies the transaction, so the connection is not needed.
+            let (client_version, connection) = (TransactionVersion::V2, 0);
+            let add = AddPartitions {
+                transactional_id: id,
+                producer,
+                partitions,
+                client_version,
+                connection,
+            };
             let added = self.transactions.call(transactional_id, add).await;
             added.map_err(error_map::coordination)?.map_err(|error| error_map::txn(&error))?;
             return Ok(BTreeMap::new());

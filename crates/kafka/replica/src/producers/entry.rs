@@ -155,6 +155,13 @@ impl Producer {
             .iter()
             .chain(inherited)
             .find(|known| known.last_sequence == last && known.base_sequence() == base)
+            .filter(|known| !batch.is_transactional() || self.is_in_open_transaction(known))
+    }
+
+    /// After an abort, librdkafka reuses the sequence numbers of a batch whose response was lost. If
+    /// the new batch passed for a duplicate, its transaction would commit without it.
+    fn is_in_open_transaction(&self, batch: &Appended) -> bool {
+        self.current_txn_first_offset.is_some_and(|first| batch.last_offset >= first)
     }
 
     /// Records a data batch that was appended.

@@ -198,6 +198,24 @@ fn kafka_semantics_45_an_open_transaction_holds_the_last_stable_offset() {
 }
 
 #[test]
+fn a_batch_of_an_ended_transaction_is_not_a_duplicate() {
+    for (committed, restarts) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut states = ProducerStates::new(0);
+        assert_eq!(produce(&mut states, transactional(0, 0, 2)), Ok(0));
+        assert_eq!(produce(&mut states, transactional(0, 0, 2)), Ok(0), "a retry");
+        end(&mut states, 0, EndTxnMarker { committed, coordinator_epoch: 0 }).unwrap();
+        if restarts {
+            let entries: Vec<_> = states.snapshot().collect();
+            states = ProducerStates::from_snapshot(entries, states.end_offset());
+        }
+        assert!(is_out_of_order(produce(&mut states, transactional(0, 0, 2))));
+        assert_eq!(produce(&mut states, transactional(0, 2, 1)), Ok(3));
+        assert!(is_out_of_order(produce(&mut states, transactional(0, 0, 2))), "in the next one");
+        assert_eq!(produce(&mut states, transactional(0, 2, 1)), Ok(3), "a retry");
+    }
+}
+
+#[test]
 fn an_aborted_transaction_gets_an_index_entry() {
     let aborted = EndTxnMarker { committed: false, coordinator_epoch: 3 };
     let mut states = ProducerStates::from_snapshot(

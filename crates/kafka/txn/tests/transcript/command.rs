@@ -70,6 +70,7 @@ impl<'a> Words<'a> {
                 producer: producer(self.next()),
                 partitions: self.partitions(),
                 client_version: self.version(),
+                connection: self.number("connection").unwrap_or(0),
             }
             .into(),
             "verify" => VerifyPartitions {
@@ -83,6 +84,7 @@ impl<'a> Words<'a> {
                 producer: producer(self.next()),
                 commits: verb == "commit",
                 client_version: self.version(),
+                connection: self.number("connection").unwrap_or(0),
                 new_producer_id: self.number("new"),
             }
             .into(),
