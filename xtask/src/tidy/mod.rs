@@ -9,6 +9,7 @@ mod modules;
 mod rules;
 mod rust;
 mod settings;
+mod sorts;
 mod test_targets;
 
 use std::fs;
@@ -44,7 +45,10 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
     let mut complaints = Vec::new();
     for file in &files {
         match file.path.extension().and_then(|extension| extension.to_str()) {
-            Some("rs") => rust::check(file, &mut complaints),
+            Some("rs") => {
+                rust::check(file, &mut complaints);
+                sorts::check(file, &mut complaints);
+            }
             Some("md") => documents::check(&root, file, &mut complaints),
             _ => {}
         }
