@@ -28,6 +28,13 @@ fn rejected(node: &Process, line: &str) -> String {
 }
 
 #[test]
+fn an_unoptimized_build_says_so() {
+    let folder = Process::start("unoptimized").stop();
+    let log = std::fs::read_to_string(folder.join("node/log")).expect("a log");
+    assert_eq!(log.contains("this is an unoptimized build"), cfg!(debug_assertions), "{log}");
+}
+
+#[test]
 fn errors_name_the_value_and_say_what_to_do() {
     let node = Process::start_with("usability", "connect.listeners=http://127.0.0.1:0\n");
     std::fs::write(node.folder.join("ssl"), "security.protocol=SSL\n").expect("a file");
