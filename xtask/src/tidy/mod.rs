@@ -6,6 +6,7 @@ mod documents;
 mod links;
 mod markdown;
 mod modules;
+mod ratchets;
 mod rules;
 mod rust;
 mod settings;
@@ -54,6 +55,7 @@ pub(crate) fn run(_arguments: &[String]) -> Outcome {
         }
     }
     links::check(&files, |path| root.join(path).exists(), &mut complaints);
+    ratchets::check(&files, &mut complaints);
     rules::check(&files, &mut complaints);
     settings::check(&files, &mut complaints);
     let crates = workspace::crates()?;

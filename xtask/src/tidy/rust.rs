@@ -109,6 +109,14 @@ pub(super) fn tests_start(text: &str) -> Option<usize> {
     lines.windows(2).position(begins)
 }
 
+/// Splits a file at its module of tests.
+pub(super) fn code_and_tests(file: &SourceFile) -> (&str, &str) {
+    let code_lines =
+        if is_test(&file.path) { 0 } else { tests_start(&file.text).unwrap_or(usize::MAX) };
+    let code = file.text.split_inclusive('\n').take(code_lines).map(str::len).sum();
+    file.text.split_at(code)
+}
+
 /// Finds long functions. In formatted code, the closing brace has the same indentation as the
 /// function.
 fn check_functions(file: &SourceFile, complaints: &mut Vec<Complaint>) {

@@ -7,7 +7,8 @@ use std::path::Path;
 use config::table::{self, Area};
 use config::{Effect, Setting};
 
-use super::{Complaint, SourceFile, rust};
+use super::rust::{self, code_and_tests};
+use super::{Complaint, SourceFile};
 use crate::workspace;
 
 /// The settings are declared here. Reading them here gives them no effect.
@@ -101,17 +102,6 @@ fn check_shown(files: &[SourceFile], complaints: &mut Vec<Complaint>) {
 
 fn declares_settings(file: &SourceFile) -> bool {
     file.path.starts_with(TABLE) || file.path.starts_with(SERVICE_TABLES)
-}
-
-/// Splits a file at its module of tests.
-fn code_and_tests(file: &SourceFile) -> (&str, &str) {
-    let code_lines = if rust::is_test(&file.path) {
-        0
-    } else {
-        rust::tests_start(&file.text).unwrap_or(usize::MAX)
-    };
-    let code = file.text.split_inclusive('\n').take(code_lines).map(str::len).sum();
-    file.text.split_at(code)
 }
 
 /// Returns the settings whose names stand in quotes in tests outside of `config`, alone or with a

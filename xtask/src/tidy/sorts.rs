@@ -42,11 +42,10 @@ const EXEMPT: &[&str] = &["crates/base/sorting", "crates/kubernetes", "crates/te
 pub(super) fn check(file: &SourceFile, complaints: &mut Vec<Complaint>) {
     let is_allowed = HOT.iter().chain(EXEMPT).any(|path| file.path.starts_with(path));
     let is_source = file.path.starts_with("crates") && file.path.iter().any(|part| part == "src");
-    if is_allowed || !is_source || rust::is_test(&file.path) {
+    if is_allowed || !is_source {
         return;
     }
-    let code = file.text.lines().take(rust::tests_start(&file.text).unwrap_or(usize::MAX));
-    for (index, line) in code.enumerate() {
+    for (index, line) in rust::code_and_tests(file).0.lines().enumerate() {
         if let Some((_, shared)) = CALLS.iter().find(|(call, _)| line.contains(call)) {
             let what = format!(
                 "use `{shared}` of the crate `sorting`; on a record's path, list the file in \

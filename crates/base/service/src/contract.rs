@@ -58,5 +58,5 @@ impl<'a> Host<'a> {
 
 /// Turns the error of a service's start into a [`StartError`] with the same text.
 pub fn start_error(error: impl std::fmt::Display) -> StartError {
-    StartError::Unsupported(error.to_string())
+    StartError::Service(error.to_string())
 }

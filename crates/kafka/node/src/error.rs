@@ -99,7 +99,10 @@ pub enum StartError {
     /// A thread cannot be started.
     #[error("cannot start a thread: {0}")]
     Thread(io::Error),
-    /// The node needs other nodes, which this release does not talk to.
+    /// A hosted service has failed to start.
+    #[error("{0}")]
+    Service(String),
+    /// The node cannot run with these settings or arguments.
     #[error("{0}")]
     Unsupported(String),
     /// The node ran and cannot go on.

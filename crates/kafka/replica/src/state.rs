@@ -97,16 +97,6 @@ impl ReplicaState {
         }
     }
 
-    /// Applies a new assignment from the metadata log.
-    pub fn on_assignment(
-        &mut self,
-        assignment: &Assignment,
-        log: LogOffsets,
-        context: &Context<'_>,
-    ) -> Transition {
-        self.on_reassignment(assignment, &[], log, context)
-    }
-
     /// Applies a new assignment of a partition to which the replicas `copying` are being added.
     /// None of them may be in the ISR or the ELR: records are committed without them.
     pub fn on_reassignment(

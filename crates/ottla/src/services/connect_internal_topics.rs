@@ -56,7 +56,7 @@ pub fn run(words: &[String]) -> ExitCode {
     ExitCode::from(code)
 }
 
-fn say(line: &str) {
+fn print(line: &str) {
     // A closed stdout is no reason not to create the topics.
     let _ = writeln!(std::io::stdout(), "{line}");
 }
@@ -68,7 +68,7 @@ fn create(file: &Path) -> Result<(), Failure> {
     })?;
     let mut values: BTreeMap<String, String> =
         properties.into_iter().map(|property| (property.name, property.value)).collect();
-    say("Parsed arguments and loaded worker properties\nSubcommand: create");
+    print("Parsed arguments and loaded worker properties\nSubcommand: create");
     let is_missing = |name: &&str| values.get(*name).is_none_or(|value| value.trim().is_empty());
     if let Some(name) = TOPIC_SETTINGS.into_iter().find(is_missing) {
         return Err(Failure::Config(format!(
@@ -83,17 +83,17 @@ fn create(file: &Path) -> Result<(), Failure> {
     let values = values.map_err(|error| Failure::Config(error.to_string()))?;
     let settings =
         WorkerSettings::new(values).map_err(|error| Failure::Config(error.to_string()))?;
-    say("Running create command for internal topics\nAdmin properties loaded for topic admin");
+    print("Running create command for internal topics\nAdmin properties loaded for topic admin");
     let creating = env.clone();
     let topics =
         env.block_on(async move { connect::create_internal_topics(&creating, &settings).await });
     for (name, is_created) in topics.map_err(|error| Failure::Unexpected(error.to_string()))? {
         if is_created {
-            say(&format!("Created internal topic: {name}"))
+            print(&format!("Created internal topic: {name}"))
         } else {
-            say(&format!("Internal topic already exists: {name}"))
+            print(&format!("Internal topic already exists: {name}"))
         }
     }
-    say("Command executed successfully");
+    print("Command executed successfully");
     Ok(())
 }

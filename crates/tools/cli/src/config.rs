@@ -258,7 +258,7 @@ async fn get(context: &mut Context<'_>, of: &Of, setting: &str) -> Result<(), Er
             vec![vec![Cell::from(setting), value(entry)]],
         );
     }
-    context.terminal.say(entry.value.as_deref().unwrap_or_default())?;
+    context.terminal.print(entry.value.as_deref().unwrap_or_default())?;
     Ok(())
 }
 
@@ -281,7 +281,7 @@ async fn alter(
     }
     context.admin.alter_configs(kind, &name, changes).await.map_err(|error| of.failed(error))?;
     for line in told {
-        context.terminal.complain(line);
+        context.terminal.print_error(line);
     }
     Ok(())
 }

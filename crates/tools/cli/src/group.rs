@@ -134,7 +134,7 @@ async fn delete(context: &mut Context<'_>, group: &str) -> Result<(), Error> {
         )),
         other => other.into(),
     })?;
-    context.terminal.complain(format!("deleted {group}"));
+    context.terminal.print_error(format!("deleted {group}"));
     Ok(())
 }
 

@@ -313,7 +313,7 @@ pub fn run(command: ClusterCommand) -> ExitCode {
     let env = match Env::os(&OsOptions::default()) {
         Ok(env) => env,
         Err(error) => {
-            terminal.complain(format!("ottla: {error}"));
+            terminal.print_error(format!("ottla: {error}"));
             return ExitCode::FAILURE;
         }
     };
@@ -344,7 +344,7 @@ async fn run_on(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> 
             code
         }
         Err(error) => {
-            terminal.complain(format!("ottla: {}", advice::shown(&error)));
+            terminal.print_error(format!("ottla: {}", advice::shown(&error)));
             1
         }
     }

@@ -151,7 +151,7 @@ pub(super) async fn run(command: RoleCommand, context: &mut Context<'_>) -> Resu
     let verb = if is_grant { "granted" } else { "revoked" };
     for (words, acls) in assignments {
         let count = counted(acls.len() as u64, "ACL");
-        context.terminal.say(format!("{verb} {} ({count})", printable(&words)))?;
+        context.terminal.print(format!("{verb} {} ({count})", printable(&words)))?;
     }
     Ok(())
 }

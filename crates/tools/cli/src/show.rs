@@ -141,12 +141,12 @@ pub(super) fn table(
 ) -> Result<(), Error> {
     if context.format == Format::Json {
         let list = Value::Array(rows.iter().map(|row| object(header, row)).collect());
-        context.terminal.say(format!("{list:#}"))?;
+        context.terminal.print(format!("{list:#}"))?;
         return Ok(());
     }
     let mut table = Table::new(header, is_coloured());
     for line in table.lines(&rows) {
-        context.terminal.say(line)?;
+        context.terminal.print(line)?;
     }
     Ok(())
 }

@@ -149,7 +149,7 @@ fn show(
     with_details: bool,
 ) -> Result<(), Error> {
     if context.format == Format::Json {
-        return Ok(context.terminal.say(format!("{:#}", json!(tables)))?);
+        return Ok(context.terminal.print(format!("{:#}", json!(tables)))?);
     }
     let now_ms = context.env.clock().wall_ms();
     let row = |it: &TableStatus| {
@@ -195,7 +195,7 @@ fn show(
             }),
         ];
         for line in lines.into_iter().flatten() {
-            context.terminal.say(printable(&line))?;
+            context.terminal.print(printable(&line))?;
         }
     }
     Ok(())

@@ -57,7 +57,7 @@ pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Resu
         table(context, &header, damage.iter().map(|it| row(it, mode)).collect())?;
     }
     damage.retain(|it| !(it.rebuildable && mode == Mode::Rebuild));
-    context.terminal.complain(format!(
+    context.terminal.print_error(format!(
         "checked {} of {}; {} cannot be read",
         counted(segments, "remote segment"),
         counted(partitions as i64, "partition"),
@@ -66,7 +66,7 @@ pub(super) async fn run(command: TierCommand, context: &mut Context<'_>) -> Resu
     let mut remedies: Vec<_> = damage.iter().map(Damage::remedy).collect();
     remedies.dedup();
     for line in remedies.iter().chain(&failures) {
-        context.terminal.complain(printable(line));
+        context.terminal.print_error(printable(line));
     }
     let is_plan = matches!(command, TierCommand::Rebuild { execute: false, .. });
     if failures.is_empty() && (is_plan || damage.is_empty()) {

@@ -130,11 +130,11 @@ async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     ];
     titled_table(context, &columns, rows.collect())?;
     if let Some(problem) = problem {
-        context.terminal.complain(format!("warning: {problem}"));
+        context.terminal.print_error(format!("warning: {problem}"));
     }
     let report = Box::pin(tier::quick_check(&context.admin, &[Str::copy_from(name)])).await;
     for damage in report.unwrap_or_default().damage {
-        context.terminal.complain(format!("warning: {damage}\n  {}", damage.remedy()));
+        context.terminal.print_error(format!("warning: {damage}\n  {}", damage.remedy()));
     }
     Ok(())
 }
@@ -168,7 +168,7 @@ async fn create(
     let topic = NewTopic { name, partitions, replication_factor, assignment: Vec::new(), configs };
     for (name, result) in context.admin.create_topics(vec![topic]).await? {
         result?;
-        context.terminal.complain(format!("created {name}"));
+        context.terminal.print_error(format!("created {name}"));
     }
     Ok(())
 }
@@ -183,7 +183,7 @@ async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error
     let names: Vec<Str> = names.iter().map(|name| Str::copy_from(name)).collect();
     for (name, result) in context.admin.delete_topics(&names).await? {
         result?;
-        context.terminal.complain(format!("deleted {name}"));
+        context.terminal.print_error(format!("deleted {name}"));
     }
     Ok(())
 }

@@ -26,7 +26,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             "super_user": own.is_super_user,
             "address": own.address.as_str(),
         });
-        return Ok(context.terminal.say(format!("{object:#}"))?);
+        return Ok(context.terminal.print(format!("{object:#}"))?);
     }
     let groups = if groups.is_empty() { "-".to_owned() } else { groups.join(", ") };
     for (label, value) in [
@@ -37,10 +37,10 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         ("Super user", if own.is_super_user { "yes" } else { "no" }),
         ("Address", own.address.as_str()),
     ] {
-        context.terminal.say(format!("{label:10}  {}", printable(value)))?;
+        context.terminal.print(format!("{label:10}  {}", printable(value)))?;
     }
     if own.has_unknown_groups {
-        context.terminal.say(crate::authorization::INCOMPLETE_GROUPS)?;
+        context.terminal.print(crate::authorization::INCOMPLETE_GROUPS)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 //! cluster.
 //!
 //! [`Console`] serves a page and the API below `/api` that the page uses; `routes` lists that API.
-//! `survey` keeps a picture of the cluster while somebody looks, so that ten thousand topics are
+//! `survey` keeps a snapshot of the cluster while somebody looks, so that ten thousand topics are
 //! listed at once. `keeper` samples it in the background, for the charts' `metrics` and for `alerts`.
 //! `api` answers requests, and `mcp` those of assistants. `shown` turns the bytes of records into
 //! text. `operations` plans and runs backups, restores and failovers.

@@ -156,23 +156,23 @@ impl Problem {
 }
 
 /// The problems of a cluster.
-pub(crate) fn find(picture: &ClusterSnapshot, connectors: &[Connector]) -> Vec<Problem> {
+pub(crate) fn find(snapshot: &ClusterSnapshot, connectors: &[Connector]) -> Vec<Problem> {
     let mut problems = Vec::new();
-    replicas(picture, &mut problems);
-    disks(picture, FREE_RATIO_MIN, &mut problems);
-    balancer(picture, &mut problems);
-    storage(picture, &mut problems);
-    mirrors(picture, &mut problems);
-    pushes(picture, &mut problems);
-    tables(picture, &mut problems);
+    replicas(snapshot, &mut problems);
+    disks(snapshot, FREE_RATIO_MIN, &mut problems);
+    balancer(snapshot, &mut problems);
+    storage(snapshot, &mut problems);
+    mirrors(snapshot, &mut problems);
+    pushes(snapshot, &mut problems);
+    tables(snapshot, &mut problems);
     problems.extend(connectors.iter().filter_map(Problem::failed_tasks));
-    lags(picture, connectors, &mut problems);
+    lags(snapshot, connectors, &mut problems);
     problems
 }
 
-pub(crate) fn replicas(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    let present: BTreeSet<i32> = picture.brokers.iter().map(|broker| broker.id).collect();
-    let partitions = || picture.topics.iter().flat_map(|topic| &topic.partitions);
+pub(crate) fn replicas(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let present: BTreeSet<i32> = snapshot.brokers.iter().map(|broker| broker.id).collect();
+    let partitions = || snapshot.topics.iter().flat_map(|topic| &topic.partitions);
     let absent: BTreeSet<i32> = partitions()
         .flat_map(|partition| partition.replicas.iter().copied())
         .filter(|id| !present.contains(id))
@@ -190,9 +190,9 @@ pub(crate) fn replicas(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
         problems.push(Problem::new(subject, Level::Error, title, advice, "/brokers"));
     }
     let with = |count: fn(&Topic) -> usize| {
-        let found = picture.topics.iter().filter(move |topic| count(topic) > 0);
+        let found = snapshot.topics.iter().filter(move |topic| count(topic) > 0);
         let found: Vec<&str> = found.map(|topic| topic.name.as_str()).collect();
-        let partitions = picture.topics.iter().map(count).sum::<usize>();
+        let partitions = snapshot.topics.iter().map(count).sum::<usize>();
         (!found.is_empty()).then_some((found, partitions))
     };
     if let Some((topics, partitions)) = with(Topic::without_leader) {
@@ -222,8 +222,8 @@ pub(crate) fn replicas(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 }
 
 /// Disks that were lost or have less than this share of their room.
-pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec<Problem>) {
-    for broker in &picture.brokers {
+pub(crate) fn disks(snapshot: &ClusterSnapshot, room_min: f64, problems: &mut Vec<Problem>) {
+    for broker in &snapshot.brokers {
         for dir in &broker.dirs {
             let id = broker.id;
             let subject = (Kind::Disk, format!("{id}:{}", dir.path));
@@ -249,9 +249,9 @@ pub(crate) fn disks(picture: &ClusterSnapshot, room_min: f64, problems: &mut Vec
 }
 
 /// What self-balancing cannot solve: the first problem of each kind.
-pub(crate) fn balancer(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+pub(crate) fn balancer(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
     let mut kinds = BTreeSet::new();
-    let all = picture.balancer.iter().flat_map(|status| &status.problems);
+    let all = snapshot.balancer.iter().flat_map(|status| &status.problems);
     for it in all.filter(|it| kinds.insert(&it.kind)) {
         let subject = (Kind::Replica, format!("balancer/{}", it.kind));
         problems.push(Problem::new(
@@ -265,13 +265,13 @@ pub(crate) fn balancer(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 }
 
 /// Uploads to tiered storage, and scheduled backups, that are behind.
-pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    if let Some(refusal) = &picture.storage.refusal {
+pub(crate) fn storage(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    if let Some(refusal) = &snapshot.storage.refusal {
         let title = "A broker cannot use the store of tiered storage".to_owned();
         let (subject, advice) = ((Kind::Storage, "owner"), format!("Its log says: {refusal}."));
         problems.push(Problem::new(subject, Level::Error, title, advice, "/storage"));
     }
-    let behind = || picture.storage.remote.iter().filter(|(_, remote)| remote.is_behind());
+    let behind = || snapshot.storage.remote.iter().filter(|(_, remote)| remote.is_behind());
     if let Some(lag_ms) = behind().map(|(_, remote)| remote.lag_ms).max() {
         let title = format!("Uploads to tiered storage are {} behind", duration(lag_ms));
         let advice = format!(
@@ -282,8 +282,8 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
         let subject = (Kind::Storage, "uploads");
         problems.push(Problem::new(subject, Level::Warning, title, advice, "/storage"));
     }
-    if let Some(first) = picture.storage.damage.first() {
-        let ranges = count(picture.storage.damage.len(), "damaged range", "damaged ranges");
+    if let Some(first) = snapshot.storage.damage.first() {
+        let ranges = count(snapshot.storage.damage.len(), "damaged range", "damaged ranges");
         let title = format!("Tiered storage has {ranges}");
         let advice = format!("The {first}. Verify tiered storage to list all ranges.");
         problems.push(Problem::new(
@@ -294,7 +294,7 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
             "/storage",
         ));
     }
-    for (topic, reason) in picture.storage.backups.iter().flat_map(|backups| &backups.failed) {
+    for (topic, reason) in snapshot.storage.backups.iter().flat_map(|backups| &backups.failed) {
         let (title, key) =
             (format!("The backup of topic {topic} failed"), format!("backup/{topic}"));
         problems.push(Problem::new(
@@ -305,7 +305,7 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
             "/storage",
         ));
     }
-    if let Some(backups) = picture.storage.backups.as_ref().filter(|backups| backups.is_behind()) {
+    if let Some(backups) = snapshot.storage.backups.as_ref().filter(|backups| backups.is_behind()) {
         let title = format!("No backup was completed for {}", duration(backups.age_ms));
         let cause = match (&backups.error, backups.is_running) {
             (Some(error), _) => format!("The last attempt failed: {error}"),
@@ -319,8 +319,8 @@ pub(crate) fn storage(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 }
 
 /// Mirror links that have a problem or are behind, also paused ones.
-pub(crate) fn mirrors(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    for link in picture.mirrors.iter().filter(|link| !link.phase.has_ended()) {
+pub(crate) fn mirrors(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    for link in snapshot.mirrors.iter().filter(|link| !link.phase.has_ended()) {
         let name = &link.name;
         let (level, title, advice) = if let Some(first) = link.problems.first() {
             (Level::Error, format!("Mirror link {name} has a problem"), format!("{first}."))
@@ -338,8 +338,8 @@ pub(crate) fn mirrors(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 }
 
 /// Push subscriptions that deliver nothing although they are not paused.
-pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    let stuck = || picture.pushes.iter().filter(|(_, status)| status.is_problem());
+pub(crate) fn pushes(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let stuck = || snapshot.pushes.iter().filter(|(_, status)| status.is_problem());
     for (name, status) in stuck().take(EACH_MAX) {
         let title = format!("The push subscription of queue {name} is {}", status.state);
         let advice = format!("Cause: {}.", status.error.as_deref().unwrap_or("unknown"));
@@ -354,8 +354,8 @@ pub(crate) fn pushes(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
 }
 
 /// Iceberg tables that get no records although this cluster should write them.
-pub(crate) fn tables(picture: &ClusterSnapshot, problems: &mut Vec<Problem>) {
-    let stuck = || picture.tables.iter().filter(|table| table.state.is_problem() || table.is_slow);
+pub(crate) fn tables(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let stuck = || snapshot.tables.iter().filter(|table| table.state.is_problem() || table.is_slow);
     for table in stuck().take(EACH_MAX) {
         let title = format!("The Iceberg table of topic {} is not being written", table.topic);
         let advice = format!(
@@ -385,12 +385,12 @@ pub(crate) fn is_lagging(group: &Group) -> bool {
     group.lag() >= LAG_MIN && !is_not_due && (group.is_unattended() || group.is_falling_behind())
 }
 
-fn lags(picture: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<Problem>) {
+fn lags(snapshot: &ClusterSnapshot, connectors: &[Connector], problems: &mut Vec<Problem>) {
     // A failed sink is already reported as such.
     let failed = connectors.iter().filter(|connector| connector.failures() > 0);
     let failed: BTreeSet<&str> = failed.filter_map(|sink| sink.group.as_deref()).collect();
     let late = |group: &&Group| is_lagging(group) && !failed.contains(group.id.as_str());
-    let mut groups: Vec<&Group> = picture.groups.iter().flatten().filter(late).collect();
+    let mut groups: Vec<&Group> = snapshot.groups.iter().flatten().filter(late).collect();
     groups.shared_sort_by_key(|group| std::cmp::Reverse(group.lag()));
     for group in groups.iter().take(EACH_MAX) {
         let about = if group.uncommitted() > 0 { "~" } else { "" };

@@ -168,15 +168,15 @@ impl Keeper {
             let began = self.env.now();
             let looked = console.survey().glance().await;
             let (mut watched, mut unwatched) = (PAUSE_WATCHED, PAUSE_MIN);
-            if let Ok(picture) = &looked {
+            if let Ok(snapshot) = &looked {
                 let took = self.env.now().saturating_duration_since(began);
-                let connectors = console.connectors_in_use(picture).await;
-                self.sample(Reading::take(console, picture, &connectors).await).await;
+                let connectors = console.connectors_in_use(snapshot).await;
+                self.sample(Reading::take(console, snapshot, &connectors).await).await;
                 let state = |metrics: &mut Metrics| (metrics.is_starting(), metrics.has_traffic());
                 let (is_starting, has_traffic) = self.with_metrics(state).await;
                 let min = if is_starting { PAUSE_STARTING } else { PAUSE_WATCHED };
                 watched = (took * PAUSE_FACTOR_WATCHED).clamp(min, PAUSE_MIN);
-                let partitions: usize = picture.topics.iter().map(|it| it.partitions.len()).sum();
+                let partitions: usize = snapshot.topics.iter().map(|it| it.partitions.len()).sum();
                 unwatched = if has_traffic && partitions <= BUSY_PARTITIONS_MAX {
                     PAUSE_BUSY
                 } else {
@@ -224,8 +224,8 @@ impl Keeper {
         if !alerts.has_receivers() {
             return;
         }
-        if let (Some(shared), Some(picture)) = (&self.shared, console.survey().known())
-            && !shared.is_notifier(&picture).await
+        if let (Some(shared), Some(snapshot)) = (&self.shared, console.survey().known())
+            && !shared.is_notifier(&snapshot).await
         {
             return;
         }

@@ -41,7 +41,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     brokers.shared_sort_by_key(|broker| broker.node_id);
     for broker in brokers {
         let (address, rack) = ((&*broker.host, broker.port), broker.rack.as_deref());
-        terminal.say(describe_node(&admin, broker.node_id, address, rack).await)?;
+        terminal.print(describe_node(&admin, broker.node_id, address, rack).await)?;
     }
     Ok(())
 }

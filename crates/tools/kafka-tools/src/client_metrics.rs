@@ -72,7 +72,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     match result {
         Err(Error::Client(error)) => {
             let error = crate::exception::message(&error);
-            terminal.say(format!("Error while executing client metrics command : {error}"))?;
+            terminal.print(format!("Error while executing client metrics command : {error}"))?;
             Err(Error::AlreadyReported)
         }
         other => other,
@@ -132,7 +132,7 @@ async fn alter(
     terminal: &mut Terminal,
 ) -> Result<(), Error> {
     admin.alter_configs(CLIENT_METRICS, name, changes).await?;
-    terminal.say(format!("Altered client metrics config for {name}."))?;
+    terminal.print(format!("Altered client metrics config for {name}."))?;
     Ok(())
 }
 
@@ -140,7 +140,7 @@ async fn delete(admin: &Admin, name: &Str, terminal: &mut Terminal) -> Result<()
     let entries = entries(admin, name).await?;
     let changes = entries.into_iter().map(|entry| (entry.name, ConfigChange::Delete)).collect();
     admin.alter_configs(CLIENT_METRICS, name, changes).await?;
-    terminal.say(format!("Deleted client metrics config for {name}."))?;
+    terminal.print(format!("Deleted client metrics config for {name}."))?;
     Ok(())
 }
 
@@ -153,16 +153,16 @@ async fn entries(admin: &Admin, name: &Str) -> Result<Vec<ConfigEntry>, Error> {
 async fn describe(admin: &Admin, name: Option<&Str>, terminal: &mut Terminal) -> Result<(), Error> {
     let there = names(admin).await?;
     if let Some(name) = name.filter(|name| !there.contains(name)) {
-        terminal.say(format!(
+        terminal.print(format!(
             "The client metric resource {name} doesn't exist and doesn't have dynamic config."
         ))?;
         return Ok(());
     }
     for name in name.map_or(there, |name| vec![name.clone()]) {
-        terminal.say(format!("Client metrics configs for {name} are:"))?;
+        terminal.print(format!("Client metrics configs for {name} are:"))?;
         for entry in entries(admin, &name).await? {
             let value = entry.value.as_deref().unwrap_or("null");
-            terminal.say(format!("  {}={value}", entry.name))?;
+            terminal.print(format!("  {}={value}", entry.name))?;
         }
     }
     Ok(())
@@ -175,6 +175,6 @@ async fn names(admin: &Admin) -> Result<Vec<Str>, Error> {
 
 async fn list(admin: &Admin, terminal: &mut Terminal) -> Result<(), Error> {
     let names: Vec<String> = names(admin).await?.iter().map(Str::to_string).collect();
-    terminal.say(names.join("\n"))?;
+    terminal.print(names.join("\n"))?;
     Ok(())
 }

@@ -101,7 +101,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             let problem = "--config and --command-config cannot be specified together.";
             return Err(Error::Refused(problem.to_owned()));
         }
-        terminal.say(
+        terminal.print(
             "Option --config has been deprecated and will be removed in a future version. Use \
              --command-config instead.",
         )?;
@@ -112,22 +112,22 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     match given.command {
         Some("cluster-id") => {
             let cluster_id = admin.describe_cluster(false).await?.cluster_id;
-            terminal.say(format!("Cluster ID: {cluster_id}"))?;
+            terminal.print(format!("Cluster ID: {cluster_id}"))?;
         }
         Some("unregister") => {
             let id = given.parsed::<i32>("id")?.unwrap_or_default();
             match admin.unregister_broker(id).await {
-                Ok(()) => terminal.say(format!("Broker {id} is no longer registered."))?,
+                Ok(()) => terminal.print(format!("Broker {id} is no longer registered."))?,
                 Err(ClientError::Unsupported(_)) => terminal
-                    .say("The target cluster does not support the broker unregistration API.")?,
+                    .print("The target cluster does not support the broker unregistration API.")?,
                 Err(error) => return Err(error.into()),
             }
         }
         Some("unregister-controller") => {
             let id = given.parsed::<i32>("id")?.unwrap_or_default();
             match admin.unregister_controller(id).await {
-                Ok(()) => terminal.say(format!("Controller {id} is no longer registered."))?,
-                Err(error) if is_unsupported(&error) => terminal.say(
+                Ok(()) => terminal.print(format!("Controller {id} is no longer registered."))?,
+                Err(error) if is_unsupported(&error) => terminal.print(
                     "The target cluster does not support the controller unregistration API.",
                 )?,
                 Err(error) => return Err(error.into()),
@@ -139,7 +139,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             for node in nodes {
                 let address = (&*node.host, node.port);
                 let shown = describe_node(&admin, node.broker_id, address, node.rack.as_deref());
-                terminal.say(shown.await)?;
+                terminal.print(shown.await)?;
             }
         }
         _ => endpoints(&admin, given, terminal).await?,
@@ -184,12 +184,12 @@ async fn endpoints(admin: &Admin, given: &Given, terminal: &mut Terminal) -> Res
         cells.push((kind, TYPE));
         padded(cells)
     };
-    terminal.say(line("ID", ("HOST", "PORT"), "RACK", "STATE", "ENDPOINT_TYPE"))?;
+    terminal.print(line("ID", ("HOST", "PORT"), "RACK", "STATE", "ENDPOINT_TYPE"))?;
     for node in &nodes {
         let state = if node.is_fenced { "fenced" } else { "unfenced" };
         let (id, port) = (node.broker_id.to_string(), node.port.to_string());
         let rack = node.rack.as_deref().unwrap_or("null");
-        terminal.say(line(&id, (&node.host, &port), rack, state, kind))?;
+        terminal.print(line(&id, (&node.host, &port), rack, state, kind))?;
     }
     Ok(())
 }

@@ -64,7 +64,7 @@ pub(crate) async fn connect(
         if !told {
             told = true;
             let seconds = timeout.as_secs_f32();
-            terminal.complain(format!("WARN {error}; retrying for {seconds} s"));
+            terminal.print_error(format!("WARN {error}; retrying for {seconds} s"));
         }
         env.sleep(PAUSE).await;
     }

@@ -74,18 +74,18 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             let renewers = principals(given, "renewer-principal")?;
             let lifetime = number("max-life-time-period")?;
             let shown = list(&renewers);
-            terminal.say(format!(
+            terminal.print(format!(
                 "Calling create token operation with renewers :{shown} , max-life-time-period \
                  :{lifetime}"
             ))?;
             let admin = admin(env, given, terminal).await?;
             let owner = owners.into_iter().next();
             let token = admin.create_delegation_token(owner, renewers, lifetime).await?;
-            terminal.say(format!("Created delegation token with tokenId : {}", token.id))?;
+            terminal.print(format!("Created delegation token with tokenId : {}", token.id))?;
             tell(&[token], &date, terminal)
         }
         "describe" => {
-            terminal.say(match &owners[..] {
+            terminal.print(match &owners[..] {
                 [] => "Calling describe token operation for current user.".to_owned(),
                 owners => format!("Calling describe token operation for owners: {}", list(owners)),
             })?;
@@ -100,7 +100,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
                 "renew" => (number("renew-time-period")?, "renew"),
                 _ => (number("expiry-time-period")?, "expire"),
             };
-            terminal.say(format!(
+            terminal.print(format!(
                 "Calling {word} token operation with hmac :{hmac} , {word}-time-period :{period}"
             ))?;
             let hmac = decoded(hmac)?;
@@ -177,7 +177,7 @@ fn tell(
 ) -> Result<(), Error> {
     let mut line = |cells: [&str; 8]| {
         let widths = [15, 30, 15, 15, 25, 15, 15, 15];
-        terminal.say(format!("\n{}", padded(cells.into_iter().zip(widths))))
+        terminal.print(format!("\n{}", padded(cells.into_iter().zip(widths))))
     };
     line([
         "TOKENID",

@@ -44,11 +44,11 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let path = given.one("offset-json-file")?.unwrap_or_default();
     let offsets = parse(&json::read_text(env.files(), path)?)?;
     let admin = admin(env, given, terminal).await?;
-    terminal.say("Executing records delete operation")?;
+    terminal.print("Executing records delete operation")?;
     let results = admin.delete_records(offsets).await?;
-    terminal.say("Records delete operation completed:")?;
+    terminal.print("Records delete operation completed:")?;
     for ((topic, partition), result) in results {
-        terminal.say(match result {
+        terminal.print(match result {
             Ok(low) => format!("partition: {topic}-{partition}\tlow_watermark: {low}"),
             Err(error) => format!("partition: {topic}-{partition}\terror: {}", shown(&error)),
         })?;

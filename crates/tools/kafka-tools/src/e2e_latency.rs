@@ -76,7 +76,7 @@ pub(crate) fn modern(words: &[String], terminal: &mut Terminal) -> Result<Vec<St
             words.len()
         )));
     }
-    terminal.say(
+    terminal.print(
         "WARNING: Positional argument usage is deprecated and will be removed in Apache Kafka \
          5.0. Please use named arguments instead: --bootstrap-server, --topic, --num-records, \
          --producer-acks, --record-size, --command-config",
@@ -182,20 +182,20 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             return Err(error);
         }
         if number.is_multiple_of(1_000) {
-            terminal.say(format!("{number}\t{:?}", elapsed.as_nanos() as f64 / 1e6))?;
+            terminal.print(format!("{number}\t{:?}", elapsed.as_nanos() as f64 / 1e6))?;
             terminal.flush()?;
         }
         total += elapsed;
         latencies.push(elapsed.as_millis());
     }
     let average = total.as_nanos() as f64 / settings.count as f64 / 1e6;
-    terminal.say(format!("Avg latency: {} ms", decimal(average, 4)))?;
+    terminal.print(format!("Avg latency: {} ms", decimal(average, 4)))?;
     latencies.sort_unstable();
     let percentile = |share: f64| {
         let at = (share * latencies.len() as f64) as usize;
         latencies.get(at).copied().unwrap_or_default()
     };
-    terminal.say(format!(
+    terminal.print(format!(
         "Percentiles: 50th = {}, 99th = {}, 99.9th = {}",
         percentile(0.5),
         percentile(0.99),
@@ -215,7 +215,7 @@ async fn ensure_topic(
     if known.topics.iter().any(|known| known.name.as_ref() == Some(topic)) {
         return Ok(());
     }
-    terminal.say(format!(
+    terminal.print(format!(
         "Topic \"{topic}\" does not exist. Will create topic with 1 partition(s) and replication \
          factor = 1"
     ))?;
@@ -227,7 +227,7 @@ async fn ensure_topic(
     };
     let created = Admin::new(cluster).create_topics(vec![new]).await?;
     if let Some((_, Err(error))) = created.into_iter().next() {
-        terminal.say(format!("Creation of topic {topic} failed"))?;
+        terminal.print(format!("Creation of topic {topic} failed"))?;
         return Err(error.into());
     }
     Ok(())

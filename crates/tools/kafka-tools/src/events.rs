@@ -23,6 +23,6 @@ pub(crate) fn event(
 ) -> Result<(), Error> {
     let head = [("timestamp", Value::from(now_ms)), ("name", Value::from(name))];
     let all: Vec<(&str, Value)> = head.into_iter().chain(fields.iter().cloned()).collect();
-    terminal.say(object(&all))?;
+    terminal.print(object(&all))?;
     Ok(())
 }

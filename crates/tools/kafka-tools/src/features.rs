@@ -161,7 +161,7 @@ async fn describe(admin: &Admin, given: &Given, terminal: &mut Terminal) -> Resu
             ..0 => "-".to_owned(),
             epoch => epoch.to_string(),
         };
-        terminal.say(format!(
+        terminal.print(format!(
             "Feature: {name:40}  SupportedMinVersion: {:15}  SupportedMaxVersion: {:15}  \
              FinalizedVersionLevel: {:15}  Epoch: {epoch}",
             level_name(name, feature.min_version),
@@ -222,7 +222,7 @@ fn changes(given: &Given, kind: i8, terminal: &mut Terminal) -> Result<Changes, 
         return Ok(changes);
     }
     if let Some(metadata) = metadata {
-        terminal.say(" `metadata` flag is deprecated and may be removed in a future release.")?;
+        terminal.print(" `metadata` flag is deprecated and may be removed in a future release.")?;
         let version = version_named(metadata, MetadataVersion::LATEST_TESTING)?;
         changes.insert(MetadataVersion::FEATURE_NAME.to_owned(), version.level());
     }
@@ -266,7 +266,7 @@ async fn update(
         match result {
             Ok(()) => {
                 let verb = if is_dry_run { "can be" } else { "was" };
-                terminal.say(match op {
+                terminal.print(match op {
                     "disable" => format!("{name} {verb} disabled."),
                     _ => format!("{name} {verb} {op}d to {level}."),
                 })?;
@@ -275,7 +275,7 @@ async fn update(
                 failures += 1;
                 let verb = if is_dry_run { "Can not" } else { "Could not" };
                 let error = message(&error);
-                terminal.say(match op {
+                terminal.print(match op {
                     "disable" => format!("{verb} disable {name}. {error}"),
                     _ => format!("{verb} {op} {name} to {level}. {error}"),
                 })?;
@@ -296,9 +296,9 @@ pub(crate) fn version_mapping(given: &Given, terminal: &mut Terminal) -> Result<
     let newest = MetadataVersion::LATEST.to_string();
     let name = given.one("release-version")?.unwrap_or(&newest);
     let version = version_named(name, MetadataVersion::LATEST_TESTING)?;
-    terminal.say(format!("metadata.version={} ({name})", version.level()))?;
+    terminal.print(format!("metadata.version={} ({name})", version.level()))?;
     for (feature, level) in default_levels(version) {
-        terminal.say(format!("{feature}={level}"))?;
+        terminal.print(format!("{feature}={level}"))?;
     }
     Ok(())
 }
@@ -313,7 +313,7 @@ pub(crate) fn dependencies(given: &Given, terminal: &mut Terminal) -> Result<(),
         if name == MetadataVersion::FEATURE_NAME {
             let unknown = || Error::Refused(format!("Unknown metadata.version {level}"));
             let version = MetadataVersion::from_level(level).ok_or_else(unknown)?;
-            terminal.say(format!("{name}={level} ({version}) has no dependencies."))?;
+            terminal.print(format!("{name}={level} ({version}) has no dependencies."))?;
             continue;
         }
         match required_metadata_version(name, level) {
@@ -322,10 +322,10 @@ pub(crate) fn dependencies(given: &Given, terminal: &mut Terminal) -> Result<(),
                 let problem = format!("No feature:{name} with feature level {level}");
                 return Err(Error::Refused(problem));
             }
-            Some(Some(None)) => terminal.say(format!("{name}={level} has no dependencies."))?,
+            Some(Some(None)) => terminal.print(format!("{name}={level} has no dependencies."))?,
             Some(Some(Some(version))) => {
-                terminal.say(format!("{name}={level} requires:"))?;
-                terminal.say(format!("    metadata.version={} ({version})", version.level()))?;
+                terminal.print(format!("{name}={level} requires:"))?;
+                terminal.print(format!("    metadata.version={} ({version})", version.level()))?;
             }
         }
     }

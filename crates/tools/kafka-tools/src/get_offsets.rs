@@ -111,7 +111,7 @@ async fn offsets(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<()
                 lines.push((format!("{topic}-{partition}"), line));
             }
             Err(error @ (ClientError::Refused { .. } | ClientError::Unsupported(_))) => {
-                terminal.complain(format!(
+                terminal.print_error(format!(
                     "Skip getting offsets for topic-partition {topic}-{partition} due to error: {}",
                     shown(&error)
                 ));
@@ -122,7 +122,7 @@ async fn offsets(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<()
     // The lines are sorted as text, so partition 10 comes before 2.
     lines.shared_sort();
     for (_, line) in lines {
-        terminal.say(line)?;
+        terminal.print(line)?;
     }
     Ok(())
 }

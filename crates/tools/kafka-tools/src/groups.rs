@@ -58,7 +58,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         Ok(groups) => groups,
         Err(error) => {
             let error = crate::exception::message(&error);
-            terminal.say(format!("Error while executing groups command : {error}"))?;
+            terminal.print(format!("Error while executing groups command : {error}"))?;
             return Err(Error::AlreadyReported);
         }
     };
@@ -79,7 +79,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let rows: Vec<[&str; 3]> = rows.collect();
     let width = rows.iter().flatten().map(|cell| cell.chars().count()).max().unwrap_or(0).max(20);
     for row in [["GROUP", "TYPE", "PROTOCOL"]].iter().chain(&rows) {
-        terminal.say(padded(row.iter().map(|cell| (*cell, width))))?;
+        terminal.print(padded(row.iter().map(|cell| (*cell, width))))?;
     }
     Ok(())
 }

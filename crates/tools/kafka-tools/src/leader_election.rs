@@ -86,7 +86,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
 fn check(given: &Given, terminal: &mut Terminal) -> Result<bool, Error> {
     let refuse = |text: String| Err(Error::Refused(text));
     if given.has("admin.config") {
-        terminal.say(
+        terminal.print(
             "Option --admin.config has been deprecated and will be removed in a future version. \
              Use --command-config instead.",
         )?;
@@ -140,7 +140,7 @@ async fn elect(
             return Err(Error::Refused(format!("{class}: {}", shown(other))));
         }
     };
-    terminal.say(message)?;
+    terminal.print(message)?;
     Err(Error::Refused(message.to_owned()))
 }
 
@@ -165,18 +165,18 @@ fn tell(
     };
     if !done.is_empty() {
         let done = list(done);
-        terminal.say(format!(
+        terminal.print(format!(
             "Successfully completed leader election ({kind}) for partitions {done}"
         ))?;
     }
     if !needless.is_empty() {
         let needless = list(needless);
-        terminal.say(format!("Valid replica already elected for partitions {needless}"))?;
+        terminal.print(format!("Valid replica already elected for partitions {needless}"))?;
     }
     let count = failed.len();
     for ((topic, partition), error) in hash_order(failed, |failed| &failed.0) {
         let error = shown(&error);
-        terminal.say(format!(
+        terminal.print(format!(
             "Error completing leader election ({kind}) for partition: {topic}-{partition}: {error}"
         ))?;
     }

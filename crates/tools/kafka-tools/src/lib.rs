@@ -171,7 +171,7 @@ pub fn is_tool(name: &str) -> bool {
 pub fn run(name: &str, arguments: &[String]) -> ExitCode {
     let mut terminal = Terminal::process();
     let Some(tool) = Tool::of(name) else {
-        terminal.complain(format!("unknown tool '{name}'; see `ottla --help`"));
+        terminal.print_error(format!("unknown tool '{name}'; see `ottla --help`"));
         return ExitCode::FAILURE;
     };
     let result = start(tool, arguments, &mut terminal);
@@ -187,11 +187,11 @@ pub fn run(name: &str, arguments: &[String]) -> ExitCode {
         }
         Err(Error::Usage(refused)) => match tool.syntax() {
             Syntax::Options(options) => {
-                terminal.complain(format!("{refused}\n{}", options.help()));
+                terminal.print_error(format!("{refused}\n{}", options.help()));
             }
-            Syntax::Arguments(_) => terminal.complain(refused.to_string()),
+            Syntax::Arguments(_) => terminal.print_error(refused.to_string()),
         },
-        Err(error) => terminal.complain(error.to_string()),
+        Err(error) => terminal.print_error(error.to_string()),
     }
     // Without this, output before an error would be lost when the terminal is dropped.
     let _ = terminal.flush();
@@ -233,11 +233,11 @@ fn by_options(
     // Only one tool works without any option.
     let says_nothing = arguments.is_empty() && !matches!(tool, Tool::ServerStop);
     if says_nothing || given.has("help") {
-        terminal.complain(format!("{}\n{}", options.about, options.help()));
+        terminal.print_error(format!("{}\n{}", options.about, options.help()));
         return Err(Error::AlreadyReported);
     }
     if given.has("version") {
-        terminal.say(env!("CARGO_PKG_VERSION"))?;
+        terminal.print(env!("CARGO_PKG_VERSION"))?;
         return Ok(None);
     }
     Ok(Some(given))
@@ -259,7 +259,7 @@ fn by_arguments(
             if known.help_fails { Err(Error::AlreadyReported) } else { Ok(None) }
         }
         Err(Stopped::Version) => {
-            terminal.say(env!("CARGO_PKG_VERSION"))?;
+            terminal.print(env!("CARGO_PKG_VERSION"))?;
             Ok(None)
         }
         Err(Stopped::Refused { usage, reason }) => Err(Error::Refused(match known.refusal {

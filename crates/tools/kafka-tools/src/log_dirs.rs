@@ -72,14 +72,15 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         )));
     }
     let asked = if asked.is_empty() { known } else { asked };
-    terminal.say("Querying brokers for log directories information")?;
+    terminal.print("Querying brokers for log directories information")?;
     let mut described = Vec::new();
     for &id in &asked {
         described.push(broker(id, admin.describe_log_dirs(id, None).await?, &topics));
     }
-    terminal.say(format!("Received log directory information from brokers {}", joined(&asked)))?;
+    terminal
+        .print(format!("Received log directory information from brokers {}", joined(&asked)))?;
     let brokers = described.join(",");
-    terminal.say(format!("{{\"brokers\":[{brokers}],\"version\":1}}"))?;
+    terminal.print(format!("{{\"brokers\":[{brokers}],\"version\":1}}"))?;
     Ok(())
 }
 

@@ -148,7 +148,7 @@ async fn status(admin: &Admin, terminal: &mut Terminal) -> Result<(), Error> {
         _ => -1,
     };
     let lag = leader.log_end_offset - slowest.log_end_offset;
-    terminal.say(format!(
+    terminal.print(format!(
         "ClusterId:              {cluster_id}\n\
          LeaderId:               {}\n\
          LeaderEpoch:            {}\n\
@@ -260,7 +260,7 @@ async fn add(
         .collect();
     let verb = if is_dry_run { "DRY RUN of adding" } else { "Added" };
     let shown = shown.join(", ");
-    terminal.say(format!(
+    terminal.print(format!(
         "{verb} controller {id} with directory id {directory_id} and endpoints: {shown}"
     ))?;
     Ok(())
@@ -365,9 +365,9 @@ async fn remove(
     let unregisters = given.has("unregister");
     let controller = format!("KRaft controller {id} with directory id {directory_id}");
     if given.has("dry-run") {
-        terminal.say(format!("DRY RUN of removing {controller}"))?;
+        terminal.print(format!("DRY RUN of removing {controller}"))?;
         if unregisters {
-            terminal.say(format!("DRY RUN of unregistering KRaft controller {id}"))?;
+            terminal.print(format!("DRY RUN of unregistering KRaft controller {id}"))?;
         }
         return Ok(());
     }
@@ -388,11 +388,11 @@ async fn remove(
             error.into()
         }
     })?;
-    terminal.say(format!("Removed  {controller}"))?;
+    terminal.print(format!("Removed  {controller}"))?;
     if unregisters {
         let result = admin.unregister_controller(id).await;
         result.map_err(|error| failed("unregister controller", &error))?;
-        terminal.say(format!("Unregistered KRaft controller {id}"))?;
+        terminal.print(format!("Unregistered KRaft controller {id}"))?;
     }
     Ok(())
 }

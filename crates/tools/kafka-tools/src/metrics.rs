@@ -54,9 +54,9 @@ pub(crate) fn of_consumer(
 pub(crate) fn tell(terminal: &mut Terminal, mut metrics: Vec<Metric>) -> Result<(), Error> {
     metrics.shared_sort_by(|one, other| one.0.cmp(&other.0));
     let width = metrics.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
-    terminal.say(format!("\n{:width$}   Value", "Metric Name"))?;
+    terminal.print(format!("\n{:width$}   Value", "Metric Name"))?;
     for (name, value) in metrics {
-        terminal.say(format!("{name:width$} : {}", decimal(value, 3)))?;
+        terminal.print(format!("{name:width$} : {}", decimal(value, 3)))?;
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     for (key, found) in Admin::new(&check.cluster).list_offsets(asked, false).await? {
         check.next.insert(key, found?.offset.max(0));
     }
-    terminal.say(format!("{}: verification process is started", check.now()))?;
+    terminal.print(format!("{}: verification process is started", check.now()))?;
     terminal.flush()?;
     tokio::select! {
         biased;
@@ -112,7 +112,7 @@ async fn replicas(
         }
     }
     if replicas.is_empty() {
-        terminal.complain(
+        terminal.print_error(
             "ERROR No topics found. --topics-include, if specified, is either filtering out all \
              topics or there is no topic.",
         );
@@ -155,7 +155,7 @@ impl Check {
                 && let Some((lag, key)) = most
             {
                 let offset = self.next.get(&key).copied().unwrap_or(0);
-                terminal.say(format!(
+                terminal.print(format!(
                     "{}: max lag is {lag} for partition {}-{} at offset {offset} among {} \
                      partitions",
                     self.now(),
@@ -259,7 +259,7 @@ impl Check {
                     continue;
                 };
                 if offset != other_offset {
-                    terminal.say(format!(
+                    terminal.print(format!(
                         "{}: partition {topic}-{partition}: replica {other}'s offset \
                          {other_offset} doesn't match replica {broker}'s offset {offset}",
                         self.date.show(self.env.clock().wall_ms())
@@ -267,7 +267,7 @@ impl Check {
                     return Err(Error::AlreadyReported);
                 }
                 if checksum != other_checksum {
-                    terminal.say(format!(
+                    terminal.print(format!(
                         "{}: partition {topic}-{partition} has unmatched checksum at offset \
                          {offset}; replica {other}'s checksum {other_checksum}; replica \
                          {broker}'s checksum {checksum}",

@@ -25,7 +25,7 @@ pub(crate) const OPTIONS: Options = Options {
 pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     let servers: Vec<Process> = env.processes().into_iter().filter(is_server).collect();
     if servers.is_empty() {
-        terminal.say("No kafka server to stop")?;
+        terminal.print("No kafka server to stop")?;
         return Err(Error::AlreadyReported);
     }
     let (role, id) = (given.one("process-role")?, given.one("node-id")?);
@@ -33,7 +33,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         if role.is_some() || id.is_some() {
             let Some(file) = configuration(&server) else { continue };
             let Ok(content) = env.files().read(&file) else {
-                terminal.say(
+                terminal.print(
                     "Can not find the configuration file in the current directory. Please make \
                      sure the kafka stop process and the start process are called in the same \
                      directory.",

@@ -20,9 +20,9 @@ pub(crate) fn tabbed(
     let line = |cells: &mut dyn Iterator<Item = &str>| -> String {
         cells.zip(&widths).map(|(cell, width)| format!("{cell:width$}\t")).collect()
     };
-    terminal.say(line(&mut header.iter().copied()))?;
+    terminal.print(line(&mut header.iter().copied()))?;
     for row in rows {
-        terminal.say(line(&mut row.iter().map(String::as_str)))?;
+        terminal.print(line(&mut row.iter().map(String::as_str)))?;
     }
     Ok(())
 }

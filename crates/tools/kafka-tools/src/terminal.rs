@@ -26,7 +26,7 @@ impl Terminal {
     ///
     /// # Errors
     /// The output is closed.
-    pub fn say(&mut self, line: impl AsRef<str>) -> io::Result<()> {
+    pub fn print(&mut self, line: impl AsRef<str>) -> io::Result<()> {
         self.out.write_all(line.as_ref().as_bytes())?;
         self.out.write_all(b"\n")
     }
@@ -45,7 +45,7 @@ impl Terminal {
     }
 
     /// Prints a line to standard error. Ignores errors, since they could not be reported.
-    pub fn complain(&mut self, line: impl AsRef<str>) {
+    pub fn print_error(&mut self, line: impl AsRef<str>) {
         let _ = self.out.flush();
         let _ = writeln!(self.err, "{}", line.as_ref());
         let _ = self.err.flush();

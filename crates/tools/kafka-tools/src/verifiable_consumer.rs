@@ -165,7 +165,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             Ok(()) => None,
             Err(Error::Client(error)) => {
                 let text = "ERROR Error during processing, terminating consumer process";
-                run.terminal.complain(format!("{text}: {}", message(&error)));
+                run.terminal.print_error(format!("{text}: {}", message(&error)));
                 None
             }
             Err(other) => return Err(other),
@@ -197,7 +197,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
 /// Prints an event. `fields` is JSON with a comma before each field.
 fn tell(env: &Env, terminal: &mut Terminal, name: &str, fields: &str) -> Result<(), Error> {
     let now = env.clock().wall_ms();
-    terminal.say(format!("{{\"timestamp\":{now},\"name\":\"{name}\"{fields}}}"))?;
+    terminal.print(format!("{{\"timestamp\":{now},\"name\":\"{name}\"{fields}}}"))?;
     Ok(())
 }
 

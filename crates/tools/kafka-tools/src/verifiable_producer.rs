@@ -125,7 +125,7 @@ pub(crate) fn config_file(
         return Err(tool.refused(&text));
     }
     if given.has(old) {
-        terminal.say(format!(
+        terminal.print(format!(
             "Option --{old} has been deprecated and will be removed in a future version. Use \
              --command-config instead."
         ))?;

@@ -179,7 +179,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
                     Error::Client(error) => message(error),
                     other => other.to_string(),
                 };
-                run.terminal.complain(format!(
+                run.terminal.print_error(format!(
                     "ERROR Error during processing, terminating share consumer process: {error}"
                 ));
                 None
@@ -288,7 +288,7 @@ impl Run<'_> {
     ) -> Result<(), Error> {
         let now = self.env.clock().wall_ms();
         let partitions = partitions.join(",");
-        self.terminal.say(format!(
+        self.terminal.print(format!(
             "{{\"timestamp\":{now},\"name\":\"{name}\",\"count\":{count},\
              \"partitions\":[{partitions}]{more}}}"
         ))?;

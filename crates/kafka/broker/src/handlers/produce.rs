@@ -125,18 +125,18 @@ async fn verify_and_append(
             return Handled::Done(error_for_all(message, error));
         }
     };
-    let unfit = SchemaViolations::find(request, &message).await;
-    append(request, message, verification, unfit)
+    let violations = SchemaViolations::find(request, &message).await;
+    append(request, message, verification, violations)
 }
 
 fn append(
     request: &Request,
     message: ProduceRequest,
     verification: Verification,
-    unfit: SchemaViolations,
+    violations: SchemaViolations,
 ) -> Handled<ProduceResponse, Unacknowledged> {
     let (acks, timeout_ms) = (message.acks, message.timeout_ms);
-    let mut produce = Produce::new(request, &message, verification, unfit);
+    let mut produce = Produce::new(request, &message, verification, violations);
     let topics = message.topic_data.into_iter().enumerate();
     let responses = topics.map(|(position, topic)| produce.topic(position, topic));
     let responses: Vec<_> = responses.collect();
@@ -262,7 +262,7 @@ struct Produce<'a> {
     waiting: Vec<Waiting>,
     hints: LeaderHints,
     now_ms: i64,
-    unfit: SchemaViolations,
+    violations: SchemaViolations,
 }
 
 impl<'a> Produce<'a> {
@@ -270,7 +270,7 @@ impl<'a> Produce<'a> {
         request: &'a Request,
         message: &ProduceRequest,
         verification: Verification,
-        unfit: SchemaViolations,
+        violations: SchemaViolations,
     ) -> Self {
         Self {
             request,
@@ -279,7 +279,7 @@ impl<'a> Produce<'a> {
             waiting: Vec::new(),
             hints: LeaderHints::default(),
             now_ms: request.broker.env.clock().wall_ms(),
-            unfit,
+            violations,
         }
     }
 
@@ -322,7 +322,7 @@ impl<'a> Produce<'a> {
             return PartitionProduceResponse { error_message: Some(message), ..refusal };
         }
         if let Some(refusal) =
-            self.unfit.refusal(position, index, self.request.version >= RECORD_ERRORS)
+            self.violations.refusal(position, index, self.request.version >= RECORD_ERRORS)
         {
             return refusal;
         }

@@ -57,7 +57,7 @@ impl Partition {
         let batch = transactions::marker(end, now_ms)?;
         let mut state = self.lock_to_serve()?;
         state.admit(ALL, leader_epoch)?;
-        if matches!(self.admit_writer(""), Err(AppendError::Mirrored(_))) {
+        if matches!(self.admit_writer(None), Err(AppendError::Mirrored(_))) {
             // The transaction has no record in a mirror, and its marker would take an offset.
             let end = state.log.log_end_offset();
             return Ok(state.appended((end, end - 1), ALL, -1, false));
@@ -90,7 +90,7 @@ impl Partition {
         let mut state = self.lock_to_serve()?;
         self.traffic.count_attempt();
         state.admit(by.acks, by.leader_epoch)?;
-        self.admit_writer("")?;
+        self.admit_writer(None)?;
         let is_of_client = by.origin == AppendOrigin::Client;
         if is_of_client && by.acks == ALL && self.is_isolated() && state.replica.needs_others() {
             // The other in-sync replicas may be following a new leader.

@@ -14,10 +14,11 @@ use super::{ALL, Appended, Partition, Visibility};
 use crate::error::AppendError;
 
 impl Partition {
-    /// Checks that the mirror `link` ("" for other writers) may append. The caller holds the lock.
-    pub(super) fn admit_writer(&self, link: &str) -> Result<(), AppendError> {
+    /// Checks that a mirror `link`, or else an ordinary writer, may append. The caller holds the
+    /// lock.
+    pub(super) fn admit_writer(&self, link: Option<&str>) -> Result<(), AppendError> {
         match self.settings.load().mirror_link.as_str() {
-            own if own == link => Ok(()),
+            own if own == link.unwrap_or_default() => Ok(()),
             "" => Err(AppendError::NotMirrored),
             own if own.ends_with(LINK_FENCED) => Err(AppendError::TopicFenced(own.to_owned())),
             own => Err(AppendError::Mirrored(own.to_owned())),
@@ -81,7 +82,7 @@ impl Partition {
     ) -> Result<Appended, AppendError> {
         let mut state = self.lock_to_serve()?;
         state.admit(ALL, Some(leader_epoch))?;
-        self.admit_writer(link)?;
+        self.admit_writer(Some(link).filter(|link| !link.is_empty()))?;
         let end = state.log.log_end_offset();
         if let Some(offset) = expected_end.filter(|expected| *expected != end) {
             return Err(log::Error::UnexpectedOffset { offset, expected: end }.into());

@@ -43,7 +43,7 @@ impl Partition {
         state.log.begin_leader_epoch(leader_epoch);
         state.log.advance_log_start_offset(at.log_start_offset.min(at.offset))?;
         // A mirror gets the markers from its source again.
-        if self.admit_writer("").is_ok() {
+        if self.admit_writer(None).is_ok() {
             abort_open_transactions(&mut state, now_ms)?;
         }
         tracing::warn!(

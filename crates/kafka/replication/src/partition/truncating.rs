@@ -73,7 +73,7 @@ impl Partition {
         offset: i64,
         link: &str,
     ) -> Result<TruncationStep, AppendError> {
-        if link.is_empty() || self.admit_writer(link).is_err() {
+        if link.is_empty() || self.admit_writer(Some(link)).is_err() {
             return Err(AppendError::NotMirrored);
         }
         Ok(state.replica.truncation_step(offset, state.offsets())?)

@@ -55,7 +55,6 @@ impl Catalog {
             source: Arc::clone(&dataflow.sink),
             reading: Reading::Failures,
             checked_key: 0..0,
-            sort_types: Vec::new(),
             merger: Merger::unordered(settings),
         })
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sql_syntax::{ExprKind, Query};
-use sql_types::{SqlType, Value};
+use sql_types::Value;
 use streams_core::StateStore;
 
 use self::keys::Lookup;
@@ -46,7 +46,6 @@ pub struct PullPlan {
     /// In a plan of a [`PreparedLookup`], the positions of a row that are compared with the key in
     /// place of the filter. Otherwise empty.
     checked_key: Range<usize>,
-    sort_types: Vec<SqlType>,
     merger: Merger,
 }
 
@@ -92,7 +91,6 @@ impl PullPlan {
     ) -> Result<Self> {
         let merger = Merger::new(query, &projection, context.settings)?;
         let columns = projection.outputs.iter().map(result_column).collect();
-        let sort_types = projection.sort_keys.iter().map(|key| key.sql_type.clone()).collect();
         let root = projection.into_relation().node;
         let source = root.sources().swap_remove(0);
         let creator = context.catalog.creator(&source).map(|query| query.plan()).transpose()?;
@@ -119,20 +117,8 @@ impl PullPlan {
             reading: Reading::Table(view, Pipeline::new(steps, Log::NONE)),
             checked_key: 0..0,
             source,
-            sort_types,
             merger,
         })
-    }
-
-    /// Returns the types of the rows that [`Self::read`] and [`Self::scan`] give: the result
-    /// columns, then the sort keys.
-    pub fn wire_types(&self) -> Vec<SqlType> {
-        self.columns
-            .iter()
-            .map(|column| &column.sql_type)
-            .chain(&self.sort_types)
-            .cloned()
-            .collect()
     }
 
     /// Returns what turns the rows of all partitions into the result.

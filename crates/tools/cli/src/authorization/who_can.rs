@@ -41,7 +41,9 @@ pub(in super::super) async fn run(
         }
         if tenant.state != "active" {
             let state = &tenant.state;
-            context.terminal.complain(format!("tenant {name} is {state}: its users cannot log in"));
+            context
+                .terminal
+                .print_error(format!("tenant {name} is {state}: its users cannot log in"));
         }
     }
     let is_empty = rows.is_empty();
@@ -49,10 +51,10 @@ pub(in super::super) async fn run(
         [("user", "principal"), ("from", "host"), ("may", "allowed"), ("because", "reason")];
     titled_table(context, &columns, rows)?;
     if is_empty {
-        context.terminal.complain("no known principal is authorized");
+        context.terminal.print_error("no known principal is authorized");
     }
     if !rights.knows_settings {
-        context.terminal.complain(
+        context.terminal.print_error(
             "The brokers do not expose super.users or allow.everyone.if.no.acl.found, which may \
              authorize more principals.",
         );

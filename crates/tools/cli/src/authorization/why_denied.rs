@@ -51,13 +51,13 @@ impl Denial {
                 "because": reason,
                 "groups": groups.names().iter().map(Str::as_str).collect::<Vec<_>>(),
             });
-            context.terminal.say(format!("{object:#}"))?;
+            context.terminal.print(format!("{object:#}"))?;
             return Ok(());
         }
         let word = if allowed { "allowed" } else { "denied" };
-        context.terminal.say(format!("{word}: {reason}"))?;
+        context.terminal.print(format!("{word}: {reason}"))?;
         if groups.is_partial() {
-            context.terminal.say(INCOMPLETE_GROUPS)?;
+            context.terminal.print(INCOMPLETE_GROUPS)?;
         }
         if self.member_of.is_empty() && principal.kind != Groups::TYPE {
             name_other_groups(
@@ -72,7 +72,7 @@ impl Denial {
         if allowed {
             return Ok(());
         }
-        context.terminal.say(match decision {
+        context.terminal.print(match decision {
             Decision::Acl(_) => {
                 "A DENY ACL overrides every ALLOW ACL: remove it with kafka-acls --remove."
                     .to_owned()
@@ -84,7 +84,7 @@ impl Denial {
             ),
         })?;
         if !rights.knows_settings {
-            context.terminal.say(format!(
+            context.terminal.print(format!(
                 "(Unless {name} is in super.users, which the brokers do not expose.)"
             ))?;
         }
@@ -121,7 +121,7 @@ impl Denial {
         if let Some((name, _)) = self.question.target.in_tenant()
             && tenants.get(name).is_some()
         {
-            context.terminal.complain(format!(
+            context.terminal.print_error(format!(
                 "note: this is about {principal} outside tenants, not a user of tenant {name}"
             ));
         }
@@ -149,7 +149,7 @@ fn name_other_groups(
             let word = if allowed { "denied" } else { "allowed" };
             context
                 .terminal
-                .say(format!("As a member of {group}, {word}: {}", reason(&decision)))?;
+                .print(format!("As a member of {group}, {word}: {}", reason(&decision)))?;
         }
     }
     Ok(())

@@ -299,7 +299,7 @@ async fn verify(
     let mut rows = Vec::new();
     for backup in &verified {
         for problem in backup.problems.iter().chain(&backup.undecryptable) {
-            context.terminal.complain(printable(&format!("{}: {problem}", backup.id)));
+            context.terminal.print_error(printable(&format!("{}: {problem}", backup.id)));
         }
         let (state, tint) = match (&*backup.problems, &*backup.undecryptable) {
             ([], []) => ("intact", Tint::Good),
@@ -400,7 +400,7 @@ async fn showing<T>(
         }
         let done = progress.bytes() as i64;
         let rate = bytes((done as f64 / (context.env.now() - began).as_secs_f64()) as i64);
-        context.terminal.complain(match (progress.activity(), progress.percent()) {
+        context.terminal.print_error(match (progress.activity(), progress.percent()) {
             (Some(activity), _) => printable(&activity),
             (None, Some(percent)) => format!("{percent}%, {} at {rate}/s", bytes(done)),
             (None, None) => "waiting for the cluster or the store".to_owned(),
@@ -419,7 +419,7 @@ fn size(context: &Context<'_>, count: u64) -> Cell {
 /// Writes a line to standard error, after what has gone to standard output.
 pub(super) fn note(context: &mut Context<'_>, text: &str) -> Result<(), Error> {
     context.terminal.flush()?;
-    context.terminal.complain(printable(text));
+    context.terminal.print_error(printable(text));
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use reassignment::{Layout, Survey};
 use super::super::Context;
 use super::super::show::{Cell, counted, titled_table};
 use super::moving::{carry_out, elect_preferred};
-use super::{Speed, cost_of, say, size, tell_leaderless};
+use super::{Speed, cost_of, print, size, tell_leaderless};
 
 /// The options of `ottla cluster balance`.
 #[derive(Debug, Args)]
@@ -77,7 +77,7 @@ impl Balance {
         tell_leaderless(context, &survey)?;
         let count = survey.begun().len();
         if execute && count > 0 {
-            say(context, &format!("Waiting for {count} partition reassignments in progress."))?;
+            print(context, &format!("Waiting for {count} partition reassignments in progress."))?;
             carry_out(context, &survey, Vec::new(), throttle).await?;
             survey = Survey::of(&context.admin).await?;
         }
@@ -86,13 +86,16 @@ impl Balance {
         show(context, &survey.layout, &after)?;
         let misled = misled(&survey, &after);
         if moves.is_empty() && misled.is_empty() {
-            return say(context, "The cluster is balanced.");
+            return print(context, "The cluster is balanced.");
         }
         let leaders = misled.len();
-        say(context, &format!("{} will change leader.", counted(leaders as i64, "partition")))?;
-        say(context, &cost_of(&moves, throttle))?;
+        print(context, &format!("{} will change leader.", counted(leaders as i64, "partition")))?;
+        print(context, &cost_of(&moves, throttle))?;
         if !execute {
-            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
+            return print(
+                context,
+                "Dry run: nothing was changed. Add --execute to apply this plan.",
+            );
         }
         context.terminal.flush()?;
         carry_out(context, &survey, moves, throttle).await?;

@@ -5,7 +5,7 @@ use reassignment::status::{BrokerLoad, MoveStatus, Status};
 
 use super::super::show::{Cell, table};
 use super::super::{Context, Format};
-use super::{say, size, span};
+use super::{print, size, span};
 
 async fn status(context: &Context<'_>) -> Result<Option<Status>, Error> {
     let brokers = context.admin.describe_cluster(false).await?.brokers;
@@ -19,9 +19,9 @@ pub(super) async fn summarize(context: &mut Context<'_>) -> Result<(), Error> {
 }
 
 fn summary(context: &mut Context<'_>, status: &Status) -> Result<(), Error> {
-    say(context, &format!("Self-balancing: {} ({}).", status.state, status.detail))?;
+    print(context, &format!("Self-balancing: {} ({}).", status.state, status.detail))?;
     let mut problems = status.problems.iter();
-    problems.try_for_each(|it| say(context, &format!("{}. {}", it.title, it.advice)))
+    problems.try_for_each(|it| print(context, &format!("{}. {}", it.title, it.advice)))
 }
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
@@ -39,16 +39,16 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         ..Status::default()
     });
     if context.format == Format::Json {
-        return Ok(context.terminal.say(serde_json::json!(status).to_string())?);
+        return Ok(context.terminal.print(serde_json::json!(status).to_string())?);
     }
     summary(context, &status)?;
     if !status.brokers.is_empty() {
-        say(context, "")?;
+        print(context, "")?;
         let header = ["broker", "log size", "in", "out", "leaders", "disk", "full in"];
         table(context, &header, status.brokers.iter().map(broker_row).collect())?;
     }
     if !status.moves.is_empty() {
-        say(context, "")?;
+        print(context, "")?;
         let header = ["partition", "from", "to", "size", "state", "reason"];
         table(context, &header, status.moves.iter().map(move_row).collect())?;
     }

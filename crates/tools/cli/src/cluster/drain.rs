@@ -11,7 +11,7 @@ use wire::{ErrorCode, Uuid};
 use super::super::Context;
 use super::super::show::{Cell, counted, titled_table};
 use super::moving::carry_out_while_led;
-use super::{PAUSE, Speed, cost_of, listed, patiently, quorum_of, say, size};
+use super::{PAUSE, Speed, cost_of, listed, patiently, print, quorum_of, size};
 
 const NEW_VOTER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 
@@ -47,28 +47,31 @@ impl Drain {
         let drained = reassignment::drain(&survey.layout, node);
         show(context, &drained)?;
         self.check(&drained)?;
-        say(context, &cost_of(&drained.moves, throttle))?;
+        print(context, &cost_of(&drained.moves, throttle))?;
         if !drained.reduced.is_empty() {
             let topics = counted(drained.reduced.len() as i64, "topic");
-            say(
+            print(
                 context,
                 &format!("Too few brokers remain: {topics} will have a lower replication factor."),
             )?;
             for broker in survey.layout.brokers().filter(|it| it.is_cordoned && it.id != node) {
                 let id = broker.id;
                 let command = format!("ottla config unset broker {id} cordoned.log.dirs");
-                say(context, &format!("Broker {id} is cordoned. To use it, run `{command}`."))?;
+                print(context, &format!("Broker {id} is cordoned. To use it, run `{command}`."))?;
             }
         }
         let lost = self.lost(&survey);
         if !lost.is_empty() {
-            say(
+            print(
                 context,
                 &format!("Node {node} has the only up-to-date replica of: {}.", listed(&lost)),
             )?;
         }
         if !execute {
-            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
+            return print(
+                context,
+                "Dry run: nothing was changed. Add --execute to apply this plan.",
+            );
         }
         context.terminal.flush()?;
         cordon(&context.admin, node, context.terminal).await;
@@ -95,7 +98,7 @@ impl Drain {
             if !broker.is_fenced {
                 throttle::lift(&admin).await?;
                 remove_voter(&admin, node).await?;
-                context.terminal.complain(format!(
+                context.terminal.print_error(format!(
                     "node {node} is drained. Stop it now, and this command will remove it from \
                      the cluster (or run the command again later)"
                 ));
@@ -155,7 +158,7 @@ impl Drain {
         let (node, admin) = (self.node, context.admin.clone());
         // It may have become a voter again by itself.
         if !remove_voter(&admin, node).await? {
-            context.terminal.complain(format!(
+            context.terminal.print_error(format!(
                 "node {node} is still a voter because the quorum is static: remove it from \
                  controller.quorum.voters on all nodes"
             ));
@@ -164,7 +167,7 @@ impl Drain {
         admin.unregister_broker(node).await?;
         admin.unregister_controller_if_any(node).await?;
         wait_for_voters(context).await;
-        context.terminal.complain(format!("node {node} was removed from the cluster"));
+        context.terminal.print_error(format!("node {node} was removed from the cluster"));
         Ok(())
     }
 }
@@ -180,7 +183,7 @@ async fn wait_for_voters(context: &mut Context<'_>) {
         }
         let has_observer = !quorum.state.observers.is_empty();
         if !has_observer || context.env.now() >= deadline {
-            return context.terminal.complain(
+            return context.terminal.print_error(
                 "the quorum has two voters now, and needs both: add a node before you stop another",
             );
         }
@@ -238,7 +241,7 @@ async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
     match reassignment::set_cordon(admin, node, true).await {
         Ok(()) => {}
         Err(client_core::Error::Refused { code: ErrorCode::BrokerNotAvailable, .. }) => {}
-        Err(client_core::Error::Refused { message, .. }) => terminal.complain(format!(
+        Err(client_core::Error::Refused { message, .. }) => terminal.print_error(format!(
             "could not cordon node {node} (cordoned.log.dirs), so new topics may still get \
              replicas on it: {message}"
         )),
@@ -250,7 +253,7 @@ async fn cordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
 /// Removes what [`cordon`] has set, so that a node with this id gets replicas if there is one again.
 async fn uncordon(admin: &Admin, node: i32, terminal: &mut Terminal) {
     if let Err(error) = reassignment::uncordon_absent(admin, node).await {
-        terminal.complain(format!(
+        terminal.print_error(format!(
             "could not uncordon node {node}: {error}. Before you reuse its ID, run `ottla config \
              unset broker {node} cordoned.log.dirs`"
         ));

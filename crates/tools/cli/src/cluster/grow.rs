@@ -13,7 +13,7 @@ use super::super::show::{Cell, counted, titled_table};
 use super::super::topic::no_such_topic;
 use super::super::{Context, Format};
 use super::moving::carry_out;
-use super::{Speed, cost_of, say, size, tell_leaderless};
+use super::{Speed, cost_of, print, size, tell_leaderless};
 
 /// The options of `ottla cluster grow`.
 #[derive(Debug, Args)]
@@ -80,16 +80,19 @@ impl Grow {
             if context.format == Format::Json {
                 show(context, &to_do)?;
             }
-            return say(context, "Nothing to do: all selected topics have enough replicas.");
+            return print(context, "Nothing to do: all selected topics have enough replicas.");
         }
         show(context, &to_do)?;
         if !survey.begun().is_empty() {
             let partitions = counted(survey.begun().len() as i64, "partition");
-            say(context, &format!("Reassignment already in progress: {partitions}."))?;
+            print(context, &format!("Reassignment already in progress: {partitions}."))?;
         }
-        say(context, &cost_of(&moves, self.speed.throttle))?;
+        print(context, &cost_of(&moves, self.speed.throttle))?;
         if !self.speed.execute {
-            return say(context, "Dry run: nothing was changed. Add --execute to apply this plan.");
+            return print(
+                context,
+                "Dry run: nothing was changed. Add --execute to apply this plan.",
+            );
         }
         context.terminal.flush()?;
         carry_out(context, &survey, moves, self.speed.throttle).await?;

@@ -141,7 +141,7 @@ pub(super) async fn run(
             counted(moving as i64, "partition")
         )),
         (done, Err(error)) => {
-            context.terminal.complain(format!(
+            context.terminal.print_error(format!(
                 "could not remove the replication throttle: {error}. The next grow, drain or \
                  balance with --execute removes it"
             ));
@@ -194,14 +194,14 @@ fn tell_leaderless(context: &mut Context<'_>, survey: &Survey) -> Result<(), Err
         return Ok(());
     }
     let names = listed(&survey.leaderless);
-    say(context, &format!("Skipping partitions without a leader: {names}."))
+    print(context, &format!("Skipping partitions without a leader: {names}."))
 }
 
 /// Prints a line of text after a table. With JSON it goes to standard error.
-fn say(context: &mut Context<'_>, line: &str) -> Result<(), Error> {
+fn print(context: &mut Context<'_>, line: &str) -> Result<(), Error> {
     match context.format {
-        Format::Json => context.terminal.complain(line),
-        Format::Table => context.terminal.say(line)?,
+        Format::Json => context.terminal.print_error(line),
+        Format::Table => context.terminal.print(line)?,
     }
     Ok(())
 }

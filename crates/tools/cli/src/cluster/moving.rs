@@ -152,7 +152,7 @@ impl<'a> Moving<'a> {
         let took = span((self.env.now() - self.progress.began).as_secs());
         let Progress { partitions_done, bytes_done, .. } = self.progress;
         let (moved, copied) = (counted(partitions_done as i64, "partition"), size(bytes_done));
-        self.terminal.complain(format!("{moved} moved, {copied} copied in {took}"));
+        self.terminal.print_error(format!("{moved} moved, {copied} copied in {took}"));
         match self.failed.as_slice() {
             [] => Ok(()),
             failed => Err(Error::Refused(failed.join("\n"))),
@@ -203,7 +203,8 @@ impl<'a> Moving<'a> {
             }
             Ending::TopicDeleted => {
                 self.progress.partitions -= 1;
-                self.terminal.complain(format!("skipped {topic}-{index}: its topic was deleted"));
+                self.terminal
+                    .print_error(format!("skipped {topic}-{index}: its topic was deleted"));
             }
             Ending::Cancelled => {
                 self.progress.partitions -= 1;
@@ -233,11 +234,11 @@ impl<'a> Moving<'a> {
         let before = std::mem::replace(&mut self.limit, limit);
         let (rate, inflow) = (size(limit), size(inflow));
         if (before..limit).contains(&self.pace.asked()) {
-            self.terminal.complain(format!(
+            self.terminal.print_error(format!(
                 "throttle raised to {rate}/s: producer traffic alone is {inflow}/s"
             ));
         } else if let Some(overload_reason) = overload_reason.filter(|_| limit < before) {
-            self.terminal.complain(format!("throttle lowered to {rate}/s: {overload_reason}"));
+            self.terminal.print_error(format!("throttle lowered to {rate}/s: {overload_reason}"));
         }
         Ok(())
     }
@@ -319,7 +320,7 @@ impl<'a> Moving<'a> {
         };
         let Progress { partitions, partitions_done, .. } = self.progress;
         let (all, done, speed) = (size(bytes), size(copied), size(rate));
-        self.terminal.complain(format!(
+        self.terminal.print_error(format!(
             "{partitions_done} of {partitions} partitions, {done} of {all}, {speed}/s{ahead}"
         ));
         (self.progress.reported, self.progress.copied, self.progress.left) = (now, copied, left);

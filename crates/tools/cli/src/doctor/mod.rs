@@ -172,7 +172,7 @@ pub fn run(
         Ok(false) => ExitCode::SUCCESS,
         Ok(true) => ExitCode::FAILURE,
         Err(error) => {
-            terminal.complain(format!("ottla: {error}"));
+            terminal.print_error(format!("ottla: {error}"));
             ExitCode::FAILURE
         }
     }
@@ -260,16 +260,16 @@ fn show(format: Format, findings: &[Finding], terminal: &mut Terminal) -> Result
             })
         };
         let list: serde_json::Value = findings.iter().map(object).collect();
-        terminal.say(format!("{list:#}"))?;
+        terminal.print(format!("{list:#}"))?;
         return Ok(());
     }
     let is_coloured = is_coloured();
     for Finding { level, area, text, remedy } in findings {
         let word = format!("{:7}", level.word());
         let word = if is_coloured { painted(level.tint(), &word) } else { word };
-        terminal.say(format!("{word}  {area:8}  {}", printable(text)))?;
+        terminal.print(format!("{word}  {area:8}  {}", printable(text)))?;
         if let Some(remedy) = remedy {
-            terminal.say(format!("{:19}{}", "", printable(remedy)))?;
+            terminal.print(format!("{:19}{}", "", printable(remedy)))?;
         }
     }
     Ok(())

@@ -25,7 +25,7 @@ pub(super) fn unfinished(link: &LinkReport) -> Option<String> {
 
 pub(super) fn list(context: &mut Context<'_>, links: &[LinkReport]) -> Result<(), Error> {
     if context.format == Format::Json {
-        return say_json(context, &json!(links));
+        return print_json(context, &json!(links));
     }
     if links.is_empty() {
         return note(
@@ -51,13 +51,13 @@ pub(super) fn list(context: &mut Context<'_>, links: &[LinkReport]) -> Result<()
     table(context, &header, links.iter().map(row).collect())
 }
 
-fn say_json(context: &mut Context<'_>, value: &Value) -> Result<(), Error> {
-    Ok(context.terminal.say(format!("{value:#}"))?)
+fn print_json(context: &mut Context<'_>, value: &Value) -> Result<(), Error> {
+    Ok(context.terminal.print(format!("{value:#}"))?)
 }
 
 pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), Error> {
     if context.format == Format::Json {
-        return say_json(context, &json!(link));
+        return print_json(context, &json!(link));
     }
     let now_ms = context.env.clock().wall_ms();
     let contact = match link.contact_ms.map(|contact_ms| (now_ms - contact_ms).max(0)) {
@@ -87,15 +87,15 @@ pub(super) fn show(context: &mut Context<'_>, link: &LinkReport) -> Result<(), E
     lines.extend(link.options.throttle.map(|rate| format!("throttle {}/s", bytes(rate as i64))));
     lines.extend(link.waiting_for.as_ref().map(|what| format!("waiting  for {what}")));
     for line in lines {
-        context.terminal.say(printable(&line))?;
+        context.terminal.print(printable(&line))?;
     }
     topics(context, &link.topics)?;
     for (title, texts) in [("Problems:", &link.problems), ("Not copied:", &link.not_copied)] {
         if !texts.is_empty() {
-            context.terminal.say(format!("\n{title}"))?;
+            context.terminal.print(format!("\n{title}"))?;
         }
         for text in texts {
-            context.terminal.say(format!("  {}", printable(text)))?;
+            context.terminal.print(format!("  {}", printable(text)))?;
         }
     }
     Ok(())
@@ -127,6 +127,6 @@ fn topics(context: &mut Context<'_>, topics: &[TopicReport]) -> Result<(), Error
     if rows.is_empty() {
         return Ok(());
     }
-    context.terminal.say("")?;
+    context.terminal.print("")?;
     table(context, &["topic", "partitions", "lag", "behind", "state"], rows)
 }

@@ -108,7 +108,7 @@ async fn wait(context: &mut Context<'_>, links: &Links, name: &str) -> Result<Li
         };
         if context.env.now() >= progress_at {
             progress_at = context.env.now() + PROGRESS_INTERVAL;
-            context.terminal.complain(printable(progress.trim_end()));
+            context.terminal.print_error(printable(progress.trim_end()));
         }
         context.env.sleep(POLL_INTERVAL).await;
     }

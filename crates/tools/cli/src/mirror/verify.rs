@@ -29,7 +29,7 @@ pub(super) async fn run(
             progress_at = context.env.now() + PROGRESS_INTERVAL;
             context
                 .terminal
-                .complain(format!("{} left", counted(verifier.topics_left() as u64, "topic")));
+                .print_error(format!("{} left", counted(verifier.topics_left() as u64, "topic")));
         }
         all.extend(verifier.next_topic().await.map_err(failed)?);
     }

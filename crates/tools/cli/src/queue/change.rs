@@ -98,8 +98,10 @@ pub(super) fn report(
 ) -> Result<(), Error> {
     fields["executed"] = execute.into();
     match context.format {
-        Format::Json => context.terminal.say(format!("{fields:#}"))?,
-        Format::Table => text.lines().try_for_each(|line| context.terminal.say(printable(line)))?,
+        Format::Json => context.terminal.print(format!("{fields:#}"))?,
+        Format::Table => {
+            text.lines().try_for_each(|line| context.terminal.print(printable(line)))?
+        }
     }
     if execute { Ok(()) } else { note(context, DRY_RUN) }
 }

@@ -142,7 +142,7 @@ fn add_secret(
 pub(super) fn print_secret(context: &mut Context<'_>, secret: Option<String>) -> Result<(), Error> {
     let Some(secret) = secret else { return Ok(()) };
     note(context, "This secret signs the requests. It cannot be shown again:")?;
-    Ok(context.terminal.say(match context.format {
+    Ok(context.terminal.print(match context.format {
         Format::Json => json!({"secret": secret}).to_string(),
         Format::Table => secret,
     })?)

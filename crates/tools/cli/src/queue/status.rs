@@ -18,7 +18,7 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let mut queues = queue_admin::list(&context.admin).await.map_err(failed)?;
     queue_admin::count_amqp_consumers(&context.admin, &mut queues).await;
     match context.format {
-        Format::Json => Ok(context.terminal.say(format!("{:#}", json!(queues)))?),
+        Format::Json => Ok(context.terminal.print(format!("{:#}", json!(queues)))?),
         Format::Table if queues.is_empty() => {
             note(context, "no queues; create one with: ottla queue create NAME")
         }
@@ -69,12 +69,12 @@ fn push_state(push: &Push) -> Cell {
 pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
     let queue = describe(context, name).await?;
     if context.format == Format::Json {
-        return Ok(context.terminal.say(format!("{:#}", json!(queue)))?);
+        return Ok(context.terminal.print(format!("{:#}", json!(queue)))?);
     }
     summary(context, std::slice::from_ref(&queue))?;
     queue.warnings.iter().for_each(|warning| warn(context, warning));
     if let Some(Push { url, status: Some(status), .. }) = &queue.push {
-        context.terminal.say(format!(
+        context.terminal.print(format!(
             "\nBroker {} pushes to {url}: {} acknowledged, {} failed.",
             status.broker, status.acknowledged, status.failed
         ))?;
@@ -83,7 +83,7 @@ pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Er
             Some(at_ms) => format!("Last failure, {} ago: {error}", duration(now_ms - at_ms)),
             None => format!("Blocked: {error}"),
         });
-        line.map(|line| context.terminal.say(printable(&line))).transpose()?;
+        line.map(|line| context.terminal.print(printable(&line))).transpose()?;
     }
     let row = |it: &PartitionDepth| {
         vec![
@@ -96,13 +96,13 @@ pub(super) async fn show(context: &mut Context<'_>, name: &str) -> Result<(), Er
             age(it.oldest_age_ms),
         ]
     };
-    context.terminal.say("")?;
+    context.terminal.print("")?;
     let header = ["topic", "partition", "start offset", "depth", "in flight", "delayed", "oldest"];
     table(context, &header, queue.partitions.iter().map(row).collect())?;
     let setting = |(name, value): (&String, &Option<String>)| {
         vec![Cell::from(&**name), Cell::from(value.as_deref().unwrap_or("(hidden)"))]
     };
-    context.terminal.say("")?;
+    context.terminal.print("")?;
     table(context, &["setting", "value"], queue.settings.0.iter().map(setting).collect())
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn peek(
     if context.format == Format::Json {
         return Ok(context
             .terminal
-            .say(format!("{:#}", Value::from_iter(peeked.iter().map(to_json))))?);
+            .print(format!("{:#}", Value::from_iter(peeked.iter().map(to_json))))?);
     }
     if peeked.is_empty() {
         let what = if dead_letters { "dead letters" } else { "unfinished records" };

@@ -131,7 +131,7 @@ async fn read(arguments: &ReadArguments, context: &mut Context<'_>) -> Result<()
         show(context, &mut table, &records)?;
     }
     if left == asked && context.format == Format::Table {
-        context.terminal.complain("no records");
+        context.terminal.print_error("no records");
     }
     Ok(consumer.close().await?)
 }
@@ -155,7 +155,7 @@ async fn report_outage(
     if let Some(problem) = &current
         && current != *reported
     {
-        context.terminal.complain(format!("warning: still trying, but {problem}"));
+        context.terminal.print_error(format!("warning: still trying, but {problem}"));
     }
     *reported = current;
 }
@@ -246,7 +246,7 @@ fn show(
     match context.format {
         Format::Table => {
             for line in table.lines(&rows) {
-                context.terminal.say(line)?;
+                context.terminal.print(line)?;
             }
         }
         Format::Json => {
@@ -254,7 +254,7 @@ fn show(
                 let mut object = object(HEADER, row);
                 object["time"] = record.timestamp.into();
                 object["headers"] = headers_as_json(record);
-                context.terminal.say(object.to_string())?;
+                context.terminal.print(object.to_string())?;
             }
         }
     }

@@ -134,7 +134,7 @@ impl<'a> Decoding<'a> {
                 Err(_) if self.warned.contains(&part) => {}
                 Err(why) => {
                     self.warned.push(part);
-                    context.terminal.complain(format!(
+                    context.terminal.print_error(format!(
                         "ottla: {}s that cannot be decoded are printed as they are stored; the \
                          first is at partition {}, offset {}: {why}",
                         part.name(),

@@ -94,7 +94,7 @@ pub(super) async fn run(arguments: WriteArguments, context: &mut Context<'_>) ->
     writing.settle(context).await?;
     if context.format == Format::Table {
         let records = counted(writing.written, "record");
-        context.terminal.complain(format!("wrote {records} to {}", arguments.topic));
+        context.terminal.print_error(format!("wrote {records} to {}", arguments.topic));
     }
     writing.producer.close().await;
     Ok(())
@@ -136,7 +136,7 @@ async fn watched<T>(
         done = &mut work => return done,
         problem = problem => problem,
     };
-    context.terminal.complain(format!("warning: still trying, but {problem}"));
+    context.terminal.print_error(format!("warning: still trying, but {problem}"));
     work.await
 }
 
@@ -189,7 +189,7 @@ async fn lines(
 ) -> Result<(), Error> {
     let is_typed = std::io::stdin().is_terminal();
     if is_typed {
-        context.terminal.complain("Type one record per line; press Ctrl-D to finish.");
+        context.terminal.print_error("Type one record per line; press Ctrl-D to finish.");
     }
     let mut input = Input::stdin();
     loop {
@@ -264,7 +264,7 @@ impl Writing {
                     "partition": delivered.partition,
                     "offset": delivered.offset,
                 });
-                context.terminal.say(stored.to_string())?;
+                context.terminal.print(stored.to_string())?;
             }
         }
         Ok(context.terminal.flush()?)

@@ -61,11 +61,11 @@ impl Create {
         password.activate(context).await?;
         let saved = self.save.as_ref().map(|path| format!("; client properties saved to {path}"));
         let saved = saved.unwrap_or_default();
-        context.terminal.complain(format!("created tenant {name} with user {login}{saved}"));
+        context.terminal.print_error(format!("created tenant {name} with user {login}{saved}"));
         if let Some(holders) = creation.outsiders {
-            context
-                .terminal
-                .complain(format!("warning: existing ACLs give {holders} access to tenant {name}"));
+            context.terminal.print_error(format!(
+                "warning: existing ACLs give {holders} access to tenant {name}"
+            ));
         }
         warn_of_open_cluster(context).await;
         Ok(())
@@ -74,14 +74,14 @@ impl Create {
 
 async fn warn_of_open_cluster(context: &mut Context<'_>) {
     if !context.properties.get("security.protocol").is_some_and(|it| it.starts_with("SASL")) {
-        context.terminal.complain(
+        context.terminal.print_error(
             "warning: this command did not connect with SASL; set bootstrap.servers in the client \
              properties to a listener that enables SCRAM-SHA-512",
         );
     }
     let acls = context.admin.describe_acls(None).await;
     if matches!(acls, Err(ClientError::Refused { code: ErrorCode::SecurityDisabled, .. })) {
-        context.terminal.complain(
+        context.terminal.print_error(
             "warning: the cluster has no authorizer, so every client outside a tenant can access \
              all tenants; set authorizer.class.name, or start the node with --secure",
         );

@@ -95,7 +95,7 @@ async fn change(
     let tenant = find(&context.admin, name).await?.filter(|tenant| tenant.state != DELETED);
     tenant.ok_or_else(|| no_such_tenant(name))?;
     alter(&context.admin, name, changes).await?;
-    context.terminal.complain(format!("{done} tenant {name}"));
+    context.terminal.print_error(format!("{done} tenant {name}"));
     Ok(())
 }
 
@@ -128,8 +128,8 @@ async fn delete(context: &mut Context<'_>, name: &str, with_topics: bool) -> Res
             "tenant {name} has Iceberg tables; to delete them with all their rows, add --with-topics"
         )));
     }
-    let progress = |text| context.terminal.complain(text);
+    let progress = |text| context.terminal.print_error(text);
     tenant_admin::delete(&context.admin, tenant, progress).await.map_err(failed)?;
-    context.terminal.complain(format!("deleted tenant {name}"));
+    context.terminal.print_error(format!("deleted tenant {name}"));
     Ok(())
 }

@@ -62,10 +62,10 @@ async fn stream(
         let now = sampler.take().await?;
         let view = View::new(&before, &now);
         match context.format {
-            Format::Json => context.terminal.say(view.json().to_string())?,
+            Format::Json => context.terminal.print(view.json().to_string())?,
             Format::Table => {
                 for line in view.lines(Order::default(), None) {
-                    context.terminal.say(line)?;
+                    context.terminal.print(line)?;
                 }
             }
         }

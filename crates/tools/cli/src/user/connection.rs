@@ -94,7 +94,7 @@ impl Connection {
                 "sasl.mechanism": "SCRAM-SHA-512",
                 "ca": authority,
             });
-            context.terminal.say(format!("{object:#}"))?;
+            context.terminal.print(format!("{object:#}"))?;
             return Ok(());
         }
         for (clients, text) in [
@@ -102,9 +102,9 @@ impl Connection {
             ("librdkafka: C, Python, Go, .NET, Node", self.librdkafka()),
             ("environment variables", self.environment()),
         ] {
-            context.terminal.say(format!("# {clients}\n{text}"))?;
+            context.terminal.print(format!("# {clients}\n{text}"))?;
         }
-        context.terminal.complain("Save the password now: it cannot be shown again.");
+        context.terminal.print_error("Save the password now: it cannot be shown again.");
         Ok(())
     }
 }

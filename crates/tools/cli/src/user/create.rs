@@ -82,7 +82,7 @@ impl Create {
         context.admin.check_user_name(&user).await?;
         let known = context.admin.describe_principals(&[(user.clone(), Str::new())]).await?;
         if known.iter().flatten().any(|it| !it.exists && it.has_unknown_groups) {
-            context.terminal.complain(format!(
+            context.terminal.print_error(format!(
                 "warning: LDAP is unavailable; an LDAP user named {name} would be locked out"
             ));
         }
@@ -108,7 +108,7 @@ impl Create {
         if let Some(path) = &self.save {
             context
                 .terminal
-                .complain(format!("created user {name}; client properties saved to {path}"));
+                .print_error(format!("created user {name}; client properties saved to {path}"));
         }
         let mut older = authorization::of(&existing, &principal(name));
         older.retain(|rule| !rules.contains(rule));
@@ -116,7 +116,7 @@ impl Create {
             let resources = authorization::summary(&older, &principal(name));
             context
                 .terminal
-                .complain(format!("warning: user {name} also has existing ACLs on {resources}"));
+                .print_error(format!("warning: user {name} also has existing ACLs on {resources}"));
         }
         Ok(())
     }
@@ -209,7 +209,7 @@ impl Undo {
         }
         // What the cluster refuses to remove, it has also refused to add.
         if undone.is_err_and(|error| !matches!(error, ClientError::Refused { .. })) {
-            context.terminal.complain(format!(
+            context.terminal.print_error(format!(
                 "warning: ACLs or quotas may be left; run `ottla user delete {user}`"
             ));
         }
@@ -225,7 +225,7 @@ async fn warn_of_tenants(context: &mut Context<'_>, user: &str, rules: &Rules) {
         if rules.iter().any(|acl| authorization::opens_tenant(acl, tenant)) {
             context
                 .terminal
-                .complain(format!("warning: user {user} has access to tenant {tenant}"));
+                .print_error(format!("warning: user {user} has access to tenant {tenant}"));
         }
     }
 }

@@ -133,12 +133,12 @@ async fn change_password(
     }
     NewPassword::generate(context, name, save)?.activate(context).await?;
     if let Some(path) = save {
-        context.terminal.complain(format!(
+        context.terminal.print_error(format!(
             "changed the password of user {name}; client properties saved to {path}"
         ));
     }
     if let Some(path) = stale_file(context, name) {
-        context.terminal.complain(format!(
+        context.terminal.print_error(format!(
             "warning: {path} still has the old password of user {name} and no longer \
              authenticates; update its sasl.jaas.config"
         ));
@@ -233,7 +233,7 @@ async fn delete(context: &mut Context<'_>, name: &str) -> Result<(), Error> {
         }
         Err(error) => return Err(error.into()),
     };
-    context.terminal.complain(format!("deleted user {name}{left}"));
+    context.terminal.print_error(format!("deleted user {name}{left}"));
     for warning in queue_admin::warnings_about_owner(&context.admin, name).await {
         warn(context, &warning);
     }

@@ -56,7 +56,7 @@ impl<'a> NewPassword<'a> {
                 self.discard(context);
             } else if let Some(path) = self.save {
                 // After a timeout the password may be valid all the same.
-                context.terminal.complain(format!("the new password is in {}", staged(path)));
+                context.terminal.print_error(format!("the new password is in {}", staged(path)));
             }
             return Err(error.into());
         }

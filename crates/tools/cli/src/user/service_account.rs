@@ -92,7 +92,7 @@ impl NewAccount {
             _ = context.admin.delete_user(&name).await;
             return Err(error.into());
         }
-        context.terminal.complain(format!("created service account {name}"));
+        context.terminal.print_error(format!("created service account {name}"));
         Ok(())
     }
 }

@@ -33,11 +33,11 @@ pub(crate) async fn find(
             None => found.unknown.push(Kind::Connector),
         }
     }
-    let picture = match looked {
-        Ok(picture) => picture,
+    let snapshot = match looked {
+        Ok(snapshot) => snapshot,
         Err(error) => {
             found.problems.push(Problem::unreachable(&error.message));
-            let of_picture = [
+            let of_snapshot = [
                 Kind::Broker,
                 Kind::Leader,
                 Kind::Replica,
@@ -48,23 +48,23 @@ pub(crate) async fn find(
                 Kind::Push,
                 Kind::Table,
             ];
-            found.unknown.extend(of_picture);
+            found.unknown.extend(of_snapshot);
             return found;
         }
     };
     if settings.partitions {
-        problems::replicas(picture, &mut found.problems);
+        problems::replicas(snapshot, &mut found.problems);
     }
     if settings.disk_percent > 0 {
         let room_min = f64::from(settings.disk_percent) / 100.0;
-        problems::disks(picture, room_min, &mut found.problems);
+        problems::disks(snapshot, room_min, &mut found.problems);
     }
-    problems::balancer(picture, &mut found.problems);
-    problems::storage(picture, &mut found.problems);
-    problems::mirrors(picture, &mut found.problems);
-    problems::pushes(picture, &mut found.problems);
-    problems::tables(picture, &mut found.problems);
-    if settings.lag_seconds > 0 && late(console, settings, picture, &mut found).await.is_err() {
+    problems::balancer(snapshot, &mut found.problems);
+    problems::storage(snapshot, &mut found.problems);
+    problems::mirrors(snapshot, &mut found.problems);
+    problems::pushes(snapshot, &mut found.problems);
+    problems::tables(snapshot, &mut found.problems);
+    if settings.lag_seconds > 0 && late(console, settings, snapshot, &mut found).await.is_err() {
         found.unknown.push(Kind::Lag);
     }
     found
@@ -74,18 +74,18 @@ pub(crate) async fn find(
 async fn late(
     console: &Console,
     settings: &Settings,
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     found: &mut Found,
 ) -> Result<(), Error> {
     let is_behind = |group: &&Group| group.lag() > 0 && !settings.excepts(&group.id);
-    let mut groups: Vec<&Group> = picture.groups.iter().flatten().filter(is_behind).collect();
+    let mut groups: Vec<&Group> = snapshot.groups.iter().flatten().filter(is_behind).collect();
     groups.shared_sort_by_key(|group| std::cmp::Reverse(group.lag()));
     let admin = Admin::new(console.cluster());
     let limit_ms = i64::try_from(settings.lag_seconds).unwrap_or(i64::MAX).saturating_mul(1_000);
-    let oldest_ms = picture.time_ms.saturating_sub(limit_ms).max(0);
+    let oldest_ms = snapshot.time_ms.saturating_sub(limit_ms).max(0);
     let mut count = 0;
     for group in groups.into_iter().take(CHECKED_MAX) {
-        if !is_late(&admin, group, picture, oldest_ms).await? {
+        if !is_late(&admin, group, snapshot, oldest_ms).await? {
             continue;
         }
         count += 1;
@@ -102,11 +102,11 @@ async fn late(
 async fn is_late(
     admin: &Admin,
     group: &Group,
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     oldest_ms: i64,
 ) -> Result<bool, Error> {
     let mut committed = committed(admin, group).await?;
-    let end = |topic: &str, partition| picture.topic(topic)?.partition(partition)?.end;
+    let end = |topic: &str, partition| snapshot.topic(topic)?.partition(partition)?.end;
     committed.retain(|at, offset| end(&at.0, at.1).is_some_and(|end| *offset < end));
     // The first record that may still wait, if there is one.
     let firsts = look_up(admin, committed.keys(), oldest_ms).await?;

@@ -257,7 +257,7 @@ impl Alerts {
             return false;
         }
         let cluster = match &looked {
-            Ok(picture) => picture.cluster_id.to_string(),
+            Ok(snapshot) => snapshot.cluster_id.to_string(),
             Err(_) => cluster_id(console).await,
         };
         let mut has_told = false;
@@ -298,7 +298,7 @@ impl Alerts {
 /// The cluster's id as it was known last.
 async fn cluster_id(console: &Console) -> String {
     let known = console.survey().known();
-    known.map_or(String::new(), |picture| picture.cluster_id.to_string())
+    known.map_or(String::new(), |snapshot| snapshot.cluster_id.to_string())
 }
 
 /// Sends messages to the address that an operator gave. Redirections are not followed, and nothing

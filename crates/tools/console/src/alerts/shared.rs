@@ -98,10 +98,10 @@ impl Shared {
     }
 
     /// Whether this node sends the notifications, because no node ahead of it responds.
-    pub(crate) async fn is_notifier(&self, picture: &ClusterSnapshot) -> bool {
-        let partition = picture.topic(TOPIC.as_str()).and_then(|topic| topic.partition(0));
+    pub(crate) async fn is_notifier(&self, snapshot: &ClusterSnapshot) -> bool {
+        let partition = snapshot.topic(TOPIC.as_str()).and_then(|topic| topic.partition(0));
         let leader = partition.map(|partition| partition.leader).filter(|leader| *leader >= 0);
-        let brokers = picture.brokers.iter().map(|broker| broker.id).collect();
+        let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();
         for id in Placement::with_leader(brokers, leader).ahead_of(self.node) {
             if self.is_alive(id).await {
                 return false;

@@ -14,7 +14,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let keeper = call.console.keeper();
     let alerts = keeper.alerts().await;
     let settings = alerts.settings();
-    let looked = call.console.survey().latest().await.map(|view| view.picture);
+    let looked = call.console.survey().latest().await.map(|view| view.snapshot);
     let found = find(&call.console, &settings, looked.as_deref()).await;
     let failures = settings.receivers.iter().filter_map(|receiver| {
         Some(json!({"id": receiver.id, "reason": alerts.failure(receiver.id)?}))

@@ -14,7 +14,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let settings = call.console.settings();
     let mut topic = settings.audit_topic.clone();
     if settings.node_id.is_none()
-        && let Some(broker) = call.console.survey().latest().await?.picture.brokers.first()
+        && let Some(broker) = call.console.survey().latest().await?.snapshot.brokers.first()
     {
         let entries = call.admin().report(broker.id, report::SERVICES).await?;
         topic = entries.iter().find(|it| it.0 == "audit.log.topic").map(|it| it.1.to_string());

@@ -12,9 +12,9 @@ use crate::error::Error;
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let view = call.console.survey().latest().await?;
-    let picture = view.picture;
+    let snapshot = view.snapshot;
     let mut counts: BTreeMap<i32, (usize, usize, usize)> = BTreeMap::new();
-    for partition in picture.topics.iter().flat_map(|topic| &topic.partitions) {
+    for partition in snapshot.topics.iter().flat_map(|topic| &topic.partitions) {
         counts.entry(partition.leader).or_default().0 += 1;
         for replica in &*partition.replicas {
             let counts = counts.entry(*replica).or_default();
@@ -22,7 +22,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
             counts.2 += usize::from(!partition.isr.contains(replica));
         }
     }
-    let present = picture.brokers.iter().map(|broker| {
+    let present = snapshot.brokers.iter().map(|broker| {
         let (leaders, replicas, behind) = counts.remove(&broker.id).unwrap_or_default();
         let dirs = broker.dirs.iter().map(|dir| {
             json!({
@@ -51,11 +51,11 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
                "dirs": []})
     }));
     answer(&json!({
-        "time_ms": picture.time_ms,
-        "cluster_id": &*picture.cluster_id,
+        "time_ms": snapshot.time_ms,
+        "cluster_id": &*snapshot.cluster_id,
         "failure": view.failure,
         "brokers": brokers,
-        "balancer": picture.balancer,
+        "balancer": snapshot.balancer,
         "quorum": quorum(&call).await,
     }))
 }

@@ -40,14 +40,14 @@ fn summary(group: &Group) -> Value {
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let mut view = call.console.survey().latest().await?;
-    if !view.picture.is_complete() {
+    if !view.snapshot.is_complete() {
         view = call.console.survey().after_change().await?;
     }
-    let groups = view.picture.groups.iter().flatten().map(summary).collect::<Vec<_>>();
+    let groups = view.snapshot.groups.iter().flatten().map(summary).collect::<Vec<_>>();
     answer(&json!({
-        "time_ms": view.picture.time_ms,
+        "time_ms": view.snapshot.time_ms,
         "failure": view.failure,
-        "missing": view.picture.missing,
+        "missing": view.snapshot.missing,
         "groups": groups,
     }))
 }
@@ -78,12 +78,12 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let id = group_id(&call);
     let survey = call.console.survey();
     let mut view = survey.latest().await?;
-    if view.picture.group(&id).is_none() {
+    if view.snapshot.group(&id).is_none() {
         view = survey.after_change().await?;
     }
-    let group = view.picture.group(&id).ok_or_else(|| unknown(&id))?;
+    let group = view.snapshot.group(&id).ok_or_else(|| unknown(&id))?;
     let members = members(&call, group).await?;
-    let lags = lags(&call, &view.picture, (group, &members)).await?;
+    let lags = lags(&call, &view.snapshot, (group, &members)).await?;
     let partitions = partitions(&call.console, &lags, &members).await;
     // The totals are those of the partitions shown, not of the older snapshot.
     let mut topics = lag::by_topic(&lags);
@@ -154,16 +154,16 @@ pub(crate) async fn look_up(
 /// The lag in each partition, from offsets that are fetched now.
 async fn lags(
     call: &Call,
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     (group, members): (&Group, &[Member]),
 ) -> Result<Vec<PartitionLag>, Error> {
     let admin = call.admin();
     let connectors = call.console.connectors().await.unwrap_or_default();
     let mut positions = positions(&admin, group).await?;
-    let is_sink = add_expected(&mut positions, (&group.id, members), picture, &connectors);
+    let is_sink = add_expected(&mut positions, (&group.id, members), snapshot, &connectors);
     let ends = look_up(&admin, positions.keys(), -1).await?;
     let bounds = |at: &TopicPartition| {
-        let start = picture.topic(&at.0).and_then(|topic| topic.partition(at.1)?.start);
+        let start = snapshot.topic(&at.0).and_then(|topic| topic.partition(at.1)?.start);
         (start, ends.get(at).map(|end| end.offset))
     };
     Ok(lag::by_partition(&positions, is_sink, bounds))

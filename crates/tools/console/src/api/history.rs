@@ -12,10 +12,10 @@ use crate::metrics::{Metric, Metrics, STEP_MS, Scope, in_steps};
 const BUSIEST: usize = 5;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
-    let picture = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     // Whoever may not see a topic or a group does not see what it did either.
-    let topic = call.query.get("topic").map(|name| picture.topic(name).is_some().then_some(name));
-    let group = call.query.get("group").map(|id| picture.group(id).is_some().then_some(id));
+    let topic = call.query.get("topic").map(|name| snapshot.topic(name).is_some().then_some(name));
+    let group = call.query.get("group").map(|id| snapshot.group(id).is_some().then_some(id));
     let may_see_all = has(&call, Right::Describe).await?;
     let history = |metrics: &mut Metrics| {
         let day = metrics.day();
@@ -31,7 +31,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
             (_, Some(id)) => json!({"lag": id.and_then(|id| of((Scope::Group, Metric::Lag), id))}),
             _ => {
                 let busiest = day.subjects(produced).into_iter();
-                let busiest = busiest.filter(|name| picture.topic(name).is_some()).take(BUSIEST);
+                let busiest = busiest.filter(|name| snapshot.topic(name).is_some()).take(BUSIEST);
                 let busiest =
                     busiest.map(|name| json!({"topic": name, "written": of(produced, name)}));
                 json!({

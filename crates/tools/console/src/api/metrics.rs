@@ -117,7 +117,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let named = scopes.iter().find_map(|(name, scope)| Some((*scope, call.query.get(name)?)));
     let (scope, subject) =
         by.map(|(scope, _)| (scope, "")).or(named).unwrap_or((Scope::Cluster, ""));
-    let snapshot = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     let connectors = match scope {
         Scope::Connector => call.console.connectors().await.unwrap_or_default(),
         _ => std::sync::Arc::default(),

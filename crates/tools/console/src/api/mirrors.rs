@@ -8,10 +8,10 @@ use crate::error::Error;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let view = call.console.survey().latest().await?;
-    let picture = &view.picture;
+    let snapshot = &view.snapshot;
     answer(&json!({
-        "time_ms": picture.time_ms,
+        "time_ms": snapshot.time_ms,
         "failure": view.failure,
-        "links": *picture.mirrors,
+        "links": *snapshot.mirrors,
     }))
 }

@@ -135,9 +135,9 @@ async fn lift_when_done(admin: Admin) {
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     let admin = call.admin();
     let moving = admin.list_reassignments().await?;
-    let picture = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     let copied = copied(&call, &moving).await;
-    let total = |at: &(Str, i32)| picture.topic(&at.0)?.partition(at.1)?.bytes;
+    let total = |at: &(Str, i32)| snapshot.topic(&at.0)?.partition(at.1)?.bytes;
     let shown = moving.iter().take(LISTED_MAX).map(|(at, moved)| {
         json!({
             "topic": &*at.0,

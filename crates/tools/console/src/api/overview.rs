@@ -15,12 +15,12 @@ use crate::words::count;
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let connectors = call.console.connectors().await;
     let view = call.console.survey().latest().await?;
-    let picture = &view.picture;
+    let snapshot = &view.snapshot;
     let mut problems = Vec::new();
     if let Some(failure) = &view.failure {
         problems.push(Problem::unreachable(failure));
     }
-    problems.extend(find(picture, connectors.as_deref().unwrap_or_default()));
+    problems.extend(find(snapshot, connectors.as_deref().unwrap_or_default()));
     problems.shared_sort_by_key(|problem| !problem.is_error());
     let settings = call.console.settings();
     let version = match settings.node_id {
@@ -35,43 +35,43 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     });
     let now = call.cluster().env().clock().wall_ms();
     answer(&json!({
-        "time_ms": picture.time_ms,
-        "age_ms": (now - picture.time_ms).max(0),
-        "cluster_id": &*picture.cluster_id,
+        "time_ms": snapshot.time_ms,
+        "age_ms": (now - snapshot.time_ms).max(0),
+        "cluster_id": &*snapshot.cluster_id,
         "name": settings.cluster_name,
         "version": version,
         "bootstrap_servers": servers.collect::<Vec<_>>().join(","),
-        "verdict": verdict(picture, &problems),
+        "verdict": verdict(snapshot, &problems),
         "problems": problems,
-        "counts": counts(picture, connectors.as_deref()),
-        "lagging": lagging(picture),
+        "counts": counts(snapshot, connectors.as_deref()),
+        "lagging": lagging(snapshot),
         "traffic": call.console.survey().traffic(),
-        "missing": picture.missing,
+        "missing": snapshot.missing,
     }))
 }
 
-fn own_groups(picture: &ClusterSnapshot) -> Option<Vec<&Group>> {
-    Some(picture.groups.as_ref()?.iter().filter(|group| !group.is_internal()).collect())
+fn own_groups(snapshot: &ClusterSnapshot) -> Option<Vec<&Group>> {
+    Some(snapshot.groups.as_ref()?.iter().filter(|group| !group.is_internal()).collect())
 }
 
 /// The groups with the highest lag, with the same numbers as the problems that name them.
-fn lagging(picture: &ClusterSnapshot) -> Vec<Value> {
+fn lagging(snapshot: &ClusterSnapshot) -> Vec<Value> {
     const SHOWN: usize = 5;
-    let mut groups = own_groups(picture).unwrap_or_default();
+    let mut groups = own_groups(snapshot).unwrap_or_default();
     groups.retain(|group| group.lag() > 0);
     groups.sort_by_cached_key(|group| std::cmp::Reverse(group.lag()));
     let row = |group: &Group| json!({"id": &*group.id, "lag": group.lag(), "uncommitted": group.uncommitted()});
     groups.into_iter().take(SHOWN).map(row).collect()
 }
 
-fn verdict(picture: &ClusterSnapshot, problems: &[Problem]) -> String {
+fn verdict(snapshot: &ClusterSnapshot, problems: &[Problem]) -> String {
     let errors = problems.iter().filter(|problem| problem.is_error()).count();
     let warnings = count(problems.len() - errors, "warning", "warnings");
     match (errors, problems.len() - errors) {
         (0, 0) => {
-            let topics = picture.topics.iter().filter(|topic| !topic.is_internal).count();
-            let groups = own_groups(picture).map_or(0, |groups| groups.len());
-            let mut parts = vec![count(picture.brokers.len(), "broker", "brokers")];
+            let topics = snapshot.topics.iter().filter(|topic| !topic.is_internal).count();
+            let groups = own_groups(snapshot).map_or(0, |groups| groups.len());
+            let mut parts = vec![count(snapshot.brokers.len(), "broker", "brokers")];
             parts.push(count(topics, "topic", "topics"));
             if groups > 0 {
                 parts.push(count(groups, "consumer group", "consumer groups"));
@@ -85,26 +85,26 @@ fn verdict(picture: &ClusterSnapshot, problems: &[Problem]) -> String {
 }
 
 /// Topics, partitions and groups are counted as their lists show them: without internal ones.
-fn counts(picture: &ClusterSnapshot, connectors: Option<&[Connector]>) -> Value {
+fn counts(snapshot: &ClusterSnapshot, connectors: Option<&[Connector]>) -> Value {
     let (internal, own): (Vec<&Topic>, Vec<&Topic>) =
-        picture.topics.iter().partition(|topic| topic.is_internal);
+        snapshot.topics.iter().partition(|topic| topic.is_internal);
     let partitions = |topics: &[&Topic]| topics.iter().map(|it| it.partitions.len()).sum::<usize>();
-    let groups = own_groups(picture);
+    let groups = own_groups(snapshot);
     let failed = connectors.unwrap_or_default().iter().filter(|it| it.failures() > 0);
     json!({
-        "brokers": picture.brokers.len(),
+        "brokers": snapshot.brokers.len(),
         "topics": own.len(),
         "internal_topics": internal.len(),
         "partitions": partitions(&own),
         "internal_partitions": partitions(&internal),
-        "under_replicated": picture.topics.iter().map(Topic::under_replicated).sum::<usize>(),
-        "offline": picture.topics.iter().map(Topic::without_leader).sum::<usize>(),
+        "under_replicated": snapshot.topics.iter().map(Topic::under_replicated).sum::<usize>(),
+        "offline": snapshot.topics.iter().map(Topic::without_leader).sum::<usize>(),
         "groups": groups.as_ref().map(Vec::len),
         "lag_is_estimate": groups.iter().flatten().any(|it| it.uncommitted() > 0 && it.lag() > 0),
         "lag": groups.map(|groups| groups.into_iter().map(Group::lag).sum::<i64>()),
         "connectors": connectors.map(<[Connector]>::len),
         "failed_connectors": failed.count(),
-        "bytes": picture.topics.iter().filter_map(|topic| topic.bytes).sum::<i64>(),
+        "bytes": snapshot.topics.iter().filter_map(|topic| topic.bytes).sum::<i64>(),
         "rate": own.iter().filter_map(|topic| topic.rate).reduce(|a, b| a + b),
     })
 }
@@ -116,12 +116,12 @@ mod tests {
     #[test]
     fn the_verdict_counts_every_problem_and_the_counts_agree() {
         let internal = Topic { is_internal: true, ..Topic::with_records("_schemas", 1) };
-        let picture = ClusterSnapshot::of_topics(0, vec![internal, Topic::with_records("t", 1)]);
+        let snapshot = ClusterSnapshot::of_topics(0, vec![internal, Topic::with_records("t", 1)]);
         let problems = [Problem::unreachable("down"), Problem::test(), Problem::test()];
-        assert_eq!(verdict(&picture, &problems), "1 error and 2 warnings need attention.");
-        assert_eq!(verdict(&picture, &problems[..1]), "1 error needs attention.");
-        assert_eq!(verdict(&picture, &[]), "The cluster is healthy: 1 broker, 1 topic.");
-        let counts = counts(&picture, None);
+        assert_eq!(verdict(&snapshot, &problems), "1 error and 2 warnings need attention.");
+        assert_eq!(verdict(&snapshot, &problems[..1]), "1 error needs attention.");
+        assert_eq!(verdict(&snapshot, &[]), "The cluster is healthy: 1 broker, 1 topic.");
+        let counts = counts(&snapshot, None);
         for name in ["topics", "partitions", "internal_topics", "internal_partitions"] {
             assert_eq!(counts[name], 1, "{name}");
         }

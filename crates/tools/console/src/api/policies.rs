@@ -22,7 +22,7 @@ const TOPICS_MAX: usize = 1_000;
 
 /// Topics whose configs the user may not describe are left out.
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
-    let snapshot = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     let mut policies = BTreeMap::new();
     for topics in snapshot.topics.chunks(TOPICS_MAX) {
         let names = topics.iter().map(|topic| topic.name.clone()).collect();

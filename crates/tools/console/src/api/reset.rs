@@ -48,7 +48,7 @@ pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
     let id = group_id(&call);
     let view = call.console.survey().after_change().await?;
     let unknown = || Error::not_found(format!("Group {id} does not exist"));
-    let group = view.picture.group(&id).ok_or_else(unknown)?;
+    let group = view.snapshot.group(&id).ok_or_else(unknown)?;
     let admin = call.admin();
     let mut before = committed(&admin, group).await?;
     if let Some(topic) = &reset.topic {

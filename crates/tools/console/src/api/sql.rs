@@ -165,7 +165,7 @@ fn source(description: &Value) -> Value {
 }
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
-    let snapshot = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     let mut catalog = catalog(&call.console, &snapshot).await?;
     // ksqlDB itself rejects this statement.
     let entities = describe(&call.console, "SHOW VIEWS;").await.unwrap_or_default();

@@ -10,29 +10,29 @@ use crate::survey::storage::Backups;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let view = call.console.survey().latest().await?;
-    let (picture, mut found) = (&view.picture, Vec::new());
-    let topics = picture.storage.remote.iter().filter_map(|(name, remote)| {
+    let (snapshot, mut found) = (&view.snapshot, Vec::new());
+    let topics = snapshot.storage.remote.iter().filter_map(|(name, remote)| {
         Some(json!({
             "name": &**name,
-            "local_bytes": picture.topic(name)?.bytes,
+            "local_bytes": snapshot.topic(name)?.bytes,
             "remote_bytes": remote.bytes,
             "lag_bytes": remote.lag_bytes,
             "lag_ms": remote.lag_ms,
             "is_behind": remote.is_behind(),
         }))
     });
-    problems::storage(picture, &mut found);
-    let mut backups = picture.storage.backups.clone();
+    problems::storage(snapshot, &mut found);
+    let mut backups = snapshot.storage.backups.clone();
     if let (Some(backups), Some(created)) =
         (&mut backups, &*call.console.operations().created.lock())
     {
-        backups.add_created(created, picture.time_ms);
+        backups.add_created(created, snapshot.time_ms);
     }
     answer(&json!({
-        "time_ms": picture.time_ms,
+        "time_ms": snapshot.time_ms,
         "failure": view.failure,
         "topics": topics.collect::<Vec<Value>>(),
-        "damage": picture.storage.damage,
+        "damage": snapshot.storage.damage,
         "backups": backups,
         "backups_are_behind": backups.as_ref().is_some_and(Backups::is_behind),
         "has_backup_location": call.console.operations().location.get().is_some(),

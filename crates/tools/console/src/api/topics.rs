@@ -43,9 +43,9 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-fn row<'a>(topic: &'a Topic, picture: &ClusterSnapshot) -> Row<'a> {
+fn row<'a>(topic: &'a Topic, snapshot: &ClusterSnapshot) -> Row<'a> {
     let is_uncommitted = |id: &&str| {
-        let progress = picture.group(id).and_then(|group| group.topics.get(&topic.name));
+        let progress = snapshot.group(id).and_then(|group| group.topics.get(&topic.name));
         progress.is_some_and(|progress| progress.uncommitted > 0)
     };
     Row {
@@ -69,7 +69,7 @@ fn row<'a>(topic: &'a Topic, picture: &ClusterSnapshot) -> Row<'a> {
 }
 
 pub(crate) async fn list(call: Call) -> Result<Response, Error> {
-    let View { picture, failure } = call.console.survey().latest().await?;
+    let View { snapshot, failure } = call.console.survey().latest().await?;
     #[derive(Serialize)]
     struct List<'a> {
         time_ms: i64,
@@ -79,10 +79,10 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
         topics: Vec<Row<'a>>,
     }
     answer(&List {
-        time_ms: picture.time_ms,
-        complete: picture.is_complete(),
+        time_ms: snapshot.time_ms,
+        complete: snapshot.is_complete(),
         failure,
-        topics: picture.topics.iter().map(|topic| row(topic, &picture)).collect(),
+        topics: snapshot.topics.iter().map(|topic| row(topic, &snapshot)).collect(),
     })
 }
 
@@ -90,19 +90,19 @@ fn unknown(name: &str) -> Error {
     Error::not_found(format!("Topic {name} does not exist"))
 }
 
-/// The topic of a request, from a picture that knows it if it exists.
-pub(super) async fn picture_with(call: &Call, name: &str) -> Result<View, Error> {
+/// The topic of a request, from a snapshot that knows it if it exists.
+pub(super) async fn snapshot_with(call: &Call, name: &str) -> Result<View, Error> {
     let survey = call.console.survey();
     let view = survey.latest().await?;
-    let is_there = |view: &View| view.picture.topic(name).is_some();
+    let is_there = |view: &View| view.snapshot.topic(name).is_some();
     let view = if is_there(&view) { view } else { survey.after_change().await? };
     if is_there(&view) { Ok(view) } else { Err(unknown(name)) }
 }
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let name = call.argument(0);
-    let View { picture, .. } = picture_with(&call, name).await?;
-    let topic = picture.topic(name).ok_or_else(|| unknown(name))?;
+    let View { snapshot, .. } = snapshot_with(&call, name).await?;
+    let topic = snapshot.topic(name).ok_or_else(|| unknown(name))?;
     let partition = |partition: &Partition| {
         json!({
             "partition": partition.index,
@@ -114,7 +114,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
             "bytes": partition.bytes,
         })
     };
-    let groups = picture.groups.iter().flatten().filter_map(|group| {
+    let groups = snapshot.groups.iter().flatten().filter_map(|group| {
         let progress = group.topics.get(&topic.name)?;
         Some(json!({
             "id": &*group.id,
@@ -126,8 +126,8 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         }))
     });
     answer(&json!({
-        "time_ms": picture.time_ms,
-        "topic": row(topic, &picture),
+        "time_ms": snapshot.time_ms,
+        "topic": row(topic, &snapshot),
         "partitions": topic.partitions.iter().map(partition).collect::<Vec<_>>(),
         "groups": groups.collect::<Vec<_>>(),
     }))

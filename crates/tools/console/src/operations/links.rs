@@ -64,7 +64,7 @@ pub(super) async fn command(mut call: Call, mode: Mode) -> Result<Response, Erro
         Mode::Execute if is_switch => links.switch(&link.name, command, &scope).await?,
         Mode::Execute => links.command(&link.name, command).await?,
     }
-    // The command is stored even if the page's picture cannot be refreshed.
+    // The command is stored even if the page's snapshot cannot be refreshed.
     _ = call.console.survey().after_change().await;
     answer(&links.report(&link.name)?)
 }

@@ -13,7 +13,7 @@ use wire::{ApiKey, Str};
 
 use super::lag::{self, Position, Positions};
 use super::members;
-use super::picture::{ClusterSnapshot, Group};
+use super::snapshot::{ClusterSnapshot, Group};
 use crate::connectors::Connector;
 use crate::error::Error;
 
@@ -28,12 +28,12 @@ const DENIED_PAUSE: Duration = Duration::from_mins(10);
 
 pub(super) async fn survey(
     cluster: &Cluster,
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     before: Option<&ClusterSnapshot>,
     connectors: &[Connector],
 ) -> Result<Vec<Group>, Error> {
     let mut all = Vec::new();
-    for broker in &picture.brokers {
+    for broker in &snapshot.brokers {
         let connection = cluster.broker(broker.id).await?;
         let response = connection.call(&ListGroupsRequest::default()).await?;
         client_core::check(response.error_code, None)?;
@@ -44,13 +44,13 @@ pub(super) async fn survey(
         all.extend(groups.extract_if(.., |group| {
             let denied = before.and_then(|it| it.group(&group.id)?.denied);
             group.denied =
-                denied.filter(|at| picture.began.saturating_duration_since(*at) < DENIED_PAUSE);
-            group.denied.is_some() || picture.topics.is_empty()
+                denied.filter(|at| snapshot.began.saturating_duration_since(*at) < DENIED_PAUSE);
+            group.denied.is_some() || snapshot.topics.is_empty()
         }));
         groups.shared_sort_by(|a, b| a.kind.cmp(&b.kind));
         for of_kind in groups.chunk_by_mut(|a, b| a.kind == b.kind) {
             for batch in of_kind.chunks_mut(GROUPS_MAX) {
-                complete(cluster, batch, picture, connectors).await?;
+                complete(cluster, batch, snapshot, connectors).await?;
             }
         }
         all.extend(groups);
@@ -65,7 +65,7 @@ pub(super) async fn survey(
 async fn complete(
     cluster: &Cluster,
     groups: &mut [Group],
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     connectors: &[Connector],
 ) -> Result<(), Error> {
     let Some(Group { coordinator, kind, .. }) = groups.first().cloned() else { return Ok(()) };
@@ -85,16 +85,16 @@ async fn complete(
     for group in groups {
         let members = described.get(&group.id).and_then(|members| members.as_ref().ok());
         group.members = if group.has_members() { members.map(Vec::len) } else { Some(0) };
-        group.denied = (!offsets.contains_key(&group.id)).then_some(picture.began);
+        group.denied = (!offsets.contains_key(&group.id)).then_some(snapshot.began);
         let mut positions = offsets.remove(&group.id).unwrap_or_default();
         let is_sink = add_expected(
             &mut positions,
             (&group.id, members.map(Vec::as_slice).unwrap_or_default()),
-            picture,
+            snapshot,
             connectors,
         );
         let bounds = |(topic, index): &client_core::TopicPartition| {
-            let partition = picture.topic(topic).and_then(|topic| topic.partition(*index));
+            let partition = snapshot.topic(topic).and_then(|topic| topic.partition(*index));
             partition.map_or((None, None), |partition| (partition.start, partition.end))
         };
         group.topics = lag::by_topic(&lag::by_partition(&positions, is_sink, bounds));
@@ -107,15 +107,15 @@ async fn complete(
 pub(crate) fn add_expected(
     positions: &mut Positions,
     (id, members): (&str, &[members::Member]),
-    picture: &ClusterSnapshot,
+    snapshot: &ClusterSnapshot,
     connectors: &[Connector],
 ) -> bool {
     for at in members.iter().flat_map(|member| &member.partitions) {
         positions.entry(at.clone()).or_default();
     }
     let sink = connectors.iter().find(|connector| connector.group.as_deref() == Some(id));
-    let topics = sink.map(|sink| sink.topics_in(picture)).unwrap_or_default();
-    for topic in topics.into_iter().filter_map(|name| picture.topic(name)) {
+    let topics = sink.map(|sink| sink.topics_in(snapshot)).unwrap_or_default();
+    for topic in topics.into_iter().filter_map(|name| snapshot.topic(name)) {
         for partition in &topic.partitions {
             positions.entry((topic.name.clone(), partition.index)).or_default();
         }

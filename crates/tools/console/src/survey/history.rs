@@ -4,8 +4,8 @@ use std::collections::{HashMap, VecDeque};
 
 use wire::Str;
 
-use super::picture::{ClusterSnapshot, Progress};
 use super::rate::{Counter, growth};
+use super::snapshot::{ClusterSnapshot, Progress};
 
 /// Samples that are kept: ten minutes at one a second.
 const SAMPLES_MAX: usize = 600;
@@ -32,20 +32,20 @@ fn push<T>(samples: &mut VecDeque<T>, sample: T) {
 }
 
 impl History {
-    /// Remembers a picture, and completes it with rates, growth, and who reads each topic.
-    pub(super) fn add(&mut self, picture: &mut ClusterSnapshot, before: Option<&ClusterSnapshot>) {
-        // The very first picture has only names.
-        if let Some(before) = before.filter(|before| before.time_ms < picture.time_ms) {
-            self.add_rates(picture, before);
+    /// Remembers a snapshot, and completes it with rates, growth, and who reads each topic.
+    pub(super) fn add(&mut self, snapshot: &mut ClusterSnapshot, before: Option<&ClusterSnapshot>) {
+        // The very first snapshot has only names.
+        if let Some(before) = before.filter(|before| before.time_ms < snapshot.time_ms) {
+            self.add_rates(snapshot, before);
         }
-        let time = picture.time_ms;
-        let mut groups = picture.groups.take();
+        let time = snapshot.time_ms;
+        let mut groups = snapshot.groups.take();
         let readers = groups.iter().flatten().flat_map(|group| {
             group.topics.iter().map(|(topic, progress)| (topic, group.id.clone(), progress.lag))
         });
         for (topic, group, lag) in readers {
-            if let Ok(at) = picture.topics.binary_search_by(|known| known.name.cmp(topic)) {
-                picture.topics[at].groups.push((group, lag));
+            if let Ok(at) = snapshot.topics.binary_search_by(|known| known.name.cmp(topic)) {
+                snapshot.topics[at].groups.push((group, lag));
             }
         }
         for group in groups.iter_mut().flatten() {
@@ -63,14 +63,14 @@ impl History {
             let is_there = |id: &Str| groups.binary_search_by(|group| group.id.cmp(id)).is_ok();
             self.lags.retain(|id, _| is_there(id));
         }
-        picture.groups = groups;
+        snapshot.groups = groups;
     }
 
-    fn add_rates(&mut self, picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
-        let (now, then) = (picture.time_ms, before.time_ms);
+    fn add_rates(&mut self, snapshot: &mut ClusterSnapshot, before: &ClusterSnapshot) {
+        let (now, then) = (snapshot.time_ms, before.time_ms);
         let mut produced = std::mem::take(&mut self.produced);
         let mut total = None;
-        for topic in &mut picture.topics {
+        for topic in &mut snapshot.topics {
             let was = before.topic(&topic.name).and_then(|known| known.end_sum());
             let Some((end, was)) = topic.end_sum().zip(was) else { continue };
             let counter = produced.remove(&topic.name);
@@ -92,7 +92,7 @@ impl History {
             push(&mut self.traffic, (now, total));
         }
         let mut consumed = std::mem::take(&mut self.consumed);
-        for group in picture.groups.iter_mut().flatten() {
+        for group in snapshot.groups.iter_mut().flatten() {
             let Some(known) = before.group(&group.id) else { continue };
             let has_members = group.has_members();
             for (topic, progress) in &mut group.topics {

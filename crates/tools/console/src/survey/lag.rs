@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client_core::TopicPartition;
 use wire::Str;
 
-use super::picture::Progress;
+use super::snapshot::Progress;
 
 /// Where a group is in a partition.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,9 +7,9 @@ pub(crate) mod lag;
 pub(crate) mod members;
 pub(crate) mod mirrors;
 mod offsets;
-mod picture;
 mod rate;
 mod sizes;
+mod snapshot;
 pub(crate) mod storage;
 mod topics;
 
@@ -29,7 +29,7 @@ use wire::Str;
 use crate::connectors::Connector;
 use crate::error::Error;
 pub(crate) use groups::add_expected;
-pub(crate) use picture::{ClusterSnapshot, Group, Partition, Topic};
+pub(crate) use snapshot::{ClusterSnapshot, Group, Partition, Topic};
 
 /// The pause between two surveys is this many times what the last one took, within these bounds, so
 /// that an open page costs a large cluster little.
@@ -38,13 +38,13 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Surveys go on this long after somebody looked.
 const IDLE_AFTER: Duration = Duration::from_secs(15);
-/// A picture of this age is shown without waiting for the next.
+/// A snapshot of this age is shown without waiting for the next.
 const AGE_MAX: Duration = Duration::from_secs(60);
 /// One of this age is new enough for a background sample.
 const BACKGROUND_AGE_MAX: Duration = Duration::from_secs(2);
-/// A picture of more partitions than this is not kept for people who may look later.
+/// A snapshot of more partitions than this is not kept for people who may look later.
 const KEPT_MAX: usize = 10_000;
-/// How long a request waits for a picture.
+/// How long a request waits for a snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(12);
 /// How often sizes and first offsets are asked for.
 const SLOW_PART_EVERY: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ const METADATA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// What is known of the cluster.
 #[derive(Clone, Debug, Default)]
 struct Known {
-    picture: Option<Arc<ClusterSnapshot>>,
+    snapshot: Option<Arc<ClusterSnapshot>>,
     /// Why the last survey failed, and when it began.
     failure: Option<(Instant, Error)>,
 }
@@ -77,10 +77,10 @@ struct Inner {
     connectors: Mutex<Arc<[Connector]>>,
 }
 
-/// A picture, and why there is no newer one.
+/// A snapshot, and why there is no newer one.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
-    pub(crate) picture: Arc<ClusterSnapshot>,
+    pub(crate) snapshot: Arc<ClusterSnapshot>,
     pub(crate) failure: Option<String>,
 }
 
@@ -99,18 +99,18 @@ impl Survey {
         }))
     }
 
-    /// The latest picture; the first request waits for it.
+    /// The latest snapshot; the first request waits for it.
     ///
     /// # Errors
     /// The cluster was never reached.
     pub(crate) async fn latest(&self) -> Result<View, Error> {
         let now = self.0.cluster.env().now();
-        // The first pictures may be older than what the clock can subtract.
+        // The first snapshots may be older than what the clock can subtract.
         let oldest = now.checked_sub(AGE_MAX);
         self.taken_since(oldest, |_| true).await
     }
 
-    /// A picture that shows what was just changed.
+    /// A snapshot that shows what was just changed.
     ///
     /// # Errors
     /// The cluster was never reached.
@@ -146,12 +146,12 @@ impl Survey {
         *self.0.connectors.lock() = connectors;
     }
 
-    /// The latest picture, whatever its age.
+    /// The latest snapshot, whatever its age.
     pub(crate) fn known(&self) -> Option<Arc<ClusterSnapshot>> {
-        self.0.known.borrow().picture.clone()
+        self.0.known.borrow().snapshot.clone()
     }
 
-    /// A picture that is new enough for what is looked at from time to time. Nothing more is asked
+    /// A snapshot that is new enough for what is looked at from time to time. Nothing more is asked
     /// afterwards.
     ///
     /// # Errors
@@ -164,30 +164,30 @@ impl Survey {
         let is_new = |began: Instant| now.saturating_duration_since(began) < age_max;
         match known {
             Known { failure: Some((began, error)), .. } if is_new(began) => Err(error),
-            Known { picture: Some(picture), failure: None }
-                if is_new(picture.began) && picture.groups.is_some() =>
+            Known { snapshot: Some(snapshot), failure: None }
+                if is_new(snapshot.began) && snapshot.groups.is_some() =>
             {
-                Ok(picture)
+                Ok(snapshot)
             }
             _ => {
-                let picture = Arc::new(self.take(now).await?);
-                self.publish(Arc::clone(&picture));
-                Ok(picture)
+                let snapshot = Arc::new(self.take(now).await?);
+                self.publish(Arc::clone(&snapshot));
+                Ok(snapshot)
             }
         }
     }
 
-    /// Lets go of a picture that takes much memory if nobody looks at it. The next one who does waits
+    /// Lets go of a snapshot that takes much memory if nobody looks at it. The next one who does waits
     /// for a new one.
     pub(crate) fn forget_large(&self) {
         if self.is_looked_at() {
             return;
         }
         self.0.known.send_if_modified(|known| {
-            let topics = known.picture.iter().flat_map(|picture| &picture.topics);
+            let topics = known.snapshot.iter().flat_map(|snapshot| &snapshot.topics);
             let is_large = topics.map(|topic| topic.partitions.len()).sum::<usize>() > KEPT_MAX;
             if is_large {
-                known.picture = None;
+                known.snapshot = None;
             }
             is_large
         });
@@ -215,15 +215,18 @@ impl Survey {
         let mut known = self.0.known.subscribe();
         let is_new = |began: Instant| when.is_none_or(|when| began >= when);
         let news = known.wait_for(|known| {
-            known.picture.as_ref().is_some_and(|picture| is_new(picture.began) && suffices(picture))
+            known
+                .snapshot
+                .as_ref()
+                .is_some_and(|snapshot| is_new(snapshot.began) && suffices(snapshot))
                 || known.failure.as_ref().is_some_and(|(began, _)| is_new(*began))
         });
         // Whatever comes of waiting, what is known is shown.
         drop(tokio::time::timeout(SNAPSHOT_TIMEOUT, news).await);
-        let Known { picture, failure } = self.0.known.borrow().clone();
+        let Known { snapshot, failure } = self.0.known.borrow().clone();
         let failure = failure.map(|(_, error)| error);
-        match picture {
-            Some(picture) => Ok(View { picture, failure: failure.map(|error| error.message) }),
+        match snapshot {
+            Some(snapshot) => Ok(View { snapshot, failure: failure.map(|error| error.message) }),
             None => Err(failure.unwrap_or_else(|| {
                 Error::new(
                     504,
@@ -238,7 +241,7 @@ impl Survey {
         loop {
             let began = env.now();
             match self.take(began).await {
-                Ok(picture) => self.publish(picture),
+                Ok(snapshot) => self.publish(snapshot),
                 Err(error) => {
                     self.0.known.send_modify(|known| known.failure = Some((began, error)));
                 }
@@ -256,12 +259,12 @@ impl Survey {
     }
 
     /// A background survey can end after one that began later, and must not undo what that one shows.
-    fn publish(&self, picture: impl Into<Arc<ClusterSnapshot>>) {
-        let picture = picture.into();
+    fn publish(&self, snapshot: impl Into<Arc<ClusterSnapshot>>) {
+        let snapshot = snapshot.into();
         self.0.known.send_if_modified(|known| {
-            let is_newest = known.picture.as_ref().is_none_or(|it| it.began <= picture.began);
+            let is_newest = known.snapshot.as_ref().is_none_or(|it| it.began <= snapshot.began);
             if is_newest {
-                *known = Known { picture: Some(picture), failure: None };
+                *known = Known { snapshot: Some(snapshot), failure: None };
             }
             is_newest
         });
@@ -269,19 +272,19 @@ impl Survey {
 
     async fn take(&self, began: Instant) -> Result<ClusterSnapshot, Error> {
         let cluster = &self.0.cluster;
-        let before = self.0.known.borrow().picture.clone();
-        let mut picture = topics::survey(cluster, began).await?;
+        let before = self.0.known.borrow().snapshot.clone();
+        let mut snapshot = topics::survey(cluster, began).await?;
         if before.is_none() {
             // Names are shown while the rest is asked for.
-            self.publish(picture.clone());
+            self.publish(snapshot.clone());
         }
         let since = |earlier: Instant| began.saturating_duration_since(earlier);
         let last_slow = before.as_ref().and_then(|before| before.slow_part);
         let is_slow_due = self.0.has_changed.swap(false, Ordering::AcqRel)
             || last_slow.is_none_or(|last| since(last) >= SLOW_PART_EVERY);
-        picture.slow_part = if is_slow_due { Some(began) } else { last_slow };
+        snapshot.slow_part = if is_slow_due { Some(began) } else { last_slow };
         if let Some(before) = &before {
-            topics::keep_slow_part(&mut picture, before);
+            topics::keep_slow_part(&mut snapshot, before);
         }
         let mut missing = Vec::new();
         let mut note = |what: &str, result: Result<(), Error>| {
@@ -289,36 +292,36 @@ impl Survey {
                 missing.push(format!("{what}: {error}"));
             }
         };
-        note("topic offsets", offsets::survey(cluster, &mut picture, is_slow_due).await);
+        note("topic offsets", offsets::survey(cluster, &mut snapshot, is_slow_due).await);
         if is_slow_due {
-            note("log sizes", sizes::survey(cluster, &mut picture).await);
-            picture.storage = Arc::new(storage::survey(cluster, &picture).await);
+            note("log sizes", sizes::survey(cluster, &mut snapshot).await);
+            snapshot.storage = Arc::new(storage::survey(cluster, &snapshot).await);
         }
         if is_slow_due || before.as_ref().is_some_and(|before| before.balancer.is_some()) {
-            let brokers = picture.brokers.iter().map(|broker| broker.id).collect();
-            picture.balancer =
+            let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();
+            snapshot.balancer =
                 Status::of(&client_core::Admin::new(cluster), brokers).await.map(Arc::new);
         }
-        if is_slow_due || picture.mirrors.iter().any(mirrors::is_switching) {
-            let links = mirrors::survey(cluster, &picture).await;
-            note("mirror links", links.map(|links| picture.mirrors = Arc::new(links)));
+        if is_slow_due || snapshot.mirrors.iter().any(mirrors::is_switching) {
+            let links = mirrors::survey(cluster, &snapshot).await;
+            note("mirror links", links.map(|links| snapshot.mirrors = Arc::new(links)));
         }
         let connectors = Arc::clone(&self.0.connectors.lock());
-        match groups::survey(cluster, &picture, before.as_deref(), &connectors).await {
-            Ok(groups) => picture.groups = Some(groups),
+        match groups::survey(cluster, &snapshot, before.as_deref(), &connectors).await {
+            Ok(groups) => snapshot.groups = Some(groups),
             Err(error) => note("groups", Err(error)),
         }
         if is_slow_due {
-            let shared = picture.groups.iter().flatten().filter(|group| group.kind == "share");
+            let shared = snapshot.groups.iter().flatten().filter(|group| group.kind == "share");
             let shared: Vec<Str> = shared.map(|group| group.id.clone()).collect();
             let pushes = queue_admin::push_statuses(cluster, &shared).await.map_err(Error::from);
-            note("push subscriptions", pushes.map(|pushes| picture.pushes = Arc::new(pushes)));
+            note("push subscriptions", pushes.map(|pushes| snapshot.pushes = Arc::new(pushes)));
             let tables = table_admin::list(cluster, false).await.map_err(Error::from);
-            note("Iceberg tables", tables.map(|tables| picture.tables = Arc::new(tables)));
+            note("Iceberg tables", tables.map(|tables| snapshot.tables = Arc::new(tables)));
         }
-        picture.missing = missing;
-        self.0.history.lock().add(&mut picture, before.as_deref());
-        Ok(picture)
+        snapshot.missing = missing;
+        self.0.history.lock().add(&mut snapshot, before.as_deref());
+        Ok(snapshot)
     }
 
     /// The lag of a group over the last minutes in which somebody looked, as time in ms and
@@ -333,9 +336,9 @@ impl Survey {
     }
 }
 
-/// Topics by name, with the place in the picture.
-fn places(picture: &ClusterSnapshot) -> HashMap<Str, usize> {
-    picture.topics.iter().enumerate().map(|(at, topic)| (topic.name.clone(), at)).collect()
+/// Topics by name, with the place in the snapshot.
+fn places(snapshot: &ClusterSnapshot) -> HashMap<Str, usize> {
+    snapshot.topics.iter().enumerate().map(|(at, topic)| (topic.name.clone(), at)).collect()
 }
 
 #[cfg(test)]
@@ -365,25 +368,25 @@ mod tests {
     }
 
     #[test]
-    fn a_large_picture_is_kept_only_while_somebody_looks() {
+    fn a_large_snapshot_is_kept_only_while_somebody_looks() {
         let sim = Sim::new(1);
         let env = sim.node("console").start();
         let config = ClientConfig::new("nowhere:9092", "console").unwrap();
         sim.block_on(async {
             let survey = Survey::new(&Cluster::new(&env, config));
             let topic = |nth| Topic::with_records(&format!("t{nth}"), 1);
-            let picture = |count| ClusterSnapshot::of_topics(0, (0..count).map(topic).collect());
-            survey.publish(picture(KEPT_MAX + 1));
+            let snapshot = |count| ClusterSnapshot::of_topics(0, (0..count).map(topic).collect());
+            survey.publish(snapshot(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_none(), "nobody has ever looked");
             *survey.0.looked.lock() = Some(env.now());
-            survey.publish(picture(KEPT_MAX + 1));
+            survey.publish(snapshot(KEPT_MAX + 1));
             survey.forget_large();
             assert!(survey.known().is_some(), "somebody has just looked");
             env.sleep(IDLE_AFTER * 2).await;
             survey.forget_large();
             assert!(survey.known().is_none());
-            survey.publish(picture(2));
+            survey.publish(snapshot(2));
             survey.forget_large();
             assert!(survey.known().is_some(), "a small one costs nothing");
         });

@@ -6,8 +6,8 @@ use client_core::{Admin, Cluster};
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
-use super::picture::ClusterSnapshot;
 use super::places;
+use super::snapshot::ClusterSnapshot;
 use crate::error::Error;
 
 /// Partitions in one request.
@@ -16,19 +16,19 @@ const PARTITIONS_MAX: usize = 10_000;
 /// Fills in the end offsets, and the start offsets that are unknown; all of those `with_starts`.
 pub(super) async fn survey(
     cluster: &Cluster,
-    picture: &mut ClusterSnapshot,
+    snapshot: &mut ClusterSnapshot,
     with_starts: bool,
 ) -> Result<(), Error> {
-    let (admin, places) = (Admin::new(cluster), places(picture));
+    let (admin, places) = (Admin::new(cluster), places(snapshot));
     for spec in [LATEST, EARLIEST] {
-        for (broker, led) in by_leader(picture, spec == LATEST || with_starts) {
+        for (broker, led) in by_leader(snapshot, spec == LATEST || with_starts) {
             for some in led.chunks(PARTITIONS_MAX) {
                 let requested = some.iter().map(|key| (key.clone(), spec)).collect();
                 for ((name, index), found) in
                     admin.list_offsets_at(broker, requested, false).await?
                 {
                     if let Some(topic) =
-                        places.get(&name).and_then(|at| picture.topics.get_mut(*at))
+                        places.get(&name).and_then(|at| snapshot.topics.get_mut(*at))
                         && let Ok(at) = topic.partitions.binary_search_by_key(&index, |it| it.index)
                         && let Ok(found) = found
                     {
@@ -44,9 +44,9 @@ pub(super) async fn survey(
 }
 
 /// Returns all partitions with a leader, or only those without a start offset.
-fn by_leader(picture: &ClusterSnapshot, all: bool) -> BTreeMap<i32, Vec<(Str, i32)>> {
+fn by_leader(snapshot: &ClusterSnapshot, all: bool) -> BTreeMap<i32, Vec<(Str, i32)>> {
     let mut by_leader: BTreeMap<i32, Vec<_>> = BTreeMap::new();
-    for topic in &picture.topics {
+    for topic in &snapshot.topics {
         for it in topic.partitions.iter().filter(|it| it.leader >= 0 && (all || it.start.is_none()))
         {
             by_leader.entry(it.leader).or_default().push((topic.name.clone(), it.index));

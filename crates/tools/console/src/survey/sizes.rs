@@ -2,23 +2,23 @@
 
 use client_core::{Admin, Cluster};
 
-use super::picture::{ClusterSnapshot, Dir};
 use super::places;
+use super::snapshot::{ClusterSnapshot, Dir};
 use crate::api::authorization::may_describe;
 use crate::error::Error;
 
 /// Kafka's code for a log directory that failed.
 const NO_ERROR: i16 = 0;
 
-pub(super) async fn survey(cluster: &Cluster, picture: &mut ClusterSnapshot) -> Result<(), Error> {
+pub(super) async fn survey(cluster: &Cluster, snapshot: &mut ClusterSnapshot) -> Result<(), Error> {
     if !may_describe(cluster).await {
         return Err(Error::new(403, "they require the 'describe' permission on the cluster"));
     }
-    let places = places(picture);
+    let places = places(snapshot);
     let admin = Admin::new(cluster);
-    let mut sizes: Vec<Option<i64>> = vec![None; picture.topics.len()];
+    let mut sizes: Vec<Option<i64>> = vec![None; snapshot.topics.len()];
     let mut failure = None;
-    for broker in &mut picture.brokers {
+    for broker in &mut snapshot.brokers {
         // One broker that does not answer hides no other.
         let dirs = match admin.describe_log_dirs(broker.id, None).await {
             Ok(dirs) => dirs,
@@ -35,7 +35,7 @@ pub(super) async fn survey(cluster: &Cluster, picture: &mut ClusterSnapshot) -> 
                 for log in topic.partitions {
                     log_bytes += log.partition_size;
                     let Some(at) = at.filter(|_| !log.is_future_key) else { continue };
-                    let known = &mut picture.topics[at].partitions;
+                    let known = &mut snapshot.topics[at].partitions;
                     let place = known.binary_search_by_key(&log.partition_index, |p| p.index);
                     let Some(known) = place.ok().and_then(|place| known.get_mut(place)) else {
                         continue;
@@ -55,7 +55,7 @@ pub(super) async fn survey(cluster: &Cluster, picture: &mut ClusterSnapshot) -> 
             });
         }
     }
-    for (topic, size) in picture.topics.iter_mut().zip(sizes) {
+    for (topic, size) in snapshot.topics.iter_mut().zip(sizes) {
         topic.bytes = size.or(topic.bytes);
     }
     failure.map_or(Ok(()), Err)

@@ -9,7 +9,7 @@ use tier_admin::Damage;
 use wire::Str;
 use wire::extension::report::STORAGE;
 
-use super::picture::ClusterSnapshot;
+use super::snapshot::ClusterSnapshot;
 
 /// Uploads are behind when a closed segment has waited this long.
 pub(crate) const UPLOAD_LAG_MAX_MS: u64 = 900_000;
@@ -106,9 +106,9 @@ impl Backups {
 }
 
 /// A broker that is not Ottla, does not respond or denies the request adds nothing.
-pub(super) async fn survey(cluster: &Cluster, picture: &ClusterSnapshot) -> Storage {
+pub(super) async fn survey(cluster: &Cluster, snapshot: &ClusterSnapshot) -> Storage {
     let mut storage = Storage::default();
-    for broker in &picture.brokers {
+    for broker in &snapshot.brokers {
         let entries = Admin::new(cluster).report(broker.id, STORAGE).await.unwrap_or_default();
         storage.add(entries.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     }

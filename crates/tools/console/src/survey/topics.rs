@@ -8,7 +8,7 @@ use env::Instant;
 use sorting::SharedSort as _;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
-use super::picture::{Broker, ClusterSnapshot, Partition, Topic};
+use super::snapshot::{Broker, ClusterSnapshot, Partition, Topic};
 use crate::error::Error;
 
 pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterSnapshot, Error> {
@@ -95,7 +95,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
     });
     let mut partitions: Vec<Partition> = partitions.collect();
     partitions.shared_sort_by_key(|partition| partition.index);
-    // The picture outlives the answer.
+    // The snapshot outlives the answer.
     let name = found.name?.detach();
     Some(Topic {
         is_internal: found.is_internal || system_topics::is_reserved(&name),
@@ -108,17 +108,17 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
 }
 
 /// Takes over sizes and first offsets, which are not asked for each time.
-pub(super) fn keep_slow_part(picture: &mut ClusterSnapshot, before: &ClusterSnapshot) {
-    picture.storage.clone_from(&before.storage);
-    picture.mirrors.clone_from(&before.mirrors);
-    picture.pushes.clone_from(&before.pushes);
-    picture.tables.clone_from(&before.tables);
-    for broker in &mut picture.brokers {
+pub(super) fn keep_slow_part(snapshot: &mut ClusterSnapshot, before: &ClusterSnapshot) {
+    snapshot.storage.clone_from(&before.storage);
+    snapshot.mirrors.clone_from(&before.mirrors);
+    snapshot.pushes.clone_from(&before.pushes);
+    snapshot.tables.clone_from(&before.tables);
+    for broker in &mut snapshot.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);
         }
     }
-    for topic in &mut picture.topics {
+    for topic in &mut snapshot.topics {
         let Some(known) = before.topic(&topic.name) else { continue };
         topic.bytes = known.bytes;
         for (partition, known) in topic.partitions.iter_mut().zip(&known.partitions) {

@@ -31,7 +31,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         Err(Error::Refused(reason)) => reason,
         other => return other,
     };
-    terminal.say(format!("Error while executing ACL command: {reason}"))?;
+    terminal.print(format!("Error while executing ACL command: {reason}"))?;
     Err(Error::AlreadyReported)
 }
 
@@ -80,7 +80,7 @@ async fn add(admin: &Admin, wanted: Wanted, terminal: &mut Terminal) -> Result<(
         let mut new = Vec::new();
         for rule in rules {
             if there.iter().any(|(pattern, there)| *pattern == resource && *there == rule) {
-                terminal.say(format!(
+                terminal.print(format!(
                     "Acl (pattern={}, entry={}) already exists.",
                     names::shown(&resource),
                     names::rule(&rule)
@@ -93,7 +93,7 @@ async fn add(admin: &Admin, wanted: Wanted, terminal: &mut Terminal) -> Result<(
             continue;
         }
         let (resource_shown, rules) = (names::shown(&resource), lines(&new));
-        terminal.say(format!("Adding ACLs for resource `{resource_shown}`: \n {rules}\n"))?;
+        terminal.print(format!("Adding ACLs for resource `{resource_shown}`: \n {rules}\n"))?;
         admin.create_acls(&resource, &new).await?;
     }
     Ok(())
@@ -128,7 +128,7 @@ async fn remove(
 /// # Errors
 /// The input has ended.
 fn agrees(question: &str, terminal: &mut Terminal) -> Result<bool, Error> {
-    terminal.say(question)?;
+    terminal.print(question)?;
     terminal.flush()?;
     let input = std::io::stdin();
     if !input.is_terminal() {
@@ -158,7 +158,7 @@ async fn list(admin: &Admin, given: &Given, terminal: &mut Terminal) -> Result<(
         return tell(&rules, |_| true, terminal);
     }
     for principal in principals {
-        terminal.say(format!("ACLs for principal `{principal}`"))?;
+        terminal.print(format!("ACLs for principal `{principal}`"))?;
         tell(&rules, |rule| rule.principal == principal, terminal)?;
     }
     Ok(())
@@ -173,7 +173,7 @@ fn tell(
         let rules: Vec<&AclRule> = rules.iter().filter(|rule| is_shown(rule)).collect();
         if !rules.is_empty() {
             let (resource, rules) = (names::shown(resource), lines(rules));
-            terminal.say(format!("Current ACLs for resource `{resource}`:\n{rules}\n"))?;
+            terminal.print(format!("Current ACLs for resource `{resource}`:\n{rules}\n"))?;
         }
     }
     Ok(())

@@ -28,7 +28,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             resource(context, kind, &name, changes).await?;
         }
     }
-    context.terminal.say(if name.is_empty() {
+    context.terminal.print(if name.is_empty() {
         format!("Completed updating default config for {} in the cluster.", kind.word())
     } else {
         format!("Completed updating config for {} {name}.", kind.singular())

@@ -32,7 +32,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             let name = Str::copy_from(name);
             if !all && !is_there(context, kind, &name).await? {
                 let kind = kind.singular();
-                context.terminal.say(format!(
+                context.terminal.print(format!(
                     "The {kind} '{name}' doesn't exist and doesn't have dynamic config."
                 ))?;
                 return Ok(());
@@ -44,18 +44,18 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     for name in names {
         if name.is_empty() {
             let kind = kind.word();
-            context.terminal.say(format!("Default configs for {kind} in the cluster are:"))?;
+            context.terminal.print(format!("Default configs for {kind} in the cluster are:"))?;
         } else {
             let which = if all { "All" } else { "Dynamic" };
             let kind = kind.singular();
-            context.terminal.say(format!("{which} configs for {kind} {name} are:"))?;
+            context.terminal.print(format!("{which} configs for {kind} {name} are:"))?;
         }
         let source = if all { None } else { dynamic_source(kind, &name) };
         let mut entries = context.admin.describe_config_synonyms(resource, &name).await?;
         entries.retain(|entry| source.is_none_or(|source| entry.config_source == source));
         entries.shared_sort_by(|a, b| a.name.cmp(&b.name));
         for entry in &entries {
-            context.terminal.say(line(entry))?;
+            context.terminal.print(line(entry))?;
         }
     }
     Ok(())

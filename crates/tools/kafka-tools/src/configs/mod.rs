@@ -43,7 +43,8 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     match result {
         Err(Error::Client(error)) => {
             let line = &given.line;
-            terminal.complain(format!("Error while executing config command with args '{line}'"));
+            terminal
+                .print_error(format!("Error while executing config command with args '{line}'"));
             Err(Error::Client(error))
         }
         other => other,

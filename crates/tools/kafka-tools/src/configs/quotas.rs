@@ -48,7 +48,7 @@ pub(super) async fn describe(context: &mut Context<'_>) -> Result<(), Error> {
         let values = entry.values.iter().map(|(key, value)| format!("{key}={value:?}"));
         let values = values.collect::<Vec<_>>().join(", ");
         let entity = entity.join(", ");
-        context.terminal.say(format!("Quota configs for {entity} are {values}"))?;
+        context.terminal.print(format!("Quota configs for {entity} are {values}"))?;
     }
     let names = &context.entities.names;
     if context.entities.first() != Kind::Users
@@ -67,7 +67,7 @@ pub(super) async fn describe(context: &mut Context<'_>) -> Result<(), Error> {
         let shown = shown.collect::<Vec<_>>().join(", ");
         context
             .terminal
-            .say(format!("SCRAM credential configs for user-principal '{user}' are {shown}"))?;
+            .print(format!("SCRAM credential configs for user-principal '{user}' are {shown}"))?;
     }
     Ok(())
 }

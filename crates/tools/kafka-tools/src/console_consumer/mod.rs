@@ -48,9 +48,9 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     if let Err(error) = Box::pin(consumer.close()).await {
         tracing::debug!("could not leave the group: {error}");
     }
-    terminal.complain(format!("Processed a total of {shown} messages"));
+    terminal.print_error(format!("Processed a total of {shown} messages"));
     if settings.tells_events {
-        terminal.say("shutdown_complete")?;
+        terminal.print("shutdown_complete")?;
     }
     result
 }
@@ -104,7 +104,7 @@ impl Run<'_> {
     }
 
     fn terminate(&mut self, reason: &str) {
-        self.terminal.complain(format!(
+        self.terminal.print_error(format!(
             "ERROR Error processing message, terminating consumer process: {reason}"
         ));
     }
@@ -122,7 +122,7 @@ impl Run<'_> {
                 Err(error) if self.settings.skips_errors => {
                     let text =
                         format!("ERROR Error processing message, skipping this message: {error}");
-                    self.terminal.complain(text);
+                    self.terminal.print_error(text);
                 }
                 Err(error) => {
                     self.terminal.out().write_all(&text)?;

@@ -224,7 +224,7 @@ fn refuse_old_and_new(given: &Given, terminal: &mut Terminal) -> Result<(), Erro
             let text = format!("Options --{old} and --{new} cannot be specified together.");
             return Err(Refused(text).into());
         }
-        terminal.say(format!(
+        terminal.print(format!(
             "Option --{old} is deprecated and will be removed in a future version. Use --{new} \
              instead."
         ))?;

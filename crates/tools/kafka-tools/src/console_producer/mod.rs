@@ -50,7 +50,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     producer.flush().await;
     drop(deliveries);
     for failure in telling.await.unwrap_or_default() {
-        terminal.complain(failure);
+        terminal.print_error(failure);
     }
     result
 }
@@ -143,7 +143,7 @@ impl Lines<'_> {
         let delivery = match Box::pin(self.producer.send(record)).await {
             Ok(delivery) => delivery,
             Err(error) => {
-                self.terminal.complain(sizes.failure(&error));
+                self.terminal.print_error(sizes.failure(&error));
                 return Ok(());
             }
         };

@@ -139,7 +139,7 @@ pub(super) fn settings(
             let text = format!("Options --{new} and --{old} cannot be specified together.");
             return Err(Refused(text).into());
         }
-        terminal.say(format!(
+        terminal.print(format!(
             "Warning: --{old} is deprecated and will be removed in a future version. Use --{new} \
              instead."
         ))?;

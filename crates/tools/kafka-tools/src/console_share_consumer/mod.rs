@@ -46,9 +46,9 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     if let Err(error) = Box::pin(consumer.close()).await {
         tracing::debug!("could not leave the group: {error}");
     }
-    terminal.complain(format!("Processed a total of {shown} messages"));
+    terminal.print_error(format!("Processed a total of {shown} messages"));
     if settings.tells_events {
-        terminal.say("shutdown_complete")?;
+        terminal.print("shutdown_complete")?;
     }
     result
 }
@@ -101,7 +101,7 @@ impl Run<'_> {
     }
 
     fn terminate(&mut self, reason: &str) {
-        self.terminal.complain(format!(
+        self.terminal.print_error(format!(
             "ERROR Error processing message, terminating consumer process: {reason}"
         ));
     }
@@ -116,7 +116,7 @@ impl Run<'_> {
                 Ok(())
             }
             Err(error) if self.settings.rejects_errors => {
-                self.terminal.complain(format!(
+                self.terminal.print_error(format!(
                     "ERROR Error processing message, rejecting this message: {error}"
                 ));
                 self.consumer.acknowledge(record, AcknowledgeType::Reject);

@@ -113,7 +113,7 @@ pub(super) fn settings(
         if given.has(new) {
             return refuse(format!("Options --{old} and --{new} cannot be specified together."));
         }
-        terminal.say(format!(
+        terminal.print(format!(
             "Option --{old} is deprecated and will be removed in a future version. Use --{new} \
              instead."
         ))?;

@@ -23,19 +23,21 @@ pub(super) async fn groups(context: &mut Context<'_>) -> Result<(), Error> {
         let done = names("', '");
         context
             .terminal
-            .say(format!("Deletion of requested consumer groups ('{done}') was successful."))?;
+            .print(format!("Deletion of requested consumer groups ('{done}') was successful."))?;
         return Ok(());
     }
     context.tell_error("Deletion of some consumer groups failed:")?;
     for (group, error) in hash_order(failed, |failed| &failed.0) {
         let error = shown(&error);
-        context.terminal.say(format!("* Group '{group}' could not be deleted due to: {error}"))?;
+        context
+            .terminal
+            .print(format!("* Group '{group}' could not be deleted due to: {error}"))?;
     }
     if !done.is_empty() {
         let done = names("', '");
         context
             .terminal
-            .say(format!("\nThese consumer groups were deleted successfully: '{done}'"))?;
+            .print(format!("\nThese consumer groups were deleted successfully: '{done}'"))?;
     }
     Ok(())
 }
@@ -54,7 +56,7 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
         Ok(results) => {
             if results.values().all(Result::is_ok) {
                 let done = format!("Request succeeded for deleting offsets from group {group}.");
-                context.terminal.say(done)?;
+                context.terminal.print(done)?;
             } else {
                 context.tell_error(
                     "Encountered some partition-level error, see the follow-up details.",
@@ -79,11 +81,11 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
     let line = |topic: &str, partition: &str, status: &str| {
         padded([(topic, width), (partition, 10), (status, 15)])
     };
-    context.terminal.say(format!("\n{}", line("TOPIC", "PARTITION", "STATUS")))?;
+    context.terminal.print(format!("\n{}", line("TOPIC", "PARTITION", "STATUS")))?;
     for (topic, partition, error) in rows {
         let partition = partition.map_or_else(|| "-".to_owned(), |at| at.to_string());
         let status = error.map_or_else(|| "Successful".to_owned(), |e| format!("Error: {e}"));
-        context.terminal.say(line(&topic, &partition, &status))?;
+        context.terminal.print(line(&topic, &partition, &status))?;
     }
     Ok(())
 }

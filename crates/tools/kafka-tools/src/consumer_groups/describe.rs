@@ -39,12 +39,12 @@ fn is_shown(context: &mut Context<'_>, group: &Description, rows: usize) -> Resu
     let name = &group.group;
     match &*group.state {
         "Dead" => context.tell_error(format!("Consumer group '{name}' does not exist."))?,
-        "Empty" => {
-            context.terminal.complain(format!("\nConsumer group '{name}' has no active members."))
-        }
+        "Empty" => context
+            .terminal
+            .print_error(format!("\nConsumer group '{name}' has no active members.")),
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
             let warning = format!("\nWarning: Consumer group '{name}' is rebalancing.");
-            context.terminal.complain(warning);
+            context.terminal.print_error(warning);
         }
         _ => {}
     }
@@ -93,7 +93,7 @@ async fn offsets(
     let rows: Vec<Row<'_>> = rows.collect();
     if is_shown(context, group, rows.len())? {
         for line in offset_lines(group, &rows, verbose) {
-            context.terminal.say(line)?;
+            context.terminal.print(line)?;
         }
     }
     Ok(())
@@ -198,10 +198,10 @@ fn members(context: &mut Context<'_>, group: &Description, verbose: bool) -> Res
         _ => true,
     });
     let columns: Vec<(usize, usize)> = columns.map(|at| (at, width(at))).collect();
-    context.terminal.say("")?;
+    context.terminal.print("")?;
     for row in &rows {
         let line = padded(columns.iter().map(|(at, width)| (&*row[*at], *width)));
-        context.terminal.say(format!("{line} "))?;
+        context.terminal.print(format!("{line} "))?;
     }
     Ok(())
 }
@@ -251,7 +251,7 @@ fn state(context: &mut Context<'_>, group: &Description, verbose: bool) -> Resul
         ],
     ];
     let name = group.group.chars().count().max(WIDTH);
-    context.terminal.say("")?;
+    context.terminal.print("")?;
     for row in rows {
         let mut cells =
             vec![(row[0], name), (row[1], coordinator.len().max(25)), (row[2], 20), (row[3], 20)];
@@ -259,7 +259,7 @@ fn state(context: &mut Context<'_>, group: &Description, verbose: bool) -> Resul
             cells.extend([(row[4], WIDTH), (row[5], 25)]);
         }
         cells.push((row[6], 0));
-        context.terminal.say(padded(cells))?;
+        context.terminal.print(padded(cells))?;
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let groups = context.listed(&states, &types).await?;
     if !with_type && !with_state {
         for group in groups {
-            context.terminal.say(&*group.group_id)?;
+            context.terminal.print(&*group.group_id)?;
         }
         return Ok(());
     }
@@ -26,7 +26,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         let mut cells = vec![(group, width)];
         cells.extend(with_type.then_some((group_type, 20)));
         cells.extend(with_state.then_some((state, 20)));
-        context.terminal.say(padded(cells))
+        context.terminal.print(padded(cells))
     };
     line("GROUP", "TYPE", "STATE")?;
     for group in &groups {
@@ -39,7 +39,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
 /// Reports whether brokers accept a regular expression.
 pub(super) fn validate_regex(given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     let text = given.one("validate-regex")?.unwrap_or_default();
-    terminal.say(match pattern::check_subscription(text) {
+    terminal.print(match pattern::check_subscription(text) {
         Ok(()) => format!("The regular expression `{text}` is valid."),
         Err(reason) => format!("The regular expression `{text}` is invalid: {reason}."),
     })?;

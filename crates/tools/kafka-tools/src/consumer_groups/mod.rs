@@ -38,9 +38,10 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         Ok(()) | Err(Error::AlreadyReported) => Ok(()),
         Err(error @ (Error::Usage(_) | Error::Io(_))) => Err(error),
         Err(error) => {
-            terminal
-                .say(format!("\nError: Executing consumer group command failed due to {error}"))?;
-            terminal.complain(error.to_string());
+            terminal.print(format!(
+                "\nError: Executing consumer group command failed due to {error}"
+            ))?;
+            terminal.print_error(error.to_string());
             Ok(())
         }
     }

@@ -170,7 +170,7 @@ fn reset(given: &Given, has_group: bool, terminal: &mut Terminal) -> Result<(), 
         (true, true) => {
             return usage("Option [reset-offsets] only accepts one of [execute] and [dry-run]");
         }
-        (false, false) => terminal.complain(
+        (false, false) => terminal.print_error(
             "WARN: No action will be performed as the --execute option is missing. In version 5.0, \
              this command will require either --dry-run or --execute to be specified. You should \
              add the --dry-run option explicitly if you are scripting this command and want to \

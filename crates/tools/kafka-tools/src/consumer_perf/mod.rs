@@ -27,7 +27,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     if !given.has("hide-header") {
         let is_detailed = given.has("show-detailed-stats");
         let first = if is_detailed { "time, threadId" } else { "start.time, end.time" };
-        terminal.say(format!(
+        terminal.print(format!(
             "{first}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, \
              rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
         ))?;
@@ -54,7 +54,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     Box::pin(test.read_all(&mut consumer, terminal)).await?;
     let elapsed = clocks.ms(env.now());
     if !settings.is_detailed {
-        terminal.say(test.summary(elapsed))?;
+        terminal.print(test.summary(elapsed))?;
     }
     if settings.print_metrics {
         let client_id = properties.get("client.id").unwrap_or_default();
@@ -136,7 +136,7 @@ impl<'a> Test<'a> {
                 self.all.bytes += (size(&record.key) + size(&record.value)) as u64;
                 if now - self.reported_at >= interval {
                     if self.settings.is_detailed {
-                        terminal.say(self.progress(now))?;
+                        terminal.print(self.progress(now))?;
                         terminal.flush()?;
                     }
                     self.join_ms_in_round = 0;
@@ -146,7 +146,7 @@ impl<'a> Test<'a> {
             }
         }
         if self.all.records < self.settings.record_count {
-            terminal.say(format!(
+            terminal.print(format!(
                 "WARNING: Exiting before consuming the expected number of records: timeout \
                  ({timeout} ms) exceeded. You can use the --timeout option to increase the \
                  timeout."

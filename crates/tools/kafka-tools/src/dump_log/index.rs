@@ -49,7 +49,7 @@ pub(super) fn offsets(context: &mut Context<'_>, path: &str, name: &str) -> Resu
     let bytes = context.env.files().read(path).map_err(cannot_read(path))?;
     let entries = offset_entries(&bytes, base);
     if bytes.len() < OFFSET_ENTRY {
-        context.terminal.say(format!("{path} is empty."))?;
+        context.terminal.print(format!("{path} is empty."))?;
         return Ok(());
     }
     if context.given.has("index-sanity-check") {
@@ -64,7 +64,7 @@ pub(super) fn offsets(context: &mut Context<'_>, path: &str, name: &str) -> Resu
             context.problems.mismatches.entry(path.to_owned()).or_default().push(found);
         }
         if !context.given.has("verify-index-only") {
-            context.terminal.say(format!("offset: {offset} position: {position}"))?;
+            context.terminal.print(format!("offset: {offset} position: {position}"))?;
         }
     }
     Ok(())
@@ -86,7 +86,7 @@ pub(super) fn timestamps(context: &mut Context<'_>, path: &str, name: &str) -> R
         let position = below.map_or(0, |(_, position)| u64::from(*position));
         check_time(context, path, &log, (timestamp, offset), (position, before))?;
         if !context.given.has("verify-index-only") {
-            context.terminal.say(format!("timestamp: {timestamp} offset: {offset}"))?;
+            context.terminal.print(format!("timestamp: {timestamp} offset: {offset}"))?;
         }
         before = timestamp;
     }
@@ -138,7 +138,7 @@ fn sane(context: &mut Context<'_>, path: &str, is_sane: bool) -> Result<(), Erro
     if !is_sane {
         return Err(unreadable(path, "the index is corrupt; the broker rebuilds it at startup"));
     }
-    context.terminal.say(format!("{path} passed sanity check."))?;
+    context.terminal.print(format!("{path} passed sanity check."))?;
     Ok(())
 }
 
@@ -148,7 +148,7 @@ pub(super) fn producers(context: &mut Context<'_>, path: &str) -> Result<(), Err
     let entries = match log::producer_snapshot::decode(&bytes) {
         Ok(entries) => entries,
         Err(reason) => {
-            context.terminal.complain(format!("{path}: {reason}"));
+            context.terminal.print_error(format!("{path}: {reason}"));
             return Ok(());
         }
     };
@@ -175,7 +175,7 @@ pub(super) fn producers(context: &mut Context<'_>, path: &str) -> Result<(), Err
                 entry.timestamp
             );
         }
-        context.terminal.say(line)?;
+        context.terminal.print(line)?;
     }
     Ok(())
 }
@@ -187,7 +187,7 @@ pub(super) fn transactions(context: &mut Context<'_>, path: &str) -> Result<(), 
         unreadable(path, format!("invalid transaction index entry at position {at}"))
     })?;
     for entry in entries {
-        context.terminal.say(format!(
+        context.terminal.print(format!(
             "version: 0 producerId: {} firstOffset: {} lastOffset: {} lastStableOffset: {}",
             entry.producer_id, entry.first_offset, entry.last_offset, entry.last_stable_offset
         ))?;

@@ -90,7 +90,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let mut context = Context { env, given, terminal, decoder, problems: Problems::default() };
     for list in given.all("files") {
         for path in list.split(',').map(str::trim) {
-            context.terminal.say(format!("Dumping {path}"))?;
+            context.terminal.print(format!("Dumping {path}"))?;
             dump(&mut context, path)?;
         }
     }
@@ -107,7 +107,7 @@ fn dump(context: &mut Context<'_>, path: &str) -> Result<(), Error> {
         Some("snapshot") => index::producers(context, path),
         Some("txnindex") => index::transactions(context, path),
         _ => {
-            context.terminal.complain(format!("Ignoring unknown file {path}"));
+            context.terminal.print_error(format!("Ignoring unknown file {path}"));
             Ok(())
         }
     }
@@ -115,35 +115,35 @@ fn dump(context: &mut Context<'_>, path: &str) -> Result<(), Error> {
 
 fn tell(context: &mut Context<'_>) {
     let problems = std::mem::take(&mut context.problems);
-    let mut say = |line: String| context.terminal.complain(line);
+    let mut print = |line: String| context.terminal.print_error(line);
     for (file, found) in problems.mismatches {
-        say(format!("Mismatches in :{file}"));
+        print(format!("Mismatches in :{file}"));
         for (index, log) in found.iter().rev() {
-            say(format!("  Index offset: {index}, log offset: {log}"));
+            print(format!("  Index offset: {index}, log offset: {log}"));
         }
     }
     for (file, found) in problems.timestamps {
-        say(format!("Found timestamp mismatch in :{file}"));
+        print(format!("Found timestamp mismatch in :{file}"));
         for (index, log) in found {
-            say(format!("  Index timestamp: {index}, log timestamp: {log}"));
+            print(format!("  Index timestamp: {index}, log timestamp: {log}"));
         }
     }
     for (file, found) in problems.out_of_order {
-        say(format!("Found out of order timestamp in :{file}"));
+        print(format!("Found out of order timestamp in :{file}"));
         for (index, before) in found {
-            say(format!("  Index timestamp: {index}, Previously indexed timestamp: {before}"));
+            print(format!("  Index timestamp: {index}, Previously indexed timestamp: {before}"));
         }
     }
     for (_, found) in problems.not_found {
-        say("The following indexed offsets are not found in the log.".to_owned());
+        print("The following indexed offsets are not found in the log.".to_owned());
         for (index, log) in found {
-            say(format!("Indexed offset: {index}, found log offset: {log}"));
+            print(format!("Indexed offset: {index}, found log offset: {log}"));
         }
     }
     for (file, found) in problems.gaps {
-        say(format!("Non-consecutive offsets in {file}"));
+        print(format!("Non-consecutive offsets in {file}"));
         for (first, second) in found.iter().rev() {
-            say(format!("  {first} is followed by {second}"));
+            print(format!("  {first} is followed by {second}"));
         }
     }
 }

@@ -87,7 +87,7 @@ impl Batches {
 
 /// Shows a segment or a snapshot.
 pub(super) fn dump(context: &mut Context<'_>, path: &str, name: &str) -> Result<(), Error> {
-    context.terminal.say(begin(path, name)?)?;
+    context.terminal.print(begin(path, name)?)?;
     let given = context.given;
     let max_bytes = given.parsed::<i32>("max-bytes")?;
     let limit = max_bytes.map_or(u64::MAX, |max| u64::try_from(max).unwrap_or(0));
@@ -98,7 +98,7 @@ pub(super) fn dump(context: &mut Context<'_>, path: &str, name: &str) -> Result<
     loop {
         let at = batches.at();
         let Some(batch) = batches.next()? else { break };
-        context.terminal.say(batch_line(&batch, at))?;
+        context.terminal.print(batch_line(&batch, at))?;
         if !is_deep {
             continue;
         }
@@ -114,13 +114,13 @@ pub(super) fn dump(context: &mut Context<'_>, path: &str, name: &str) -> Result<
             let mut line = String::new();
             let described = describe_record(context, &batch, &record, &mut line);
             // This also prints the text before a decoding error.
-            context.terminal.say(line)?;
+            context.terminal.print(line)?;
             described?;
         }
     }
     let rest = batches.end - batches.at().min(batches.end);
     if rest > 0 && max_bytes.is_none() {
-        context.terminal.say(format!("Found {rest} invalid bytes at the end of {name}"))?;
+        context.terminal.print(format!("Found {rest} invalid bytes at the end of {name}"))?;
     }
     Ok(())
 }

@@ -155,15 +155,15 @@ impl<'a> Context<'a> {
         let groups = self.listed(&states, &[]).await?;
         if !self.given.has("state") {
             for group in groups {
-                self.terminal.say(&*group.group_id)?;
+                self.terminal.print(&*group.group_id)?;
             }
             return Ok(());
         }
         let width = groups.iter().map(|group| group.group_id.chars().count()).max().unwrap_or(0);
-        self.terminal.say(padded([("GROUP", width.max(15)), ("STATE", 0)]))?;
+        self.terminal.print(padded([("GROUP", width.max(15)), ("STATE", 0)]))?;
         for group in &groups {
             let cells = [(&*group.group_id, width.max(15)), (&*group.group_state, 0)];
-            self.terminal.say(padded(cells))?;
+            self.terminal.print(padded(cells))?;
         }
         Ok(())
     }
@@ -173,7 +173,7 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The output is closed.
     pub(crate) fn tell_error(&mut self, text: impl std::fmt::Display) -> Result<(), Error> {
-        Ok(self.terminal.say(format!("\nError: {text}"))?)
+        Ok(self.terminal.print(format!("\nError: {text}"))?)
     }
 
     /// Returns the partitions in the topic options, which have the form `topic` or `topic:0,1`.

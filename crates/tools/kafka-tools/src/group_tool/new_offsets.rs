@@ -46,9 +46,9 @@ impl Context<'_> {
         let line =
             |row: [&str; 4]| padded([(row[0], group), (row[1], topic), (row[2], 10), (row[3], 0)]);
         let header = line(["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]);
-        self.terminal.say(format!("\n{header}"))?;
+        self.terminal.print(format!("\n{header}"))?;
         for row in &rows {
-            self.terminal.say(line([&row[0], &row[1], &row[2], &row[3]]))?;
+            self.terminal.print(line([&row[0], &row[1], &row[2], &row[3]]))?;
         }
         Ok(())
     }
@@ -62,10 +62,10 @@ impl Context<'_> {
         for (group, offsets) in groups {
             for ((topic, partition), offset) in ordered(offsets) {
                 let group = if is_single { String::new() } else { format!("{group},") };
-                self.terminal.say(format!("{group}{topic},{partition},{offset}"))?;
+                self.terminal.print(format!("{group}{topic},{partition},{offset}"))?;
             }
         }
-        self.terminal.say("")?;
+        self.terminal.print("")?;
         Ok(())
     }
 
@@ -114,7 +114,7 @@ impl Context<'_> {
             let kind = self.kind.name();
             self.tell_error(format!("Executing {kind} command failed due to {problem}"))?;
             let class = crate::exception::class_of(ErrorCode::UnknownTopicOrPartition);
-            self.terminal.complain(format!("{class}: {problem}"));
+            self.terminal.print_error(format!("{class}: {problem}"));
             return Err(Error::AlreadyReported);
         }
         Ok(partitions)
@@ -205,7 +205,7 @@ impl Context<'_> {
         let without = offsets.iter().filter(|(_, offset)| **offset < 0);
         let without: Vec<(Str, i32)> = without.map(|(key, _)| key.clone()).collect();
         for (topic, partition) in hash_order(without.clone(), |key| key) {
-            self.terminal.say(format!(
+            self.terminal.print(format!(
                 "\nWarn: Partition {partition} from topic {topic} is empty. Falling back to \
                  latest known offset."
             ))?;
@@ -228,7 +228,7 @@ impl Context<'_> {
             if moved != offset {
                 let how = if offset > end { "higher than latest" } else { "lower than earliest" };
                 let (topic, partition) = &key;
-                self.terminal.complain(format!(
+                self.terminal.print_error(format!(
                     "WARN New offset ({offset}) is {how} offset for topic partition \
                      {topic}-{partition}. Value will be set to {moved}."
                 ));

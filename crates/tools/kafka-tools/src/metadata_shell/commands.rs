@@ -93,20 +93,20 @@ impl Shell {
                     format!("invalid choice: '{name}' (choose from {})", names.join(", "))
                 }
             };
-            terminal.say(text)?;
+            terminal.print(text)?;
             return Ok(Step::Next);
         }
         let paths: Vec<&str> =
             arguments.iter().map(String::as_str).filter(|path| !path.is_empty()).collect();
         match name.as_str() {
             "exit" => return Ok(Step::Exit),
-            "cat" | "tree" if paths.is_empty() => terminal.say("too few arguments")?,
+            "cat" | "tree" if paths.is_empty() => terminal.print("too few arguments")?,
             "cat" => self.cat(&paths, terminal)?,
             "tree" => self.tree(&paths, terminal)?,
             "ls" => self.ls(or_here(&paths), person.map(|person| person.width), terminal)?,
             "find" => self.find(or_here(&paths), terminal)?,
             "cd" => self.cd(paths.first().copied().unwrap_or("/"), terminal)?,
-            "pwd" => terminal.say(format!("/{}", self.working.join("/")))?,
+            "pwd" => terminal.print(format!("/{}", self.working.join("/")))?,
             "history" => history(&paths, person, terminal)?,
             "man" => man(&paths, terminal)?,
             _ => help(terminal)?,
@@ -151,12 +151,12 @@ impl Shell {
         for path in paths {
             let found = self.find_all(path);
             if found.is_empty() {
-                terminal.say(format!("cat: {path}: No such file or directory."))?;
+                terminal.print(format!("cat: {path}: No such file or directory."))?;
             }
             for (_, node) in found {
                 match node {
-                    Node::Directory(_) => terminal.say(format!("cat: {path}: Is a directory"))?,
-                    Node::File(content) => terminal.say(content)?,
+                    Node::Directory(_) => terminal.print(format!("cat: {path}: Is a directory"))?,
+                    Node::File(content) => terminal.print(content)?,
                 }
             }
         }
@@ -167,7 +167,7 @@ impl Shell {
         for path in paths {
             let found = self.find_all(path);
             if found.is_empty() {
-                terminal.say(format!("tree: {path}: No such file or directory."))?;
+                terminal.print(format!("tree: {path}: No such file or directory."))?;
             }
             for (_, node) in found {
                 let mut text = String::new();
@@ -188,7 +188,7 @@ impl Shell {
         for path in paths {
             let found = self.find_all(path);
             if found.is_empty() {
-                terminal.say(format!("ls: {path}: no such file or directory."))?;
+                terminal.print(format!("ls: {path}: no such file or directory."))?;
             }
             for (path, node) in found {
                 let name = path.last().cloned().unwrap_or_else(|| "/".to_owned());
@@ -208,7 +208,7 @@ impl Shell {
                 let gap = if is_first { "" } else { "\n" };
                 is_first = false;
                 if !names.is_empty() {
-                    terminal.say(format!("{gap}{name}:"))?;
+                    terminal.print(format!("{gap}{name}:"))?;
                 }
             }
             columns(&names, width, terminal)?;
@@ -220,7 +220,7 @@ impl Shell {
         for path in paths {
             let found = self.find_all(path);
             if found.is_empty() {
-                terminal.say(format!("find: {path}: no such file or directory."))?;
+                terminal.print(format!("find: {path}: no such file or directory."))?;
             }
             for (_, node) in found {
                 tell_below(path, node, terminal)?;
@@ -236,13 +236,13 @@ impl Shell {
             .map(|(path, node)| (path, node.children().is_some()))
             .collect();
         if found.is_empty() {
-            terminal.say(format!("cd: {path}: no such directory."))?;
+            terminal.print(format!("cd: {path}: no such directory."))?;
         }
         for (names, is_directory) in found {
             if is_directory {
                 self.working = names;
             } else {
-                terminal.say(format!("cd: {path}: not a directory."))?;
+                terminal.print(format!("cd: {path}: not a directory."))?;
             }
         }
         Ok(())
@@ -254,7 +254,7 @@ fn or_here<'a, 'b>(paths: &'b [&'a str]) -> &'b [&'a str] {
 }
 
 fn tell_below(path: &str, node: &Node, terminal: &mut Terminal) -> Result<(), Error> {
-    terminal.say(path)?;
+    terminal.print(path)?;
     for (name, child) in node.children().into_iter().flatten() {
         let slash = if path == "/" { "" } else { "/" };
         tell_below(&format!("{path}{slash}{name}"), child, terminal)?;
@@ -276,7 +276,7 @@ fn columns(names: &[&str], width: Option<usize>, terminal: &mut Terminal) -> Res
         let cells = widths.iter().enumerate().filter_map(|(column, width)| {
             names.get(column * lines + line).map(|name| format!("{name:width$}"))
         });
-        terminal.say(cells.collect::<String>().trim_end())?;
+        terminal.print(cells.collect::<String>().trim_end())?;
     }
     Ok(())
 }
@@ -290,38 +290,38 @@ fn history(
     let wanted = match arguments.first().map(|text| text.parse::<usize>()) {
         Some(Ok(count)) => count,
         Some(Err(_)) => {
-            terminal.say("history: expected a number of entries")?;
+            terminal.print("history: expected a number of entries")?;
             return Ok(());
         }
         None => usize::MAX,
     };
     let first = typed.len().saturating_sub(wanted);
     for (at, line) in typed.iter().enumerate().skip(first) {
-        terminal.say(format!("{at:5}  {line}"))?;
+        terminal.print(format!("{at:5}  {line}"))?;
     }
     Ok(())
 }
 
 fn man(arguments: &[&str], terminal: &mut Terminal) -> Result<(), Error> {
     let Some(name) = arguments.first() else {
-        terminal.say("too few arguments")?;
+        terminal.print("too few arguments")?;
         return Ok(());
     };
     match COMMANDS.iter().find(|command| command.name == *name) {
         Some(command) => {
             let usage = format!("usage: {name} {}", command.arguments);
-            terminal.say(format!("{name}: {}\n\n{}", command.about, usage.trim_end()))?;
+            terminal.print(format!("{name}: {}\n\n{}", command.about, usage.trim_end()))?;
         }
         None => terminal
-            .say(format!("man: unknown command {name}. Type help to get a list of commands."))?,
+            .print(format!("man: unknown command {name}. Type help to get a list of commands."))?,
     }
     Ok(())
 }
 
 fn help(terminal: &mut Terminal) -> Result<(), Error> {
-    terminal.say("Welcome to the metadata shell.\n")?;
+    terminal.print("Welcome to the metadata shell.\n")?;
     for command in &COMMANDS {
-        terminal.say(format!("  {:22} {}", command.name, command.about))?;
+        terminal.print(format!("  {:22} {}", command.name, command.about))?;
     }
     Ok(())
 }

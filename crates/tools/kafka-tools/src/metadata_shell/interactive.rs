@@ -18,7 +18,7 @@ const HISTORY_MAX: usize = 1000;
 /// # Errors
 /// The terminal is closed.
 pub(super) fn run(shell: &mut Shell, terminal: &mut Terminal) -> Result<(), Error> {
-    terminal.say("[ Kafka Metadata Shell ]")?;
+    terminal.print("[ Kafka Metadata Shell ]")?;
     let width = std::env::var("COLUMNS").ok().and_then(|width| width.parse().ok());
     let width = width.unwrap_or(WIDTH);
     let mut history: Vec<String> = Vec::new();
@@ -27,7 +27,7 @@ pub(super) fn run(shell: &mut Shell, terminal: &mut Terminal) -> Result<(), Erro
         terminal.flush()?;
         let mut line = String::new();
         if std::io::stdin().lock().take(LINE_MAX).read_line(&mut line)? == 0 {
-            terminal.say("")?;
+            terminal.print("")?;
             return Ok(());
         }
         let line = line.trim();

@@ -182,7 +182,7 @@ pub(super) fn settings(
     };
     let renamed = [("producer-props", "command-property"), ("producer.config", "command-config")];
     for (old, new) in renamed.into_iter().filter(|(old, _)| given.has(old)) {
-        terminal.say(format!(
+        terminal.print(format!(
             "Option --{old} has been deprecated and will be removed in a future version. Use \
              --{new} instead."
         ))?;
@@ -299,7 +299,7 @@ fn payloads(
     terminal: &mut Terminal,
 ) -> Result<Vec<Bytes>, Error> {
     let shown = std::path::absolute(path).unwrap_or_else(|_| path.into());
-    terminal.say(format!("Reading payloads from: {}", shown.display()))?;
+    terminal.print(format!("Reading payloads from: {}", shown.display()))?;
     let missing = || Error::Refused("File does not exist or empty file provided.".to_owned());
     let content = files.read(path).map_err(|_| missing())?;
     if content.is_empty() {
@@ -307,7 +307,7 @@ fn payloads(
     }
     let delimiter = given.one("payload-delimiter")?.unwrap_or("\\n");
     let payloads = split(&Bytes::from(content), &Delimiter::new(delimiter)?);
-    terminal.say(format!("Number of records read: {}", payloads.len()))?;
+    terminal.print(format!("Number of records read: {}", payloads.len()))?;
     if payloads.is_empty() {
         return Err(Error::Refused(
             "No payload file, record size or payload-monotonic option provided.".to_owned(),

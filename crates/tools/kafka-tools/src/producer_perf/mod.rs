@@ -46,7 +46,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         producer.init_transactions().await?;
     }
     if settings.warmup_count > 0 {
-        terminal.say(format!(
+        terminal.print(format!(
             "Warmup first {} records. Steady state results will print after the complete test \
              summary.",
             settings.warmup_count
@@ -62,9 +62,9 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     told?;
     result?;
     let now = ms_since(began, env.now());
-    terminal.say(report.all.total(now))?;
+    terminal.print(report.all.total(now))?;
     if let Some(steady) = &mut report.steady {
-        terminal.say(steady.total(now))?;
+        terminal.print(steady.total(now))?;
     }
     if settings.print_metrics {
         let client_id = properties.get("client.id").unwrap_or_default();
@@ -177,7 +177,7 @@ impl<'a> Report<'a> {
         let (when, result) = match delivery {
             Ok(delivery) => delivery.settled_at().await,
             Err(error) => {
-                terminal.complain(shown(&error));
+                terminal.print_error(shown(&error));
                 return Ok(());
             }
         };
@@ -189,7 +189,7 @@ impl<'a> Report<'a> {
                     steady.record((at, now), bytes, terminal)?;
                 }
             }
-            Err(error) => terminal.complain(shown(&Arc::clone(&error))),
+            Err(error) => terminal.print_error(shown(&Arc::clone(&error))),
         }
         Ok(())
     }

@@ -88,11 +88,11 @@ impl Stats {
             return Ok(());
         }
         if self.is_steady && self.all.records == self.window.records {
-            terminal.say("In steady state.")?;
+            terminal.print("In steady state.")?;
         }
         if !self.is_silent {
             let window = std::mem::take(&mut self.window);
-            terminal.say(format!(
+            terminal.print(format!(
                 "{} records sent, {} records/sec ({} MB/sec), {} ms avg latency, {} ms max \
                  latency.",
                 window.records,

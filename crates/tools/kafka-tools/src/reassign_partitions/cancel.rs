@@ -17,7 +17,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         .map(|key| (key.clone(), None))
         .collect();
     if active.is_empty() {
-        context.terminal.say("None of the specified partition reassignments are active.")?;
+        context.terminal.print("None of the specified partition reassignments are active.")?;
     } else {
         let results = context.admin.alter_partition_reassignments(active.clone(), true).await?;
         let failed: Vec<String> = results
@@ -34,7 +34,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
         let (suffix, names) = (plural(active.len()), super::names(active.keys()));
         context
             .terminal
-            .say(format!("Successfully cancelled partition reassignment{suffix} for: {names}"))?;
+            .print(format!("Successfully cancelled partition reassignment{suffix} for: {names}"))?;
     }
     let back: BTreeMap<Replica, Str> = moves::states(context, &plan.dirs)
         .await?

@@ -24,7 +24,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let proposed: Partitions<Vec<i32>> = plan.partitions.iter().cloned().collect();
     let current = current(context, &proposed).await?;
     let shown = context.shown(&current).await;
-    context.terminal.say(format!(
+    context.terminal.print(format!(
         "Current partition replica assignment\n\n{shown}\n\nSave this to use as the \
          --reassignment-json-file option during rollback"
     ))?;
@@ -32,7 +32,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let (between_brokers, between_dirs) =
         (rate("throttle")?, rate("replica-alter-log-dirs-throttle")?);
     if between_brokers >= 0 || between_dirs >= 0 {
-        context.terminal.say(
+        context.terminal.print(
             "Warning: You must run --verify periodically, until the reassignment completes, to \
              ensure the throttle is removed.",
         )?;
@@ -100,6 +100,6 @@ async fn start(context: &mut Context<'_>, proposed: &Partitions<Vec<i32>>) -> Re
     let (suffix, names) = (plural(proposed.len()), super::names(proposed.keys()));
     context
         .terminal
-        .say(format!("Successfully started partition reassignment{suffix} for {names}"))?;
+        .print(format!("Successfully started partition reassignment{suffix} for {names}"))?;
     Ok(())
 }

@@ -45,8 +45,8 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     }
     let current = context.shown(&current).await;
     let proposed = plan::shown(&proposed, &BTreeMap::new());
-    context.terminal.say(format!("Current partition replica assignment\n{current}\n"))?;
-    context.terminal.say(format!("Proposed partition reassignment configuration\n{proposed}"))?;
+    context.terminal.print(format!("Current partition replica assignment\n{current}\n"))?;
+    context.terminal.print(format!("Proposed partition reassignment configuration\n{proposed}"))?;
     Ok(())
 }
 

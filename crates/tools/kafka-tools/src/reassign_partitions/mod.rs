@@ -47,7 +47,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     };
     match result {
         Err(error @ (Error::Refused(_) | Error::Client(_) | Error::Usage(_))) => {
-            terminal.say(format!("Error: {error}"))?;
+            terminal.print(format!("Error: {error}"))?;
             Err(Error::AlreadyReported)
         }
         other => other,
@@ -63,7 +63,7 @@ impl Context<'_> {
 
     /// Prints why the tool ends. This is not an error.
     fn end(&mut self, text: impl AsRef<str>) -> Result<(), Error> {
-        self.terminal.say(text)?;
+        self.terminal.print(text)?;
         Err(Error::AlreadyReported)
     }
 
@@ -154,10 +154,10 @@ fn plural(count: usize) -> &'static str {
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let moves = context.admin.list_reassignments().await?;
     if moves.is_empty() {
-        context.terminal.say("No partition reassignments found.")?;
+        context.terminal.print("No partition reassignments found.")?;
         return Ok(());
     }
-    context.terminal.say("Current partition reassignments:")?;
+    context.terminal.print("Current partition reassignments:")?;
     for ((topic, partition), moved) in &moves {
         let mut line = format!("{topic}-{partition}: replicas: {}.", joined(&moved.replicas));
         if !moved.adding_replicas.is_empty() {
@@ -166,7 +166,7 @@ async fn list(context: &mut Context<'_>) -> Result<(), Error> {
         if !moved.removing_replicas.is_empty() {
             line += &format!(" removing: {}.", joined(&moved.removing_replicas));
         }
-        context.terminal.say(line)?;
+        context.terminal.print(line)?;
     }
     Ok(())
 }

@@ -97,7 +97,7 @@ pub(super) async fn start(
         for replica in started {
             let (topic, partition, broker) = &replica;
             if let Some(target) = pending.remove(&replica) {
-                context.terminal.say(format!(
+                context.terminal.print(format!(
                     "Successfully started moving log directory to {target} for replica \
                      {topic}-{partition} with broker {broker} "
                 ))?;

@@ -58,7 +58,7 @@ pub(super) async fn between_brokers(
         let changes = vec![set(LEADER_RATE, &rate), set(FOLLOWER_RATE, &rate)];
         context.admin.alter_configs(BROKER, &Str::copy_from(&id.to_string()), changes).await?;
     }
-    context.terminal.say(format!("The inter-broker throttle limit was set to {rate} B/s"))?;
+    context.terminal.print(format!("The inter-broker throttle limit was set to {rate} B/s"))?;
     Ok(())
 }
 
@@ -95,7 +95,9 @@ pub(super) async fn between_log_dirs(
         let changes = vec![set(LOG_DIRS_RATE, &rate.to_string())];
         context.admin.alter_configs(BROKER, &Str::copy_from(&id.to_string()), changes).await?;
     }
-    context.terminal.say(format!("The replica-alter-dir throttle limit was set to {rate} B/s"))?;
+    context
+        .terminal
+        .print(format!("The replica-alter-dir throttle limit was set to {rate} B/s"))?;
     Ok(())
 }
 
@@ -109,7 +111,7 @@ pub(super) async fn clear(
     brokers.extend(partitions.iter().flat_map(|(_, replicas)| replicas));
     let brokers = hash_order(brokers.into_iter().collect(), |id| id);
     let (suffix, list) = (plural(brokers.len()), super::joined(&brokers));
-    context.terminal.say(format!("Clearing broker-level throttles on broker{suffix} {list}"))?;
+    context.terminal.print(format!("Clearing broker-level throttles on broker{suffix} {list}"))?;
     let delete = |name: &'static str| (Str::from(name), ConfigChange::Delete);
     for id in brokers {
         let changes = [LEADER_RATE, FOLLOWER_RATE, LOG_DIRS_RATE].map(delete).to_vec();
@@ -119,7 +121,7 @@ pub(super) async fn clear(
     let topics = hash_order(topics.into_iter().collect(), |topic| *topic);
     let list: Vec<&str> = topics.iter().map(|topic| &***topic).collect();
     let (suffix, list) = (plural(topics.len()), list.join(","));
-    context.terminal.say(format!("Clearing topic-level throttles on topic{suffix} {list}"))?;
+    context.terminal.print(format!("Clearing topic-level throttles on topic{suffix} {list}"))?;
     for topic in topics {
         let changes = [LEADER_REPLICAS, FOLLOWER_REPLICAS].map(delete).to_vec();
         context.admin.alter_configs(TOPIC_RESOURCE, topic, changes).await?;

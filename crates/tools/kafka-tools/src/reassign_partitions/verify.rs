@@ -20,20 +20,20 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
 
 async fn partitions(context: &mut Context<'_>, plan: &plan::Plan) -> Result<bool, Error> {
     let under_way = context.admin.list_reassignments().await?;
-    context.terminal.say("Status of partition reassignment:")?;
+    context.terminal.print("Status of partition reassignment:")?;
     let targets: BTreeMap<&(Str, i32), &Vec<i32>> =
         plan.partitions.iter().map(|(key, replicas)| (key, replicas)).collect();
     for (key, target) in targets {
         let (topic, partition) = key;
         if under_way.contains_key(key) {
-            context.terminal.say(format!(
+            context.terminal.print(format!(
                 "Reassignment of partition {topic}-{partition} is still in progress."
             ))?;
             continue;
         }
         let found = context.assignment(std::slice::from_ref(topic)).await.unwrap_or_default();
         let current = found.get(key).cloned().unwrap_or_default();
-        context.terminal.say(if current == *target {
+        context.terminal.print(if current == *target {
             format!("Reassignment of partition {topic}-{partition} is completed.")
         } else {
             format!(
@@ -61,7 +61,7 @@ async fn log_dirs(
     }
     lines.shared_sort_by(|(a, _), (b, _)| (a.2, &a.0, a.1).cmp(&(b.2, &b.0, b.1)));
     let lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();
-    context.terminal.say(lines.join("\n"))?;
+    context.terminal.print(lines.join("\n"))?;
     let is_active = |state: &moves::State| {
         matches!(state, moves::State::Active { .. } | moves::State::NoCurrent)
     };

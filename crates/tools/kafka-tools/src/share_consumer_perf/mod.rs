@@ -30,7 +30,7 @@ const REPORTS_MAX: usize = 1024;
 pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Result<(), Error> {
     options::check(given, terminal)?;
     if !given.has("hide-header") {
-        terminal.say(
+        terminal.print(
             "start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, \
              fetch.time.ms",
         )?;
@@ -59,7 +59,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let elapsed = test.now();
     if given.has("show-consumer-stats") {
         for (at, (id, counts)) in counts.iter().enumerate() {
-            terminal.say(format!(
+            terminal.print(format!(
                 "Share consumer {} having client id {id} consumption metrics- {}",
                 at + 1,
                 test.summary(*counts, elapsed)
@@ -69,13 +69,13 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     let sum = |part: fn(&Counts) -> u64| counts.iter().map(|(_, counts)| part(counts)).sum();
     let all = Counts { records: sum(|counts| counts.records), bytes: sum(|counts| counts.bytes) };
     if all.records < settings.record_count {
-        terminal.say(format!(
+        terminal.print(format!(
             "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) \
              exceeded. You can use the --timeout option to increase the timeout.",
             settings.timeout.as_millis()
         ))?;
     }
-    terminal.say(test.summary(all, elapsed))?;
+    terminal.print(test.summary(all, elapsed))?;
     if given.has("print-metrics") {
         for (id, counts) in &counts {
             let read = (counts.records, counts.bytes);
@@ -125,7 +125,7 @@ async fn read_all(
     }
     drop(reports);
     while let Some(report) = shown.recv().await {
-        terminal.say(report)?;
+        terminal.print(report)?;
         terminal.flush()?;
     }
     let mut counts = Vec::new();

@@ -85,7 +85,7 @@ pub(super) fn check(given: &Given, terminal: &mut Terminal) -> Result<(), Error>
     given.forbid_with("consumer.config", &["command-config"])?;
     for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {
         if given.has(old) {
-            terminal.say(format!("Warning: --{old} is deprecated. Use --{new} instead."))?;
+            terminal.print(format!("Warning: --{old} is deprecated. Use --{new} instead."))?;
         }
     }
     Ok(())

@@ -35,16 +35,16 @@ pub(super) async fn groups(context: &mut Context<'_>) -> Result<(), Error> {
     let done = done.iter().map(|name| format!("'{name}'")).collect::<Vec<_>>().join(", ");
     if failed.is_empty() {
         let text = format!("Deletion of requested share groups ({done}) was successful.");
-        return Ok(context.terminal.say(text)?);
+        return Ok(context.terminal.print(text)?);
     }
     context.tell_error("Deletion of some share groups failed:")?;
     for (group, problem) in hash_order(failed, |failed| &failed.0) {
         let text = format!("* Group '{group}' could not be deleted due to: {problem}");
-        context.terminal.say(text)?;
+        context.terminal.print(text)?;
     }
     if !done.is_empty() {
         let text = format!("\nThese share groups were deleted successfully: {done}");
-        context.terminal.say(text)?;
+        context.terminal.print(text)?;
     }
     Ok(())
 }
@@ -82,10 +82,10 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
             }
         };
     let width = rows.iter().map(|(topic, _)| topic.chars().count()).max().unwrap_or(0).max(15);
-    context.terminal.say(format!("\n{}", padded([("TOPIC", width), ("STATUS", 0)])))?;
+    context.terminal.print(format!("\n{}", padded([("TOPIC", width), ("STATUS", 0)])))?;
     for (topic, problem) in rows {
         let status = problem.map_or_else(|| "Successful".to_owned(), |p| format!("Error: {p}"));
-        context.terminal.say(padded([(&*topic, width), (&*status, 0)]))?;
+        context.terminal.print(padded([(&*topic, width), (&*status, 0)]))?;
     }
     Ok(())
 }

@@ -41,7 +41,7 @@ async fn offsets(context: &mut Context<'_>, group: &Str, verbose: bool) -> Resul
     let offsets = context.admin.share_group_offsets(group).await?;
     if offsets.is_empty() {
         let text = format!("\nShare group '{group}' has no offset information.");
-        return Ok(context.terminal.say(text)?);
+        return Ok(context.terminal.print(text)?);
     }
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
     let group_width = widest([&**group].into_iter());
@@ -53,10 +53,10 @@ async fn offsets(context: &mut Context<'_>, group: &Str, verbose: bool) -> Resul
         padded(line)
     };
     let header = ["GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "START-OFFSET", "LAG"];
-    context.terminal.say(format!("\n{}", line(header)))?;
+    context.terminal.print(format!("\n{}", line(header)))?;
     for ((topic, partition), offset) in &offsets {
         let epoch = offset.map(|offset| i64::from(offset.leader_epoch));
-        context.terminal.say(line([
+        context.terminal.print(line([
             group,
             topic,
             &partition.to_string(),
@@ -74,7 +74,7 @@ fn is_there(context: &mut Context<'_>, group: &DescribedGroup) -> Result<bool, E
     match &*group.group_state {
         "Dead" => context.tell_error(format!("Share group '{name}' does not exist."))?,
         "Empty" => {
-            context.terminal.complain(format!("\nShare group '{name}' has no active members."));
+            context.terminal.print_error(format!("\nShare group '{name}' has no active members."));
         }
         _ => {}
     }
@@ -102,9 +102,9 @@ async fn state(
     };
     let header =
         ["GROUP", "COORDINATOR (ID)", "STATE", "GROUP-EPOCH", "ASSIGNMENT-EPOCH", "#MEMBERS"];
-    context.terminal.say(format!("\n{}", line(header)))?;
+    context.terminal.print(format!("\n{}", line(header)))?;
     let row = [&*group.group_id, &coordinator, &group.group_state, &epoch, &assignment, &members];
-    context.terminal.say(line(row))?;
+    context.terminal.print(line(row))?;
     Ok(())
 }
 
@@ -130,11 +130,11 @@ fn members(context: &mut Context<'_>, group: &DescribedGroup, verbose: bool) -> 
     };
     let header =
         ["GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "MEMBER-EPOCH", "ASSIGNMENT"];
-    context.terminal.say(format!("\n{}", line(header)))?;
+    context.terminal.print(format!("\n{}", line(header)))?;
     for member in members {
         let topics = &member.assignment.topic_partitions;
         let count: usize = topics.iter().map(|topic| topic.partitions.len()).sum();
-        context.terminal.say(line([
+        context.terminal.print(line([
             &group.group_id,
             &member.member_id,
             &member.client_host,

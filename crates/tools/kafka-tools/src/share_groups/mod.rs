@@ -43,8 +43,8 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
                 other => other.to_string(),
             };
             terminal
-                .say(format!("\nError: Executing share group command failed due to {reason}"))?;
-            terminal.complain(error.to_string());
+                .print(format!("\nError: Executing share group command failed due to {reason}"))?;
+            terminal.print_error(error.to_string());
             Ok(())
         }
     }

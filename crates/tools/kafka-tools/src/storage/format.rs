@@ -65,7 +65,7 @@ pub(super) fn run(
     let mut metadata_directory_id = own.map_or_else(|| new_id(env), |(_, id, _)| *id);
     for dir in &fresh {
         let kind = kind(dir);
-        terminal.say(format!("Formatting {kind} {dir} with metadata.version {version}."))?;
+        terminal.print(format!("Formatting {kind} {dir} with metadata.version {version}."))?;
     }
     for dir in &directories.all {
         let is_metadata = *dir == directories.metadata;
@@ -135,7 +135,7 @@ fn fresh(
         }
     }
     if fresh.is_empty() {
-        terminal.say("All of the log directories are already formatted.")?;
+        terminal.print("All of the log directories are already formatted.")?;
         return Ok(None);
     }
     Ok(Some(hash_order(fresh, |dir| dir)))
@@ -192,7 +192,7 @@ fn tell_bootstrap(
     };
     let records: Vec<String> = levels.iter().map(record).collect();
     let (records, level) = (records.join(", "), version.level());
-    terminal.say(format!(
+    terminal.print(format!(
         "Bootstrap metadata: BootstrapMetadata(records=[{records}], metadataVersionLevel={level}, \
          source=format command)"
     ))?;

@@ -34,9 +34,9 @@ pub(super) fn run(
     }
     if !found.is_empty() {
         let what = if found.len() == 1 { "directory" } else { "directories" };
-        terminal.say(format!("Found log {what}:"))?;
-        found.iter().try_for_each(|dir| terminal.say(format!("  {dir}")))?;
-        terminal.say("")?;
+        terminal.print(format!("Found log {what}:"))?;
+        found.iter().try_for_each(|dir| terminal.print(format!("  {dir}")))?;
+        terminal.print("")?;
     }
     if let Some(meta) = known {
         let id = if meta.version == 0 { "broker.id" } else { "node.id" };
@@ -48,13 +48,13 @@ pub(super) fn run(
         fields.push(Some(format!("version={}", meta.version)));
         let mut fields: Vec<String> = fields.into_iter().flatten().collect();
         fields.shared_sort();
-        terminal.say(format!("Found metadata: {{{}}}\n", fields.join(", ")))?;
+        terminal.print(format!("Found metadata: {{{}}}\n", fields.join(", ")))?;
     }
     if problems.is_empty() {
         return Ok(());
     }
-    terminal.say(if problems.len() == 1 { "Found problem:" } else { "Found problems:" })?;
-    problems.iter().try_for_each(|problem| terminal.say(format!("  {problem}")))?;
-    terminal.say("")?;
+    terminal.print(if problems.len() == 1 { "Found problem:" } else { "Found problems:" })?;
+    problems.iter().try_for_each(|problem| terminal.print(format!("  {problem}")))?;
+    terminal.print("")?;
     Err(Error::AlreadyReported)
 }

@@ -24,7 +24,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         Some("version-mapping") => features::version_mapping(given, terminal),
         Some("feature-dependencies") => features::dependencies(given, terminal),
         _ => {
-            terminal.say(new_id(env).to_string())?;
+            terminal.print(new_id(env).to_string())?;
             Ok(())
         }
     }

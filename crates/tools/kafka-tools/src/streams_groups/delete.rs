@@ -59,14 +59,14 @@ pub(super) async fn groups(context: &mut Context<'_>) -> Result<(), Error> {
         let with: Vec<Str> =
             done.iter().filter(|group| internal.contains_key(*group)).cloned().collect();
         let with = quoted(&with);
-        context.terminal.say(format!(
+        context.terminal.print(format!(
             "Deletion of associated internal topics of the streams groups ('{with}') was successful."
         ))?;
         return Ok(());
     }
-    context.terminal.say("Deletion of some associated internal topics failed:")?;
+    context.terminal.print("Deletion of some associated internal topics failed:")?;
     for (group, problem) in topics_failed {
-        context.terminal.say(format!(
+        context.terminal.print(format!(
             "* Internal topics of the streams group '{group}' could not be deleted due to: {problem}"
         ))?;
     }
@@ -77,16 +77,16 @@ fn tell(context: &mut Context<'_>, done: &[Str], failed: Vec<(Str, String)>) -> 
     let names = quoted(done);
     if failed.is_empty() {
         let text = format!("Deletion of requested streams groups ('{names}') was successful.");
-        return Ok(context.terminal.say(text)?);
+        return Ok(context.terminal.print(text)?);
     }
     context.tell_error("Deletion of some streams groups failed:")?;
     for (group, problem) in hash_order(failed, |failed| &failed.0) {
         let text = format!("* Group '{group}' could not be deleted due to: {problem}");
-        context.terminal.say(text)?;
+        context.terminal.print(text)?;
     }
     if !done.is_empty() {
         let text = format!("\nThese streams groups were deleted successfully: '{names}'.");
-        context.terminal.say(text)?;
+        context.terminal.print(text)?;
     }
     Ok(())
 }
@@ -125,7 +125,7 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
         Ok(results) => {
             if results.values().all(Result::is_ok) {
                 let text = format!("Request succeeded for deleting offsets from group {group}.");
-                context.terminal.say(text)?;
+                context.terminal.print(text)?;
             } else {
                 context.tell_error(
                     "Encountered some partition-level error, see the follow-up details.",
@@ -149,11 +149,11 @@ pub(super) async fn offsets(context: &mut Context<'_>) -> Result<(), Error> {
     rows.shared_sort_by_key(|(topic, partition, _)| format!("{topic}{partition}"));
     let width = rows.iter().map(|row| row.0.chars().count()).max().unwrap_or(0).max(15);
     let header = padded([("TOPIC", width), ("PARTITION", 10), ("STATUS", 15)]);
-    context.terminal.say(format!("\n{header}"))?;
+    context.terminal.print(format!("\n{header}"))?;
     for (topic, partition, problem) in rows {
         let partition = if partition < 0 { "-".to_owned() } else { partition.to_string() };
         let status = problem.map_or_else(|| "Successful".to_owned(), |p| format!("Error: {p}"));
-        context.terminal.say(padded([(&*topic, width), (&*partition, 10), (&*status, 15)]))?;
+        context.terminal.print(padded([(&*topic, width), (&*partition, 10), (&*status, 15)]))?;
     }
     Ok(())
 }

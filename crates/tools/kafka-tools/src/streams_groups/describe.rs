@@ -66,7 +66,7 @@ async fn state(
         line.push((cells[6], 0));
         padded(line)
     };
-    context.terminal.say(line([
+    context.terminal.print(line([
         "GROUP",
         "COORDINATOR (ID)",
         "ASSIGNOR",
@@ -76,7 +76,7 @@ async fn state(
         "#MEMBERS",
     ]))?;
     let row = [&**name, &coordinator, assignor, &group.group_state, &epoch, &assignment, &members];
-    context.terminal.say(line(row))?;
+    context.terminal.print(line(row))?;
     Ok(())
 }
 
@@ -96,7 +96,7 @@ fn members(context: &mut Context<'_>, group: &DescribedGroup, verbose: bool) -> 
         let rest = padded([(cells[3], id), (cells[4], WIDTH), (cells[5], WIDTH), (&*tail, 0)]);
         head + &rest
     };
-    context.terminal.say(line([
+    context.terminal.print(line([
         "GROUP",
         "TARGET-ASSIGNMENT-EPOCH",
         "TOPOLOGY-EPOCH",
@@ -113,7 +113,7 @@ fn members(context: &mut Context<'_>, group: &DescribedGroup, verbose: bool) -> 
         if verbose {
             assigned += &tasks(&member.target_assignment, "TARGET-");
         }
-        context.terminal.say(line([
+        context.terminal.print(line([
             &group.group_id,
             &group.assignment_epoch.to_string(),
             &topology.to_string(),
@@ -183,7 +183,7 @@ async fn offsets(
         line.push((cells[6], 0));
         padded(line)
     };
-    context.terminal.say(line([
+    context.terminal.print(line([
         "GROUP",
         "TOPIC",
         "PARTITION",
@@ -198,7 +198,7 @@ async fn offsets(
         let (begin, end) = (begin?.offset, end?.offset);
         let current: Option<&GroupOffset> = committed.get(&key);
         let epoch = current.map(|current| i64::from(current.leader_epoch));
-        context.terminal.say(line([
+        context.terminal.print(line([
             &group.group_id,
             &key.0,
             &key.1.to_string(),

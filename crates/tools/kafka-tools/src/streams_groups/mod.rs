@@ -33,7 +33,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
         Err(Error::Refused(reason)) => reason,
         other => return other,
     };
-    terminal.say(format!("\nError: Executing streams group command failed due to {reason}"))?;
-    terminal.complain(reason);
+    terminal.print(format!("\nError: Executing streams group command failed due to {reason}"))?;
+    terminal.print_error(reason);
     Err(Error::AlreadyReported)
 }

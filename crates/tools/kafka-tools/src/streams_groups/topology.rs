@@ -17,7 +17,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     for name in context.groups().await? {
         let group = context.admin.describe_streams_topology(&name).await?;
         if let Some(description) = &group.topology_description {
-            context.terminal.say(format(description)?)?;
+            context.terminal.print(format(description)?)?;
             continue;
         }
         context.tell_error(match group.topology_description_status {

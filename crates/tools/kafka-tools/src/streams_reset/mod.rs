@@ -85,7 +85,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     }
     given.forbid_with("config-file", &["command-config"])?;
     if given.has("config-file") {
-        terminal.say(
+        terminal.print(
             "Option --config-file has been deprecated and will be removed in a future version. Use \
              --command-config instead.",
         )?;
@@ -104,7 +104,7 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
     };
     reset.remove_members().await?;
     if given.has("dry-run") {
-        reset.say(
+        reset.print(
             "----Dry run displays the actions which will be performed when running Streams Reset \
              Tool----",
         )?;
@@ -115,8 +115,8 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
 }
 
 impl Reset<'_> {
-    fn say(&mut self, line: impl AsRef<str>) -> Result<(), Error> {
-        Ok(self.context.terminal.say(line)?)
+    fn print(&mut self, line: impl AsRef<str>) -> Result<(), Error> {
+        Ok(self.context.terminal.print(line)?)
     }
 
     /// Returns the topics of an option.
@@ -148,7 +148,7 @@ impl Reset<'_> {
                 bracketed(&members)
             )));
         }
-        self.say(format!("Force deleting all active members in the group: {group}"))?;
+        self.print(format!("Force deleting all active members in the group: {group}"))?;
         for member in members.into_iter().filter(|_| !self.context.given.has("dry-run")) {
             match streams {
                 Some(_) => remove_streams_member(admin.cluster(), &group, member).await?,
@@ -172,19 +172,19 @@ impl Reset<'_> {
         }
         let (how, topics) =
             if specified.is_empty() { ("inferred", topics) } else { ("specified", specified) };
-        self.say(format!("Deleting {how} internal topics {}", bracketed(&topics)))?;
+        self.print(format!("Deleting {how} internal topics {}", bracketed(&topics)))?;
         if !self.context.given.has("dry-run") && !topics.is_empty() {
             let mut result = Ok(());
             for (topic, deleted) in self.context.admin.delete_topics(&topics).await? {
                 if let Err(error) = deleted {
                     let line = format!("ERROR: deleting topic {topic}: {}", shown(&error));
-                    self.context.terminal.complain(line);
+                    self.context.terminal.print_error(line);
                     result = Err(Error::AlreadyReported);
                 }
             }
             result?;
         }
-        self.say("Done.")
+        self.print("Done.")
     }
 }
 

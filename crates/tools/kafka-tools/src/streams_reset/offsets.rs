@@ -18,10 +18,10 @@ impl Reset<'_> {
     pub(super) async fn reset_offsets(&mut self) -> Result<bool, Error> {
         let (inputs, others) = (self.listed("input-topics"), self.listed("intermediate-topics"));
         if self.context.given.has("intermediate-topics") {
-            self.say("WARN: `--intermediate-topics` is deprecated and will be removed in a future release")?;
+            self.print("WARN: `--intermediate-topics` is deprecated and will be removed in a future release")?;
         }
         if inputs.is_empty() && others.is_empty() {
-            self.say("No input or intermediate topics specified. Skipping seek.")?;
+            self.print("No input or intermediate topics specified. Skipping seek.")?;
             return Ok(true);
         }
         let has_all = self.announce(&inputs, &others)?;
@@ -34,24 +34,24 @@ impl Reset<'_> {
         }
         let mut offsets = Offsets::new();
         if !inputs.is_empty() {
-            self.say(format!(
+            self.print(format!(
                 "Following input topics offsets will be reset to (for consumer group {group})"
             ))?;
             offsets = self.new_offsets(&inputs).await?;
         }
         for (topic, partition) in &inputs {
             let offset = offsets[&(topic.clone(), *partition)];
-            self.say(format!("Topic: {topic} Partition: {partition} Offset: {offset}"))?;
+            self.print(format!("Topic: {topic} Partition: {partition} Offset: {offset}"))?;
         }
         if !others.is_empty() {
-            self.say(format!("Following intermediate topics offsets will be reset to end (for consumer group {group})"))?;
-            others.iter().try_for_each(|(topic, _)| self.say(format!("Topic: {topic}")))?;
+            self.print(format!("Following intermediate topics offsets will be reset to end (for consumer group {group})"))?;
+            others.iter().try_for_each(|(topic, _)| self.print(format!("Topic: {topic}")))?;
             offsets.extend(self.at(&others, LATEST).await?);
         }
         if !self.context.given.has("dry-run") {
             self.context.set_group_offsets(&group, &offsets).await?;
         }
-        self.say("Done.")?;
+        self.print("Done.")?;
         Ok(has_all)
     }
 
@@ -60,16 +60,16 @@ impl Reset<'_> {
         let kinds =
             [(inputs, "Reset-offsets", "input", " "), (others, "Seek-to-end", "intermediate", "")];
         for (topics, action, kind, _) in kinds.iter().filter(|(topics, ..)| !topics.is_empty()) {
-            self.say(format!("{action} for {kind} topics {}", bracketed(topics)))?;
+            self.print(format!("{action} for {kind} topics {}", bracketed(topics)))?;
         }
         let mut has_all = true;
         for (topics, _, kind, space) in kinds {
             let missing: Vec<_> = topics.iter().filter(|it| !self.topics.contains(it)).collect();
             if !missing.is_empty() {
                 has_all = false;
-                self.say(format!("Following {kind} topics are not found, skipping them"))?;
+                self.print(format!("Following {kind} topics are not found, skipping them"))?;
             }
-            missing.iter().try_for_each(|topic| self.say(format!("Topic:{space}{topic}")))?;
+            missing.iter().try_for_each(|topic| self.print(format!("Topic:{space}{topic}")))?;
         }
         Ok(has_all)
     }
@@ -122,7 +122,7 @@ impl Reset<'_> {
         let mut offsets = self.at(partitions, timestamp.max(0)).await?;
         let empty: Vec<_> = partitions.iter().filter(|at| offsets[*at] < 0).cloned().collect();
         for (topic, partition) in &empty {
-            self.say(format!(
+            self.print(format!(
                 "Partition {partition} from topic {topic} is empty, without a committed record. \
                  Falling back to latest known offset."
             ))?;
@@ -150,7 +150,7 @@ impl Reset<'_> {
                 _ => ("", offset),
             };
             if !how.is_empty() {
-                self.say(format!(
+                self.print(format!(
                     "New offset ({offset}) is {how} offset. Value will be set to {moved}"
                 ))?;
             }

@@ -14,7 +14,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     let assignment = given.one("replica-assignment")?.map(parse_assignment).transpose()?;
     let configs = given.all("config").iter().map(|pair| config(pair)).collect::<Result<_, _>>()?;
     if name.contains(['.', '_']) {
-        context.terminal.say(
+        context.terminal.print(
             "WARNING: Due to limitations in metric names, topics with a period ('.') or \
              underscore ('_') could collide. To avoid issues it is best to use either, but not \
              both.",
@@ -38,7 +38,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             Err(error) => return Err(error.into()),
         }
     }
-    context.terminal.say(format!("Created topic {name}."))?;
+    context.terminal.print(format!("Created topic {name}."))?;
     Ok(())
 }
 

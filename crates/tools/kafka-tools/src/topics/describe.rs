@@ -96,7 +96,7 @@ fn show(
             let moved = moves.get(&(topic.name.clone(), partition.partition_index));
             partition.replica_nodes.len() - moved.map_or(0, |moved| moved.adding_replicas.len())
         });
-        context.terminal.say(format!(
+        context.terminal.print(format!(
             "Topic: {}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {factor}\tConfigs: {}",
             topic.name,
             topic.id,
@@ -126,7 +126,7 @@ fn show(
             Shown::AtMinIsr => min_isr == Some(isr),
         };
         if is_shown {
-            context.terminal.say(line(topic, partition, (adding, removing)))?;
+            context.terminal.print(line(topic, partition, (adding, removing)))?;
         }
     }
     Ok(())

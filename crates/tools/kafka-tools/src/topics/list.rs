@@ -4,7 +4,7 @@ use super::{Context, Error};
 
 pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     for name in context.topics().await? {
-        context.terminal.say(&*name)?;
+        context.terminal.print(&*name)?;
     }
     Ok(())
 }

@@ -54,8 +54,8 @@ pub(crate) async fn run(env: &Env, given: &Given, terminal: &mut Terminal) -> Re
             Error::Client(error) => message(error),
             other => other.to_string(),
         };
-        terminal.say(format!("Error while executing topic command : {error}"))?;
-        terminal.complain(format!("ERROR {error}"));
+        terminal.print(format!("Error while executing topic command : {error}"))?;
+        terminal.print_error(format!("ERROR {error}"));
     }
     result.map_err(|_| Error::AlreadyReported)
 }

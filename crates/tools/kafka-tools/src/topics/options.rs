@@ -105,7 +105,7 @@ pub(super) fn check(given: &Given, terminal: &mut Terminal) -> Result<&'static s
         return Err(Error::Refused("--bootstrap-server must be specified".to_owned()));
     }
     if given.has("delete-config") {
-        terminal.complain(
+        terminal.print_error(
             "delete-config option is no longer supported and deprecated since version 4.0. The \
              config will be fully removed in future releases.",
         );

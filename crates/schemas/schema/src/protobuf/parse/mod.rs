@@ -35,7 +35,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             let word = self.reader.word()?;
             match word {
                 "syntax" if !is_first => {
@@ -76,7 +76,7 @@ impl Parser<'_> {
 
     fn syntax(&mut self, file: &mut File) -> Result<(), Error> {
         self.reader.require('=')?;
-        let start = self.reader.place();
+        let start = self.reader.next_offset();
         file.syntax = match self.reader.text()?.as_str() {
             "proto2" => Some(Syntax::Proto2),
             "proto3" => Some(Syntax::Proto3),
@@ -95,7 +95,7 @@ impl Parser<'_> {
             let path = self.reader.plain_text()?;
             file.imports.push(path);
         } else {
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             match self.reader.word()? {
                 "public" => {
                     let path = self.reader.plain_text()?;
@@ -116,7 +116,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             match self.reader.word()? {
                 "option" => service.options.push(self.option_statement()?),
                 "rpc" => service.calls.push(self.call()?),
@@ -132,7 +132,7 @@ impl Parser<'_> {
     fn call(&mut self) -> Result<Call, Error> {
         let name = self.reader.word()?.to_owned();
         let (request, request_streams) = self.call_type()?;
-        let start = self.reader.place();
+        let start = self.reader.next_offset();
         if self.reader.word()? != "returns" {
             return Err(self.reader.error_at(start, "expected \"returns\""));
         }
@@ -143,7 +143,7 @@ impl Parser<'_> {
                 if self.reader.take(';')? {
                     continue;
                 }
-                let start = self.reader.place();
+                let start = self.reader.next_offset();
                 if self.reader.word()? != "option" {
                     return Err(self.reader.error_at(start, "expected \"option\""));
                 }

@@ -64,7 +64,7 @@ impl Parser<'_> {
         if self.reader.is('(')? {
             return Ok(vec![self.option_name()?]);
         }
-        let start = self.reader.place();
+        let start = self.reader.next_offset();
         let word = self.reader.word()?;
         let Some(names) = word.strip_prefix('.') else {
             return Err(self.reader.error_at(start, "expected '=' after an option name"));

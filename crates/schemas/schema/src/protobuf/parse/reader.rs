@@ -19,7 +19,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The offset of the next token, after whitespace and comments.
-    pub(super) fn place(&mut self) -> usize {
+    pub(super) fn next_offset(&mut self) -> usize {
         // An error in a comment is reported by the next read.
         let _ = self.skip();
         self.at
@@ -54,24 +54,24 @@ impl<'a> Reader<'a> {
         next.ok_or_else(|| self.error_at(self.at, "unexpected end of input in a statement"))
     }
 
-    pub(super) fn is(&mut self, sign: char) -> Result<bool, Error> {
-        Ok(self.next()? == sign)
+    pub(super) fn is(&mut self, punctuation: char) -> Result<bool, Error> {
+        Ok(self.next()? == punctuation)
     }
 
-    pub(super) fn take(&mut self, sign: char) -> Result<bool, Error> {
-        let found = self.is(sign)?;
+    pub(super) fn take(&mut self, punctuation: char) -> Result<bool, Error> {
+        let found = self.is(punctuation)?;
         if found {
-            self.at += sign.len_utf8();
+            self.at += punctuation.len_utf8();
         }
         Ok(found)
     }
 
-    pub(super) fn require(&mut self, sign: char) -> Result<(), Error> {
-        if self.take(sign)? {
+    pub(super) fn require(&mut self, punctuation: char) -> Result<(), Error> {
+        if self.take(punctuation)? {
             return Ok(());
         }
         let found = self.next()?;
-        Err(self.error_at(self.at, format!("expected '{sign}', found '{found}'")))
+        Err(self.error_at(self.at, format!("expected '{punctuation}', found '{found}'")))
     }
 
     /// Reads letters, digits, and the punctuation that names and numbers contain.
@@ -89,7 +89,7 @@ impl<'a> Reader<'a> {
 
     /// The name of a field or a constant.
     pub(super) fn name(&mut self) -> Result<String, Error> {
-        let start = self.place();
+        let start = self.next_offset();
         let name = self.word()?;
         if !name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') {
             let what = format!("the name '{name}' must begin with a letter or '_'");
@@ -99,7 +99,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn number(&mut self) -> Result<i32, Error> {
-        let start = self.place();
+        let start = self.next_offset();
         let word = self.word()?;
         let hexadecimal = word.strip_prefix("0x").or_else(|| word.strip_prefix("0X"));
         let number = match hexadecimal {
@@ -117,7 +117,7 @@ impl<'a> Reader<'a> {
     /// Reads a string literal. Adjacent literals are concatenated.
     pub(super) fn text(&mut self) -> Result<String, Error> {
         let mut text = String::new();
-        let start = self.place();
+        let start = self.next_offset();
         if !self.is_text()? {
             return Err(self.error_at(start, "expected a string in quotes"));
         }
@@ -144,7 +144,7 @@ impl<'a> Reader<'a> {
 
     /// The path of an import, or a name that is reserved.
     pub(super) fn plain_text(&mut self) -> Result<String, Error> {
-        let start = self.place();
+        let start = self.next_offset();
         let text = self.text()?;
         if is_plain(&text) {
             return Ok(text);

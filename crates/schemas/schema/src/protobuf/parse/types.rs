@@ -35,7 +35,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             let word = self.reader.word()?;
             match word {
                 "option" => message.options.push(self.option_statement()?),
@@ -63,7 +63,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             let word = self.reader.word()?;
             match self.field(start, word)? {
                 FieldOrGroup::Field(field) => fields.push(field),
@@ -150,7 +150,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             match self.reader.word()? {
                 "option" => oneof.options.push(self.option_statement()?),
                 "group" => oneof.groups.push(self.group(None)?),
@@ -181,11 +181,11 @@ impl Parser<'_> {
         if [',', ';', '['].into_iter().any(|sign| self.reader.is(sign) == Ok(true)) {
             return Ok(Reserved::Number(first));
         }
-        let start = self.reader.place();
+        let start = self.reader.next_offset();
         if self.reader.word()? != "to" {
             return Err(self.reader.error_at(start, "expected ',', ';' or \"to\""));
         }
-        let start = self.reader.place();
+        let start = self.reader.next_offset();
         let last = match self.reader.word()? {
             "max" => Some(MAX_NUMBER),
             word => word.parse().ok(),
@@ -215,7 +215,7 @@ impl Parser<'_> {
             if self.reader.take(';')? {
                 continue;
             }
-            let start = self.reader.place();
+            let start = self.reader.next_offset();
             let word = self.reader.word()?;
             // An enum constant may have the name of a keyword.
             let is_constant = self.reader.is('=')?;

@@ -76,7 +76,7 @@ pub(super) async fn run(
     };
     let found = api.get(&path).await?;
     if context.format == Format::Json {
-        return Ok(context.terminal.say(format!("{found:#}"))?);
+        return Ok(context.terminal.print(format!("{found:#}"))?);
     }
     let columns = columns.split(' ').map(|it| it.split_once('=').unwrap_or((it, it)));
     let titles: Vec<String> = columns.clone().map(|it| it.0.replace(['_', '-'], " ")).collect();

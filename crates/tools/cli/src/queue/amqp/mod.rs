@@ -137,7 +137,7 @@ pub(super) async fn run(amqp: Amqp, context: &mut Context<'_>) -> Result<(), Err
         }
         Command::Export => {
             let all = api.get(&definitions).await?;
-            return Ok(context.terminal.say(format!("{all:#}"))?);
+            return Ok(context.terminal.print(format!("{all:#}"))?);
         }
         Command::Import { file } => {
             let bytes = context.env.files().read(&file);

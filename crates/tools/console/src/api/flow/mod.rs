@@ -47,7 +47,7 @@ struct Flow {
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let connectors = call.console.connectors().await.unwrap_or_default();
-    let snapshot = call.console.survey().latest().await?.picture;
+    let snapshot = call.console.survey().latest().await?.snapshot;
     let ids: Vec<i32> = snapshot.brokers.iter().map(|broker| broker.id).collect();
     let producers = call.console.writers().latest(call.cluster(), &ids).await;
     let with_internal = call.query.get("internal") == Some("true");
