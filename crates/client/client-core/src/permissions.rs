@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use authentication::Owner;
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::TaggedFields;
 use wire::extension::Extension as _;
@@ -77,7 +78,7 @@ impl Cluster {
         // The minimum value means that the operations were omitted.
         Ok(told
             .filter_map(|it| Some((it.name?.to_string(), it.topic_authorized_operations.max(0))))
-            .collect())
+            .collect_map())
     }
 
     /// Returns this client's permissions on each resource, given by its name in ACLs. Apache Kafka and

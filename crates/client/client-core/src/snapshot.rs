@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::messages::metadata_response::MetadataResponsePartition;
 use wire::{ErrorCode, Str, Uuid};
 
@@ -36,7 +36,7 @@ impl Cluster {
             let brokers = response.brokers.into_iter().map(|it| (it.node_id, (it.host, it.port)));
             let mut snapshot = ClusterSnapshot {
                 cluster_id: response.cluster_id.unwrap_or_default().to_string(),
-                brokers: brokers.collect(),
+                brokers: brokers.collect_map(),
                 ..ClusterSnapshot::default()
             };
             for topic in response.topics {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
+use sorting::CollectMap as _;
 
 use crate::error::ApiError;
 use crate::herder::Herder;
@@ -50,7 +51,7 @@ impl Herder {
             let last_modified = changed.get(&name).copied();
             (name, ShownLevel { level, last_modified })
         });
-        shown.collect()
+        shown.collect_map()
     }
 
     pub(crate) fn level(&self, name: &str) -> Result<ShownLevel, ApiError> {

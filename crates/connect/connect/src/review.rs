@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use connector::{Compat, Plugin, Review, Setting, SettingError, Settings};
+use sorting::CollectMap as _;
 
 use crate::catalogue::Catalogue;
 use crate::connector_settings::{OF_ALL, OF_SINKS, OF_SOURCES, PREDICATES, TRANSFORMS};
@@ -129,7 +130,7 @@ impl Unclaimed {
     fn take(&mut self, prefix: &str) -> Settings {
         let taken = self.values.extract_if(.., |name, _| name.starts_with(prefix));
         let taken = taken.map(|(name, value)| (name[prefix.len()..].to_owned(), value));
-        Settings::from(taken.collect::<BTreeMap<_, _>>())
+        Settings::from(taken.collect_map())
     }
 
     fn check(&mut self, prefix: &str, defined: &[Setting], compat: &[Compat]) {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
+
 use crate::{Allowed, Default, Setting, SettingType};
 
 /// What is wrong with one setting.
@@ -47,7 +49,7 @@ impl From<BTreeMap<String, String>> for Settings {
 impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Settings {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         let values = pairs.into_iter().map(|(name, value)| (name.into(), value.into()));
-        Settings { values: values.collect() }
+        Settings { values: values.collect_map() }
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use config::Operation;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::CollectMap as _;
 use wire::ErrorCode;
 
 use crate::broker_settings::Refused;
@@ -162,7 +163,7 @@ impl Loggers {
                 let level = levels.of(&self.current_name(&name));
                 (name, level)
             })
-            .collect();
+            .collect_map();
         described.insert(ROOT.to_owned(), levels.root);
         described
     }

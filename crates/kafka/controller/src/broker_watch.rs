@@ -25,6 +25,7 @@ use metadata::controller::{Decision, Error, Reason};
 use peers::{Address, Peers};
 use quorum_node::failure_detector::{PING_INTERVAL, Suspect};
 use requests::{RequestContext, ToController};
+use sorting::CollectMap as _;
 use tokio::sync::Notify;
 use tracing::info;
 use wire::messages::BrokerHeartbeatRequest;
@@ -236,7 +237,7 @@ fn active_brokers(controller: &Handle, image: &Image) -> BTreeMap<Registration, 
         let address = Address { host: endpoint.host.to_string(), port: endpoint.port };
         Some(((broker.id, broker.epoch), address))
     });
-    addresses.collect()
+    addresses.collect_map()
 }
 
 impl Handle {

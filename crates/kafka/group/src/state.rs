@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::{Bytes, Str};
 
 use crate::classic::ClassicGroup;
@@ -190,7 +191,7 @@ impl State {
         let overlay = self.uncommitted.groups_before(&self.groups, None);
         let written = self.groups.iter().filter(|(group_id, _)| !self.is_unwritten(group_id));
         let mut groups: BTreeMap<&Str, Cow<'_, Group>> =
-            written.map(|(group_id, group)| (group_id, Cow::Borrowed(group))).collect();
+            written.map(|(group_id, group)| (group_id, Cow::Borrowed(group))).collect_map();
         for (group_id, before) in overlay {
             match before {
                 Some(group) => groups.insert(group_id, group),

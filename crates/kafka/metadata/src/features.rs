@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use sorting::CollectMap as _;
+
 use crate::MetadataVersion;
 
 /// The feature for the version of the quorum. The quorum stores its level, so the image does not
@@ -143,7 +145,7 @@ pub fn bootstrap_levels(version: MetadataVersion) -> BTreeMap<&'static str, i16>
         started.last().map(|level| (feature.name, level.level)).filter(|(_, level)| *level > 0)
     };
     let others = FEATURES.iter().filter(|feature| feature.name != KRAFT_VERSION);
-    others.filter_map(starting).collect()
+    others.filter_map(starting).collect_map()
 }
 
 /// Returns the level that each feature except `metadata.version` has in a new cluster at `version`,

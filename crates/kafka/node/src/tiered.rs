@@ -11,6 +11,7 @@ use env::Env;
 use metadata::{Image, ResourceType};
 use object_storage::{Store, process_variables};
 use replication::{Bucket, ToLeaders};
+use sorting::CollectMap as _;
 use tier::Layout;
 
 use crate::error::StartError;
@@ -50,7 +51,7 @@ impl<'a> PluginSettings<'a> {
         let values = config.static_config().iter().filter_map(|(name, value)| {
             Some((name.strip_prefix(prefix)?.to_owned(), value.trim().to_owned()))
         });
-        Self { prefix, values: values.collect() }
+        Self { prefix, values: values.collect_map() }
     }
 
     fn get(&self, name: &str) -> Option<&str> {

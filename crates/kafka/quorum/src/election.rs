@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
+
 use crate::types::{LeaderEpoch, NodeId, ReplicaKey};
 use crate::voters::VoterSet;
 
@@ -33,7 +35,7 @@ pub(crate) struct Tally {
 impl Tally {
     /// Starts the count: `own` votes for itself, and the others have not voted yet.
     pub(crate) fn new(voters: &VoterSet, own: NodeId, needed: usize) -> Self {
-        let votes = voters.ids().map(|id| (id, (id == own).then_some(true))).collect();
+        let votes = voters.ids().map(|id| (id, (id == own).then_some(true))).collect_map();
         Self { votes, needed }
     }
 

@@ -9,6 +9,8 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
+
 use crate::types::{BOOTSTRAP_SNAPSHOT, LeaderEpoch, Offset, OffsetAndEpoch, SnapshotId};
 
 /// The result of comparing a follower's position with this log.
@@ -53,7 +55,7 @@ impl LogView {
         epochs: Vec<EpochStart>,
         snapshots: impl IntoIterator<Item = (SnapshotId, u64)>,
     ) -> Self {
-        let snapshots = snapshots.into_iter().collect();
+        let snapshots = snapshots.into_iter().collect_map();
         Self { start_offset, end_offset, durable_end_offset: end_offset, epochs, snapshots }
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
+
 use crate::control::ControlRecord;
 use crate::types::{Endpoint, KRaftVersions, NodeId, Offset, ReplicaKey};
 
@@ -31,7 +33,7 @@ pub struct VoterSet {
 impl FromIterator<Voter> for VoterSet {
     /// If two voters have the same id, the later one is kept.
     fn from_iter<T: IntoIterator<Item = Voter>>(voters: T) -> Self {
-        Self { voters: voters.into_iter().map(|v| (v.key.id, v)).collect() }
+        Self { voters: voters.into_iter().map(|v| (v.key.id, v)).collect_map() }
     }
 }
 

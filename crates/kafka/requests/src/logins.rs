@@ -16,6 +16,7 @@ use security::{
     BadToken, ClaimMapping, JaasError, KerberosContext, LoginModule, Mechanism, Proven,
     ScramCredential, ScramHash, Secret, TokenSecrets, UnknownMechanism, Users,
 };
+use sorting::CollectMap as _;
 use wire::Str;
 
 use crate::audit_events::AuditLog;
@@ -191,7 +192,7 @@ impl Logins {
             };
             (listener.clone(), Arc::new(offer))
         };
-        let listeners: BTreeMap<_, _> = of_sasl(config).map(offer).collect();
+        let listeners = of_sasl(config).map(offer).collect_map();
         Self { listeners, token_secrets, principals }
     }
 

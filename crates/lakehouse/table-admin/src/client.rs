@@ -1,10 +1,11 @@
 //! Sends commands to the brokers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::{Cluster, Error, check};
 use futures_util::future::join_all;
+use sorting::CollectMap as _;
 use wire::extension::tag::TABLES;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{ApiKey, ErrorCode};
@@ -28,7 +29,7 @@ pub async fn list(cluster: &Cluster, with_detached: bool) -> Result<Vec<TableSta
         tables.iter().filter(|it| is_unknown(it)).filter_map(|it| it.broker).collect();
     let asked: Vec<_> = brokers.into_iter().map(|id| of_broker(cluster, id)).collect();
     let known = join_all(asked).await.into_iter().flatten().filter(|it| !is_unknown(it));
-    let mut known: BTreeMap<_, _> = known.map(|it| (it.topic.clone(), it)).collect();
+    let mut known = known.map(|it| (it.topic.clone(), it)).collect_map();
     for table in tables.iter_mut().filter(|it| is_unknown(it)) {
         match known.remove(&table.topic) {
             Some(status) => *table = status,

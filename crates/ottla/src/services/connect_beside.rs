@@ -18,6 +18,7 @@ use schema_client::SchemaRegistry;
 use service::{
     Access, ClusterInstance, ClusterService, Host, Running, Service, TenantInstances, start_error,
 };
+use sorting::CollectMap as _;
 use tokio::sync::OnceCell;
 use web::{Answering, Handler, Method, Request, Response};
 use wire::Str;
@@ -101,8 +102,10 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     let schemas = host.needed(&system_topics::REGISTRY);
     let access = Access::beside_broker(host, CLIENT_ID, listeners);
     let access = access.await.map_err(start_error)?.evicted_with(config);
-    let mut values: BTreeMap<String, String> =
-        DEFAULTS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    let mut values: BTreeMap<String, String> = DEFAULTS
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+        .collect_map();
     let own = config.static_config().iter().filter_map(|(name, value)| {
         let name = name.strip_prefix(PREFIX).filter(|name| *name != "listeners")?;
         Some((name.to_owned(), value.to_owned()))

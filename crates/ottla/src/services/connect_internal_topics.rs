@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use connect::WorkerSettings;
 use env::{Env, OsOptions};
+use sorting::CollectMap as _;
 
 use crate::launch::start::read;
 
@@ -67,7 +68,7 @@ fn create(file: &Path) -> Result<(), Failure> {
         Failure::Config(format!("Unable to read worker config at {}", file.display()))
     })?;
     let mut values: BTreeMap<String, String> =
-        properties.into_iter().map(|property| (property.name, property.value)).collect();
+        properties.into_iter().map(|property| (property.name, property.value)).collect_map();
     print("Parsed arguments and loaded worker properties\nSubcommand: create");
     let is_missing = |name: &&str| values.get(*name).is_none_or(|value| value.trim().is_empty());
     if let Some(name) = TOPIC_SETTINGS.into_iter().find(is_missing) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::{LogLevel, Loggers};
+use sorting::CollectMap as _;
 
 use crate::launch::logging::names::old_names;
 
@@ -63,7 +64,7 @@ impl connect::Loggers for ConnectLoggers {
             old_names(&name).into_iter().chain([name]).map(move |name| (name, level))
         });
         let all = own.chain([root]);
-        all.map(|(name, level)| (name, level.name().to_owned())).collect()
+        all.map(|(name, level)| (name, level.name().to_owned())).collect_map()
     }
 
     fn set_level(&self, name: &str, level: &str) -> Vec<String> {

@@ -14,6 +14,7 @@ use connector_exec::Programs;
 use env::{Env, OsOptions};
 use node::StartError;
 use service::{Running, start_error};
+use sorting::CollectMap as _;
 
 use crate::launch::logging;
 use crate::launch::start::{environment, log_format_of, read, variable};
@@ -95,7 +96,7 @@ fn start(file: &Path, connectors: Vec<PathBuf>, is_alone: bool) -> Result<(), St
     let properties = config::properties::parse(&read(file)?)
         .map_err(|error| StartError::Unsupported(format!("{}: {error}", file.display())))?;
     let mut values: BTreeMap<String, String> =
-        properties.into_iter().map(|property| (property.name, property.value)).collect();
+        properties.into_iter().map(|property| (property.name, property.value)).collect_map();
     if is_alone {
         values.remove("group.id");
     } else if !values.contains_key("group.id") {

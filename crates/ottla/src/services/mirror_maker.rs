@@ -1,7 +1,6 @@
 //! `connect-mirror-maker MM2.properties`: a Connect worker with MirrorMaker 2's connectors for each
 //! direction of the file.
 
-use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
@@ -13,6 +12,7 @@ use connector_mirror::{DedicatedWorker, dedicated_workers};
 use env::{Backoff, Env, OsOptions};
 use node::StartError;
 use service::start_error;
+use sorting::CollectMap as _;
 use tokio::sync::mpsc;
 
 use crate::launch::logging;
@@ -56,7 +56,7 @@ fn start(arguments: &ArgMatches) -> Result<(), StartError> {
     let invalid =
         |error: &dyn std::fmt::Display| start_error(format!("{}: {error}", file.display()));
     let properties = config::properties::parse(&read(file)?).map_err(|error| invalid(&error))?;
-    let properties: BTreeMap<_, _> = properties.into_iter().map(|it| (it.name, it.value)).collect();
+    let properties = properties.into_iter().map(|it| (it.name, it.value)).collect_map();
     let (mut workers, warnings) =
         dedicated_workers(&properties).map_err(|error| invalid(&error))?;
     warnings.iter().for_each(|warning| tracing::warn!("{}: {warning}", file.display()));

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use client_core::{Cluster, ClusterSnapshot, Partitions};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Uuid;
 use wire::extensions::ArrivalsRequest;
 use wire::extensions::arrivals_response::ArrivalSpan;
@@ -58,7 +58,7 @@ pub(crate) async fn read(cluster: &Cluster, layout: &ClusterSnapshot) -> Partiti
     let partitions = layout.topics.values().flat_map(|topic| &topic.partitions);
     let in_sync: BTreeSet<i32> = partitions.flat_map(|it| &it.isr_nodes).copied().collect();
     let reads: Vec<_> = in_sync.iter().map(|id| read_broker(cluster, layout, *id)).collect();
-    let mut of_brokers: BTreeMap<_, _> = in_sync.into_iter().zip(join_all(reads).await).collect();
+    let mut of_brokers = in_sync.into_iter().zip(join_all(reads).await).collect_map();
     let mut all = Partitions::new();
     for (name, topic) in &layout.topics {
         for partition in &topic.partitions {

@@ -9,7 +9,7 @@ use client_core::{
     AclRule, Admin, Cluster, ConfigChange, ConfigEntry, QuotaOp, ResourcePattern, TOPIC_RESOURCE,
     check,
 };
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use system_topics::settings::is_local;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::{ErrorCode, Reader, Str, Writer};
@@ -39,7 +39,10 @@ impl TopicSettings {
         topics: &[Str],
     ) -> Result<BTreeMap<Str, Self>, Error> {
         let described = describe(cluster, TOPIC_RESOURCE, topics).await?;
-        Ok(described.into_iter().map(|(name, entries)| (name, TopicSettings(entries))).collect())
+        Ok(described
+            .into_iter()
+            .map(|(name, entries)| (name, TopicSettings(entries)))
+            .collect_map())
     }
 
     /// Like [`TopicSettings::of`], with a result for each topic.
@@ -122,7 +125,7 @@ pub(crate) async fn read(
     }
     let admin = Admin::new(cluster);
     let ids = admin.user_ids().await?.into_iter();
-    contents.user_ids = ids.map(|(user, id)| (user.to_string(), id.to_string())).collect();
+    contents.user_ids = ids.map(|(user, id)| (user.to_string(), id.to_string())).collect_map();
     let listed = admin.list_config_resources(&[CLIENT_METRICS_RESOURCE, GROUP_RESOURCE]).await?;
     for resource_type in [BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE] {
         let mut names: Vec<Str> =

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use client_core::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use object_storage::{ErrorKind, Object, Store};
+use sorting::CollectMap as _;
 
 use crate::Error;
 use crate::history::History;
@@ -144,7 +145,7 @@ pub(crate) fn pack_key(pack: u64) -> String {
 
 pub(crate) async fn pack_sizes(store: &Store) -> Result<BTreeMap<u64, u64>, Error> {
     let objects = store.list(DATA).await?;
-    Ok(objects.iter().filter_map(|it| Some((pack_of(&it.key)?, it.size))).collect())
+    Ok(objects.iter().filter_map(|it| Some((pack_of(&it.key)?, it.size))).collect_map())
 }
 
 /// The number of a pack, or `None` for an object that is none.

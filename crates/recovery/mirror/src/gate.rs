@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use client_core::{Admin, Cluster, ConfigChange, ConfigEntry, TOPIC_RESOURCE};
 use config::table;
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::extension::{LINK_FENCED, LINK_STOPPING};
 
@@ -92,7 +93,7 @@ impl Settings {
     }
 
     pub(crate) fn retention(&self) -> BTreeMap<String, String> {
-        RETENTION.iter().map(|name| ((*name).to_owned(), self.get(name).to_owned())).collect()
+        RETENTION.iter().map(|name| ((*name).to_owned(), self.get(name).to_owned())).collect_map()
     }
 
     fn entry(&self, name: &str) -> Option<&ConfigEntry> {

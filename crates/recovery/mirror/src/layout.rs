@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::{Admin, Cluster, ClusterSnapshot};
+use sorting::CollectMap as _;
 use wire::Str;
 
 use crate::Error;
@@ -69,7 +70,7 @@ pub(crate) async fn offsets(
     let found = Admin::new(cluster).offsets(partitions, timestamp, read_committed).await;
     let found = found.during("list offsets")?;
     let of_topic = |topic| keys(topic).iter().map(|key| found[key].clone()).collect();
-    Ok(topics.iter().map(|topic| (topic.0.clone(), of_topic(topic))).collect())
+    Ok(topics.iter().map(|topic| (topic.0.clone(), of_topic(topic))).collect_map())
 }
 
 /// The offsets of one topic.

@@ -1,6 +1,7 @@
 //! What a promotion or a failover is for, and what it will do. It does no I/O.
 
 use serde::{Deserialize, Serialize};
+use sorting::CollectMap as _;
 use system_topics::schema_ids::GAP;
 
 use crate::coordinator::schemas::has_schemas;
@@ -39,7 +40,7 @@ impl Scope {
                 .into_iter()
                 .filter(|it| state.follows(it))
                 .map(|it| (it.clone(), state.topics[it].local_id.clone()))
-                .collect(),
+                .collect_map(),
             groups: matching(&self.groups, groups, "group whose offsets are copied")?
                 .into_iter()
                 .cloned()

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use sql_format::FormatKind;
 
 use crate::error::{Result, reject, suggestion};
@@ -167,7 +168,7 @@ impl Settings {
         let values = SETTINGS
             .iter()
             .filter_map(|setting| Some((setting.name.to_owned(), self.text(setting)?.to_owned())));
-        self.overrides.clone().into_iter().chain(values).collect()
+        self.overrides.clone().into_iter().chain(values).collect_map()
     }
 
     pub(crate) fn from_stored(overrides: BTreeMap<String, String>) -> Self {
@@ -207,7 +208,7 @@ pub(crate) fn streams_properties<'a>(
     let unprefixed = |(name, value): (&String, &String)| {
         Some((name.strip_prefix(STREAMS_PREFIX)?.to_owned(), value.clone()))
     };
-    pairs.into_iter().filter_map(unprefixed).collect()
+    pairs.into_iter().filter_map(unprefixed).collect_map()
 }
 
 fn find(name: &str) -> Option<&'static Setting> {

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf, BufMut};
 use client_core::{Admin, Cluster, Str, TopicPartition};
 use env::Backoff;
+use sorting::CollectMap as _;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::watermark::stamp::Written;
@@ -50,7 +51,7 @@ async fn list(
     let mut found = Offsets::new();
     loop {
         let missing = partitions.iter().filter(|at| !found.contains_key(*at));
-        let asked: Offsets = missing.map(|at| (at.clone(), timestamp)).collect();
+        let asked: Offsets = missing.map(|at| (at.clone(), timestamp)).collect_map();
         if asked.is_empty() {
             return Ok(found);
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use client_core::{Admin, ErrorCode, NewTopic, Str};
 use env::Backoff;
+use sorting::CollectMap as _;
 use streams_core::{InternalTopic, Subtopology, TaskId};
 
 use crate::StreamsError;
@@ -63,7 +64,7 @@ pub(crate) fn internal(
 /// Returns the configuration of an internal topic. `topic.` properties override the defaults.
 pub(crate) fn configs(instance: &Instance, topic: &InternalTopic) -> Vec<(Str, Str)> {
     let own = topic.configs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let all: BTreeMap<_, _> = own.chain(instance.config.topic_configs()).collect();
+    let all = own.chain(instance.config.topic_configs()).collect_map();
     all.into_iter().map(|(name, value)| (Str::copy_from(name), Str::copy_from(value))).collect()
 }
 
@@ -156,7 +157,7 @@ fn missing_internal(instance: &Instance, layout: &Layout) -> Result<Vec<NewTopic
 fn decide(parts: &[Subtopology], mut counts: Counts) -> Result<Counts, StreamsError> {
     let repartition: BTreeMap<&str, Option<i32>> = (parts.iter().flat_map(|part| &part.sources))
         .filter_map(|source| Some((&*source.topic, source.repartition.as_ref()?.partitions)))
-        .collect();
+        .collect_map();
     counts.extend(repartition.iter().filter_map(|(name, count)| Some(((*name).into(), (*count)?))));
     for part in std::iter::repeat_n(&coordinator_order(parts), parts.len()).flatten() {
         for sink in &part.repartition_sink_topics {

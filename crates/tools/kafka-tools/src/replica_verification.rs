@@ -7,6 +7,7 @@ use bytes::Bytes;
 use client_core::{Admin, Cluster, Partitions};
 use env::{Env, Task};
 use records::batches;
+use sorting::CollectMap as _;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use wire::messages::{FetchRequest, FetchResponse};
 use wire::{ApiKey, Records, Str, Uuid};
@@ -208,7 +209,7 @@ impl Check {
         };
         let tasks: Vec<(i32, Task<_>)> = questions.into_iter().map(ask).collect();
         let names: BTreeMap<Uuid, Str> =
-            self.replicas.iter().map(|((name, _), (id, _))| (*id, name.clone())).collect();
+            self.replicas.iter().map(|((name, _), (id, _))| (*id, name.clone())).collect_map();
         let mut answers = Answers::new();
         for (broker, task) in tasks {
             match task.await {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 
 use crate::layout::{Layout, Move};
 use crate::leaders;
@@ -54,7 +54,7 @@ type Disks = BTreeMap<i32, BTreeSet<(u64, usize)>>;
 /// The sum of the squares of what the disks hold falls with each move, so this ends.
 fn spread_over_disks(layout: &mut Layout) {
     let brokers = layout.brokers().filter(|broker| broker.takes_replicas());
-    let mut disks: Disks = brokers.map(|broker| (broker.id, BTreeSet::new())).collect();
+    let mut disks: Disks = brokers.map(|broker| (broker.id, BTreeSet::new())).collect_map();
     for (at, partition) in layout.partitions().iter().enumerate() {
         for id in &partition.replicas {
             if let Some(disk) = disks.get_mut(id) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use sorting::CollectMap as _;
 use wire::Str;
 
 /// What an empty partition counts for when disks are compared: a new broker should get some of
@@ -80,13 +81,14 @@ impl Move {
 
 impl Layout {
     pub fn new(brokers: Vec<Broker>, partitions: Vec<Partition>) -> Self {
-        let mut loads: BTreeMap<i32, u64> = brokers.iter().map(|broker| (broker.id, 0)).collect();
+        let mut loads: BTreeMap<i32, u64> =
+            brokers.iter().map(|broker| (broker.id, 0)).collect_map();
         for partition in &partitions {
             for id in &partition.replicas {
                 *loads.entry(*id).or_default() += partition.weight();
             }
         }
-        let brokers = brokers.into_iter().map(|broker| (broker.id, broker)).collect();
+        let brokers = brokers.into_iter().map(|broker| (broker.id, broker)).collect_map();
         Self { brokers, partitions, loads }
     }
 
@@ -177,7 +179,7 @@ impl Layout {
     pub fn after(&self, moves: &[Move]) -> Self {
         let places = self.partitions.iter().enumerate();
         let places: BTreeMap<(&Str, i32), usize> =
-            places.map(|(at, partition)| ((&partition.topic, partition.index), at)).collect();
+            places.map(|(at, partition)| ((&partition.topic, partition.index), at)).collect_map();
         let mut after = self.clone();
         for change in moves {
             if let Some(at) = places.get(&(&change.topic, change.index)) {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Str;
 
 use crate::layout::Layout;
@@ -29,7 +29,7 @@ struct Leaders<'a> {
 /// more even, so this ends.
 pub(crate) fn spread(layout: &mut Layout) {
     let up = layout.brokers().filter(|broker| broker.is_up);
-    let mut totals: Counts = up.map(|broker| (broker.id, 0)).collect();
+    let mut totals: Counts = up.map(|broker| (broker.id, 0)).collect_map();
     let mut topics: BTreeMap<Str, Vec<usize>> = BTreeMap::new();
     for (at, partition) in layout.partitions().iter().enumerate() {
         topics.entry(partition.topic.clone()).or_default().push(at);
@@ -53,7 +53,7 @@ pub(crate) fn spread(layout: &mut Layout) {
 
 impl<'a> Leaders<'a> {
     fn new(layout: &'a mut Layout, totals: &'a mut Counts, partitions: &[usize]) -> Self {
-        let counts = totals.keys().map(|id| (*id, 0)).collect();
+        let counts = totals.keys().map(|id| (*id, 0)).collect_map();
         let mut leaders = Self { layout, totals, counts, alternatives: BTreeMap::new() };
         partitions.iter().for_each(|at| leaders.note(*at, true));
         leaders

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::{Admin, Error, Partitions, Reassignments, TOPIC_RESOURCE};
+use sorting::CollectMap as _;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -138,7 +139,7 @@ pub async fn min_in_sync(admin: &Admin, topics: &[Str]) -> Result<BTreeMap<Str, 
         let value = settings.get(MIN_IN_SYNC).and_then(|value| value.parse().ok());
         (topic, value.unwrap_or(1))
     };
-    Ok(settings.into_iter().map(value).collect())
+    Ok(settings.into_iter().map(value).collect_map())
 }
 
 /// Returns the names of topics.

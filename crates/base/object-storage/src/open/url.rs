@@ -1,8 +1,7 @@
 //! Reads the URL of a store.
 
-use std::collections::BTreeMap;
-
 use env::Env;
+use sorting::CollectMap as _;
 
 use super::{AzureOptions, S3Options, Variables, boolean};
 use crate::cloud::{AzureSecret, GcsCredentials, Host};
@@ -52,8 +51,7 @@ impl Store {
             check_key(prefix)?;
         }
         let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        let mut query: BTreeMap<_, _> =
-            pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect();
+        let mut query = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect_map();
         let mut take = |name: &str| query.remove(name).map(str::to_owned);
         let credentials = match take("credentials").as_deref() {
             None => Credentials::Variables,

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use env::{Env, Instant};
 use parking_lot::{Mutex, MutexGuard};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use tokio::sync::{Notify, oneshot};
 use wire::Str;
 use wire::messages::MetadataResponse;
@@ -269,7 +269,7 @@ fn log_overdue(
 ) {
     let overdue = waits.iter().filter(|wait| wait.overdue <= now && !wait.failover.is_closed());
     let overdue: BTreeMap<i32, &Address> =
-        overdue.map(|wait| (wait.target.broker, &wait.target.address)).collect();
+        overdue.map(|wait| (wait.target.broker, &wait.target.address)).collect_map();
     logs.retain(|broker, _| overdue.contains_key(broker));
     let why =
         if has_opinion { "the cluster has not replaced it" } else { "no other broker responds" };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
 use wire::{ErrorCode, Str};
 
 use super::Consumer;
@@ -64,7 +65,7 @@ impl Consumer {
             }
             Some((at.clone(), offset))
         });
-        positions.collect()
+        positions.collect_map()
     }
 
     /// Returns the group's offsets. Omits partitions without one.

@@ -24,7 +24,7 @@ use std::fmt;
 use std::time::Duration;
 
 use env::Instant;
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Str;
 
 pub use commit::{commit_offsets, committed_offsets};
@@ -209,7 +209,7 @@ impl Consumer {
         topics.dedup();
         self.subscribe_to(Subscription::Assigned(topics));
         self.assigned =
-            partitions.iter().map(|at| (at.clone(), PartitionState::default())).collect();
+            partitions.iter().map(|at| (at.clone(), PartitionState::default())).collect_map();
     }
 
     /// Also reads these partitions, without any group assignment. Those that it was given before

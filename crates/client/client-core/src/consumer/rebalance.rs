@@ -1,5 +1,6 @@
 //! The state of a consumer in its group, and its changes.
 
+use sorting::CollectMap as _;
 use wire::Str;
 
 use super::config::ConsumerProtocol;
@@ -177,7 +178,7 @@ impl Consumer {
             }
         };
         self.assigned =
-            joined.partitions.into_iter().map(|at| (at, PartitionState::default())).collect();
+            joined.partitions.into_iter().map(|at| (at, PartitionState::default())).collect_map();
         self.notify(Rebalance::Assigned(self.assigned.keys().cloned().collect()));
         tracing::debug!(partitions = self.assigned.len(), "joined group");
         let counts = joined.counts;

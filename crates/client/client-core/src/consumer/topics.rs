@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use env::{Backoff, Instant};
+use sorting::CollectMap as _;
 use wire::{ErrorCode, Str, Uuid};
 
 use super::Subscription;
@@ -59,7 +60,7 @@ impl Topics {
     /// Returns the number of partitions by topic. When these numbers change, the group must
     /// rebalance.
     pub(super) fn counts(&self) -> PartitionCounts {
-        self.known.iter().map(|(name, topic)| (name.clone(), topic.leaders.len())).collect()
+        self.known.iter().map(|(name, topic)| (name.clone(), topic.leaders.len())).collect_map()
     }
 
     /// Returns the topics that were deleted and created again.
@@ -131,7 +132,7 @@ impl Topics {
                 incomplete |= partition.leader_id < 0;
                 (partition.partition_index, (partition.leader_id, partition.leader_epoch))
             });
-            let leaders = leaders.collect();
+            let leaders = leaders.collect_map();
             known.insert(name.detach(), Topic { id: topic.topic_id, leaders });
         }
         let pause = if incomplete {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use env::{Env, Task};
+use sorting::CollectMap as _;
 use tokio::sync::watch;
 use wire::Str;
 
@@ -89,7 +90,7 @@ impl Reader {
             let positions = self.follow.partitions.iter().map(|index| {
                 (*index, self.consumer.position(&(self.topic.clone(), *index)).unwrap_or_default())
             });
-            let positions: Offsets = positions.collect();
+            let positions: Offsets = positions.collect_map();
             if *self.positions.borrow() != positions {
                 self.positions.send_replace(positions);
             }

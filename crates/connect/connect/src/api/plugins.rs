@@ -7,6 +7,7 @@ use config::tenant::SERVICE_USER;
 use connector::{Data, Description, Outcome, Report, Setting, Settings};
 use convert::CONVERTERS;
 use serde::Serialize;
+use sorting::CollectMap as _;
 use web::Response;
 
 use super::answers::json;
@@ -90,7 +91,7 @@ struct About {
 impl From<&Description> for About {
     fn from(description: &Description) -> Self {
         let Description { title, summary, example, tested_with, .. } = *description;
-        About { title, summary, example: example.iter().copied().collect(), tested_with }
+        About { title, summary, example: example.iter().copied().collect_map(), tested_with }
     }
 }
 

@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
+
 use super::protocol::{Unit, Units};
 
 /// What the leader remembers between rounds.
@@ -46,7 +48,7 @@ impl Assignor {
         (now, delay_max): (i64, i32),
     ) -> Round {
         let mut changes: BTreeMap<String, Change> =
-            members.keys().map(|member| (member.clone(), Change::default())).collect();
+            members.keys().map(|member| (member.clone(), Change::default())).collect_map();
         let mut next = members.clone();
         let mut count: BTreeMap<&Unit, usize> = BTreeMap::new();
         for unit in members.values().flatten() {

@@ -9,6 +9,7 @@ use client_core::{
 };
 use env::Env;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::CollectMap as _;
 use wire::{ErrorCode, Str};
 
 use super::assignor::{Assignor, Round};
@@ -280,7 +281,7 @@ impl GroupProtocol for Protocol {
             tracing::debug!(workers = workers.len(), offset, "this worker is the group leader");
             let configured = self.herder.units();
             let mut running: BTreeMap<String, Units> =
-                workers.iter().map(|(id, worker)| (id.clone(), worker.units.clone())).collect();
+                workers.iter().map(|(id, worker)| (id.clone(), worker.units.clone())).collect_map();
             if version == 0 {
                 // In this version everything has been stopped before.
                 running.values_mut().for_each(Units::clear);

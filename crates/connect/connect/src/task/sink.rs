@@ -8,6 +8,7 @@ use connector::{
     Assigned, Error, Original, Settings, Sink, SinkRecord, SinkTask, TopicId, TopicPartition,
 };
 use env::Instant;
+use sorting::CollectMap as _;
 use wire::{Str, Uuid};
 
 use super::commands::{Command, Commands, stopped};
@@ -429,7 +430,7 @@ impl<'a> SinkRun<'a> {
         let topics = self.cluster.metadata(Some(&names)).await?.topics;
         let ids: BTreeSet<TopicId> = topics.iter().filter_map(|it| topic_id(it.topic_id)).collect();
         let current = safe.iter().filter(|(at, _)| at.topic_id.is_none_or(|id| ids.contains(&id)));
-        let offsets: BTreeMap<_, _> = current.map(|(at, offset)| (by_name(at), *offset)).collect();
+        let offsets = current.map(|(at, offset)| (by_name(at), *offset)).collect_map();
         if offsets.is_empty() { Ok(()) } else { self.consumer.commit_offsets(&offsets).await }
     }
 }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use connector::{Assigned, Error, Errors, SinkRecord, SinkTask, TopicPartition};
 use connector_io::Error as RemoteError;
 use env::Env;
+use sorting::CollectMap as _;
 
 use crate::server::{literal, on_cluster};
 use crate::settings::Config;
@@ -236,7 +237,7 @@ impl SinkTask for Task {
             let offset = waiting.map_or(*offset, |record| record.offset.min(*offset));
             (place.clone(), offset)
         });
-        Ok(safe.collect())
+        Ok(safe.collect_map())
     }
 
     async fn close(&mut self, partitions: &[TopicPartition]) {

@@ -12,6 +12,7 @@ use connector_io::{Error as RemoteError, Method, Retries, encode};
 use convert::JsonCodec;
 use env::Env;
 use serde_json::json;
+use sorting::CollectMap as _;
 
 use super::config::{Config, Handling};
 use super::conflicts::{Conflicts, DocumentId, stored_version};
@@ -290,7 +291,7 @@ impl SinkTask for Task {
         read: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
         let safe = |at, read: i64| self.conflicts.first_offset(at).map_or(read, |it| it.min(read));
-        Ok(read.iter().map(|(at, read)| (at.clone(), safe(at, *read))).collect())
+        Ok(read.iter().map(|(at, read)| (at.clone(), safe(at, *read))).collect_map())
     }
 
     fn watched_partitions(&self) -> Vec<TopicPartition> {

@@ -1,10 +1,11 @@
 //! AddPartitionsToTxn: adds partitions to transactions, or verifies for a broker that they were
 //! added (kafka-semantics 140 to 142).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::pin::Pin;
 
 use requests::{Operation, Resource};
+use sorting::CollectMap as _;
 use txn::{
     AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, VerifyPartitions,
 };
@@ -132,7 +133,7 @@ fn verify(request: &Request, transaction: &AddPartitionsToTxnTransaction) -> Res
     Box::pin(async move {
         let code = match answer.await {
             Ok(Ok(verified)) => {
-                let verified: BTreeMap<_, _> = verified.into_iter().collect();
+                let verified = verified.into_iter().collect_map();
                 return results(&topics, |topic, partition| {
                     let partition = TopicPartition { topic: topic.clone(), partition };
                     match verified.get(&partition) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use metadata::{ClientQuotasImage, QuotaEntity};
+use sorting::CollectMap as _;
 use wire::messages::{
     DescribeClientQuotasRequest, DescribeClientQuotasResponse,
     describe_client_quotas_request::ComponentData,
@@ -33,7 +34,7 @@ pub(crate) async fn handle(
         let local = |(entity, quotas): (_, &BTreeMap<_, _>)| {
             Some((tenant.local_entity(entity)?, quotas.clone()))
         };
-        ClientQuotasImage { entities: all.entities.iter().filter_map(local).collect() }
+        ClientQuotasImage { entities: all.entities.iter().filter_map(local).collect_map() }
     });
     match find(of_tenant.as_ref().unwrap_or(all), &message) {
         Ok(entries) => DescribeClientQuotasResponse {

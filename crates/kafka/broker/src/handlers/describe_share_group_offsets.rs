@@ -6,6 +6,7 @@ use ::share::ShareKey;
 use ::share::coordinator::{ReadSummary, Summary};
 use group::ListStates;
 use requests::{Operation, Resource};
+use sorting::CollectMap as _;
 use wire::extension::Extension;
 use wire::extensions::{QueueStats, QueueStatsRequest};
 use wire::messages::{
@@ -128,7 +129,7 @@ async fn describe_topic(
     let summaries = share::ask_coordinators(broker, keys, read, Attempts::SHORT).await;
     let summaries = summaries.into_iter();
     let summaries: BTreeMap<i32, Summary> =
-        summaries.filter_map(|(key, summary)| Some((key.partition, summary.ok()?))).collect();
+        summaries.filter_map(|(key, summary)| Some((key.partition, summary.ok()?))).collect_map();
     let described: Vec<_> = partitions
         .iter()
         .map(|index| {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use group::{BeginStates, Partitions, StatesBegun};
 use share::ShareKey;
 use share::coordinator::{Delete, Initialize};
+use sorting::CollectMap as _;
 use wire::{ErrorCode, Str, Uuid};
 
 use super::persister::{Attempts, ask_coordinators};
@@ -37,7 +38,7 @@ impl Broker {
         let start_offsets: BTreeMap<ShareKey, i64> = partitions
             .iter()
             .map(|(topic_id, index, offset)| (key(group_id, *topic_id, *index), *offset))
-            .collect();
+            .collect_map();
         let initialize = |key: &ShareKey| Initialize {
             key: key.clone(),
             state_epoch: *state_epoch,

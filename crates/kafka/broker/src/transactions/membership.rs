@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use sorting::CollectMap as _;
 use tokio::time::Instant;
 use txn::{
     AddPartitions, AwaitSettled, ProducerIdAndEpoch, TRANSACTION_TOPIC, TopicPartition,
@@ -145,7 +146,7 @@ impl Broker {
             }
             code => code,
         };
-        codes.into_iter().map(|(partition, code)| (partition, told(code))).collect()
+        codes.into_iter().map(|(partition, code)| (partition, told(code))).collect_map()
     }
 
     /// The broker that coordinates a transactional id.
@@ -182,6 +183,6 @@ impl Broker {
         let verified = verified.map_err(error_map::coordination)?;
         let verified = verified.map_err(|error| error_map::txn(&error))?;
         let missing = verified.into_iter().filter(|(_, is_part)| !is_part);
-        Ok(missing.map(|(partition, _)| (partition, ErrorCode::TransactionAbortable)).collect())
+        Ok(missing.map(|(partition, _)| (partition, ErrorCode::TransactionAbortable)).collect_map())
     }
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use metadata::controller::{AlterClientQuotas, AlterClientQuotasResult, AlterQuota, Error, Reason};
 use metadata::{QuotaEntity, Tenant};
 use requests::{Operation, RequestContext, error_map};
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::messages::alter_client_quotas_request::EntryData as AskedEntry;
 use wire::messages::alter_client_quotas_response::{EntityData, EntryData};
@@ -88,5 +89,5 @@ fn from_wire(entry: &AskedEntry) -> AlterQuota {
         entity.map(|part| (part.entity_type.detach(), part.entity_name.as_ref().map(Str::detach)));
     let ops = entry.ops.iter();
     let ops = ops.map(|op| (op.key.detach(), (!op.remove).then_some(op.value)));
-    AlterQuota { entity: entity.collect(), ops: ops.collect() }
+    AlterQuota { entity: entity.collect_map(), ops: ops.collect() }
 }

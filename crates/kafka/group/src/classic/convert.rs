@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::stored::group::consumer_group_member_metadata_value::{
     ClassicMemberMetadata, ClassicProtocol,
 };
@@ -195,6 +196,6 @@ pub(crate) fn by_name(partitions: &Partitions, cluster: &dyn Cluster) -> NamedPa
     let named = partitions.iter().filter_map(|(topic_id, indexes)| {
         Some((cluster.topic_name(*topic_id)?, indexes.iter().copied().collect()))
     });
-    let sorted: BTreeMap<Str, Vec<i32>> = named.collect();
+    let sorted: BTreeMap<Str, Vec<i32>> = named.collect_map();
     sorted.into_iter().collect()
 }

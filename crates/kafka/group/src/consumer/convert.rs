@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::Str;
 
 use super::hash::TopicHashes;
@@ -97,7 +98,9 @@ fn current_of(convert: &Convert, epoch: i32) -> Current {
         epoch,
         previous_epoch: epoch,
         state: MemberState::Stable,
-        assigned: topics.map(|(id, indexes)| (*id, indexes.iter().map(since).collect())).collect(),
+        assigned: topics
+            .map(|(id, indexes)| (*id, indexes.iter().map(since).collect()))
+            .collect_map(),
         revoking: EpochPartitions::new(),
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::{Str, Uuid};
 
 use super::assign::{Assignor, Candidate};
@@ -257,7 +258,7 @@ impl ConsumerGroup {
                 let target = self.targets.get(member_id).cloned().unwrap_or_default();
                 (member_id, (subscription, target))
             })
-            .collect();
+            .collect_map();
         if let Some(replaced) = &subject.replaces {
             members.remove(replaced);
         }
@@ -372,5 +373,5 @@ impl ConsumerGroup {
 
 fn without_epochs(current: &Current) -> Partitions {
     let topics = current.assigned.iter();
-    topics.map(|(topic_id, indexes)| (*topic_id, indexes.keys().copied().collect())).collect()
+    topics.map(|(topic_id, indexes)| (*topic_id, indexes.keys().copied().collect())).collect_map()
 }

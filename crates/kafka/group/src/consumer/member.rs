@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::stored::group::consumer_group_current_member_assignment_value::TopicPartitions as CurrentPartitions;
 use wire::stored::group::consumer_group_member_metadata_value::ClassicMemberMetadata;
 use wire::stored::group::{
@@ -192,7 +193,7 @@ fn load_partitions(topics: &[CurrentPartitions], member_epoch: i32) -> EpochPart
         let epochs = epochs.iter().copied().chain(std::iter::repeat(member_epoch));
         (topic.topic_id, topic.partitions.iter().copied().zip(epochs).collect())
     };
-    topics.iter().map(load).collect()
+    topics.iter().map(load).collect_map()
 }
 
 pub(super) type Member = members::Member<Subscription, Current>;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::stored::group::consumer_group_member_metadata_value::ClassicMemberMetadata;
 use wire::{Str, Uuid};
 
@@ -274,5 +275,5 @@ fn subscription(
 
 fn without_epochs(current: &Current) -> Partitions {
     let topics = current.assigned.iter();
-    topics.map(|(topic_id, indexes)| (*topic_id, indexes.keys().copied().collect())).collect()
+    topics.map(|(topic_id, indexes)| (*topic_id, indexes.keys().copied().collect())).collect_map()
 }

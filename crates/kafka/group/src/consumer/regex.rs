@@ -11,6 +11,7 @@ use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::nfa::thompson::{self, BuildError};
 use regex_automata::util::syntax;
 use regex_automata::{Anchored, Input};
+use sorting::CollectMap as _;
 use wire::Str;
 
 use super::hash::TopicHashes;
@@ -189,7 +190,7 @@ impl ConsumerGroup {
             return;
         }
         let mut wanted: BTreeMap<&Str, usize> =
-            self.regex_counts.iter().map(|(regex, count)| (regex, *count)).collect();
+            self.regex_counts.iter().map(|(regex, count)| (regex, *count)).collect_map();
         if let Some(old) = old
             && let Some(count) = wanted.get_mut(old)
         {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::{Str, Uuid};
 
 use super::part::Part;
@@ -42,7 +43,7 @@ impl ShareGroup {
     /// The partitions that have states.
     pub(crate) fn list_states(&self) -> Partitions {
         let states = self.states.iter().flat_map(|states| &states.initialized);
-        states.map(|(topic_id, tracked)| (*topic_id, tracked.partitions.clone())).collect()
+        states.map(|(topic_id, tracked)| (*topic_id, tracked.partitions.clone())).collect_map()
     }
 
     /// Sets start offsets, which initializes the states again.
@@ -186,7 +187,8 @@ fn end_all(states: &mut States, cluster: &dyn Cluster) -> EndStates {
             partitions.extend(0..topic.partitions);
         }
     }
-    states.deleting = all.iter().map(|(topic_id, (name, _))| (*topic_id, name.clone())).collect();
+    states.deleting =
+        all.iter().map(|(topic_id, (name, _))| (*topic_id, name.clone())).collect_map();
     let topics = all
         .into_iter()
         .map(|(topic_id, (name, partitions))| (topic_id, name, partitions.into_iter().collect()));

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::{Str, Uuid};
 
 use crate::epoch::Partitions;
@@ -47,7 +48,7 @@ pub(super) fn assign(members: &[Spec<'_>], assignable: &Partitions) -> BTreeMap<
         }
         (member.member_id.clone(), partitions)
     });
-    shares.collect()
+    shares.collect_map()
 }
 
 /// Gives each member all partitions of its topics.
@@ -60,7 +61,7 @@ pub(super) fn assign_all(
         partitions.retain(|topic_id, _| member.topics.contains(topic_id));
         (member.member_id.clone(), partitions)
     };
-    members.iter().map(target).collect()
+    members.iter().map(target).collect_map()
 }
 
 /// The partitions that a member can keep.

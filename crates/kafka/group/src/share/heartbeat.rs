@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::{Str, Uuid};
 
 use super::assign::{Spec, assign, assign_all};
@@ -200,7 +201,7 @@ impl ShareGroup {
             topics.iter().filter_map(|name| cluster.topic(name)).map(|topic| topic.id).collect()
         };
         let mut members: BTreeMap<&Str, &Arc<Subscription>> =
-            self.members.iter().map(|(id, _, subscription)| (id, subscription)).collect();
+            self.members.iter().map(|(id, _, subscription)| (id, subscription)).collect_map();
         members.insert(member_id, subscription);
         let specs: Vec<Spec<'_>> = members
             .into_iter()
@@ -211,12 +212,11 @@ impl ShareGroup {
             })
             .collect();
         let states = self.states.iter().flat_map(|states| &states.initialized);
-        let assignable = states
-            .map(|(topic_id, tracked)| (*topic_id, tracked.partitions.clone()))
-            .collect::<Partitions>();
+        let assignable =
+            states.map(|(topic_id, tracked)| (*topic_id, tracked.partitions.clone())).collect_map();
         let assignor = if self.has_partition_priority(cluster) { assign_all } else { assign };
         let targets = assignor(&specs, &assignable).into_iter();
-        targets.map(|(member_id, target)| (member_id.detach(), Arc::new(target))).collect()
+        targets.map(|(member_id, target)| (member_id.detach(), Arc::new(target))).collect_map()
     }
 
     /// Partitions without a state, and those whose initialization takes too long.
@@ -314,6 +314,6 @@ fn reconcile(
     Current {
         epoch: target.epoch,
         previous_epoch: if moves { current.epoch } else { current.previous_epoch },
-        assigned: assigned.map(|(topic_id, of)| (*topic_id, of.clone())).collect(),
+        assigned: assigned.map(|(topic_id, of)| (*topic_id, of.clone())).collect_map(),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::stored::group::share_group_current_member_assignment_value::TopicPartitions;
 use wire::stored::group::{ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue};
@@ -82,7 +83,7 @@ impl StoredAs<ShareGroupCurrentMemberAssignmentValue> for Current {
         Self {
             epoch: stored.member_epoch,
             previous_epoch: stored.previous_member_epoch,
-            assigned: assigned.collect(),
+            assigned: assigned.collect_map(),
         }
     }
 }

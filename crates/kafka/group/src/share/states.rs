@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::stored::group::ShareGroupStatePartitionMetadataValue;
 use wire::stored::group::share_group_state_partition_metadata_value::{
     TopicInfo, TopicPartitionsInfo,
@@ -74,7 +75,9 @@ impl StoredAs<ShareGroupStatePartitionMetadataValue> for States {
         Self {
             initializing: load(stored.initializing_topics),
             initialized: load(stored.initialized_topics),
-            deleting: deleting.map(|topic| (topic.topic_id, topic.topic_name.detach())).collect(),
+            deleting: deleting
+                .map(|topic| (topic.topic_id, topic.topic_name.detach()))
+                .collect_map(),
         }
     }
 }

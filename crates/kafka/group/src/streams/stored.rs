@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::stored::group::{
     StreamsGroupCurrentMemberAssignmentValue as CurrentValue,
@@ -49,7 +50,7 @@ impl StoredAs<GroupValue> for GroupHead {
             validated_topology_epoch: value.validated_topology_epoch,
             assignment_configs: configs
                 .map(|config| (config.key.detach(), config.value.detach()))
-                .collect(),
+                .collect_map(),
             stored_description_epoch: value.stored_description_topology_epoch,
             failed_description_epoch: value.failed_description_topology_epoch,
         }
@@ -96,7 +97,7 @@ impl StoredAs<MemberValue> for MemberMetadata {
             topology_epoch: value.topology_epoch,
             process_id: value.process_id.detach(),
             user_endpoint: value.user_endpoint.as_ref().map(endpoint),
-            client_tags: tags.map(|tag| (tag.key.detach(), tag.value.detach())).collect(),
+            client_tags: tags.map(|tag| (tag.key.detach(), tag.value.detach())).collect_map(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::Str;
 
 use super::assign::{MemberSpec, assign};
@@ -122,7 +123,7 @@ impl StreamsGroup {
                 let offsets = self.task_offsets.get(id).map(|reported| &reported.offsets);
                 (id, MemberSpec { metadata, tasks, offsets })
             })
-            .collect();
+            .collect_map();
         let targets: BTreeMap<Str, Arc<TaskSets>> = if configured.is_ready() {
             let sets = assign(&specs, &configured.subtopologies, configs);
             sets.into_iter().map(|(id, tasks)| (id.detach(), Arc::new(tasks))).collect()

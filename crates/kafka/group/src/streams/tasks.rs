@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::Str;
 
 /// Tasks by subtopology. No set is empty.
@@ -76,7 +77,7 @@ impl AssignedTasks {
     /// Active tasks without their epochs.
     pub fn active_tasks(&self) -> Tasks {
         let keys = |tasks: &BTreeMap<i32, i32>| tasks.keys().copied().collect();
-        self.active.iter().map(|(id, tasks)| (id.clone(), keys(tasks))).collect()
+        self.active.iter().map(|(id, tasks)| (id.clone(), keys(tasks))).collect_map()
     }
 
     pub fn without_epochs(&self) -> TaskSets {

@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 
 use env::{FileLock, Files};
 use parking_lot::{Mutex, MutexGuard};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -329,7 +329,7 @@ impl LogDir {
         offsets: impl ExactSizeIterator<Item = (&'a TopicPartition, i64)>,
     ) -> Result<(), Error> {
         let mut kept = self.0.kept_starts.lock();
-        let mut starts: BTreeMap<&TopicPartition, i64> = offsets.collect();
+        let mut starts: BTreeMap<&TopicPartition, i64> = offsets.collect_map();
         for (topic_partition, (old, new)) in self.0.lowered_starts.lock().drain() {
             if let Some(start) = starts.get_mut(&topic_partition).filter(|it| **it == old) {
                 *start = new;

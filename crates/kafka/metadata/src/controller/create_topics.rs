@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sorting::CollectMap as _;
 use wire::extension::INITIAL_LEADER_EPOCH;
 use wire::stored::metadata::{MetadataRecord, TopicRecord};
 use wire::{Str, Uuid};
@@ -302,7 +303,7 @@ fn values(topic: &NewTopic) -> Result<BTreeMap<Str, Str>> {
         return Err(Error::new(Reason::InvalidConfig, text));
     }
     let given = topic.configs.iter();
-    Ok(given.filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect())
+    Ok(given.filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect_map())
 }
 
 /// A topic that begins with the log of another needs leader epochs above those in that log.

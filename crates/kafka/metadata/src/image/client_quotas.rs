@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::stored::metadata::{ClientQuotaRecord, client_quota_record::EntityData};
 
@@ -22,7 +23,7 @@ impl ClientQuotasImage {
             .entity
             .iter()
             .map(|part| (part.entity_type.detach(), part.entity_name.as_ref().map(Str::detach)))
-            .collect();
+            .collect_map();
         if record.remove {
             if let Some(quotas) = self.entities.get_mut(&entity) {
                 quotas.remove(record.key.as_str());

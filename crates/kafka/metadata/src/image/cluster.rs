@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
 use wire::stored::metadata::{
     BrokerRegistrationChangeRecord, RegisterBrokerRecord, RegisterControllerRecord,
     register_broker_record, register_controller_record,
@@ -98,7 +99,7 @@ impl BrokerRegistration {
                 .features
                 .iter()
                 .map(|f| (f.name.detach(), range(f.min_supported_version, f.max_supported_version)))
-                .collect(),
+                .collect_map(),
             rack: record.rack.as_ref().map(Str::detach),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,
@@ -170,7 +171,7 @@ impl ControllerRegistration {
                 .features
                 .iter()
                 .map(|f| (f.name.detach(), range(f.min_supported_version, f.max_supported_version)))
-                .collect(),
+                .collect_map(),
         }
     }
 

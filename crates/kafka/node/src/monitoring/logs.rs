@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use log::LogDir;
 use metrics::Text;
 use metrics::table::logs as table;
+use sorting::CollectMap as _;
 
 use super::sources::Sources;
 
@@ -60,7 +61,7 @@ fn write_compaction(sources: &Sources, dirs: &[LogDir], text: &mut Text) {
     text.one(&table::CLEANER_LAST_RUN, [], cleaner.since_last_look.as_millis() as u64);
 
     let mut uncleanable: BTreeMap<PathBuf, (usize, u64)> =
-        dirs.iter().map(|dir| (dir.path().to_owned(), (0, 0))).collect();
+        dirs.iter().map(|dir| (dir.path().to_owned(), (0, 0))).collect_map();
     let now_ms = sources.env.clock().wall_ms();
     for (partition, _) in sources.parts.broker.replicas().uncleanable() {
         let (count, bytes) = uncleanable.entry(partition.place_and_size().0).or_default();

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 
 use metadata::Image;
 use serde_json::Value;
+use sorting::CollectMap as _;
 use web::audit::{Action, Outcome};
 use wire::{ApiKey, ErrorCode, Request, Response, Str, Uuid};
 
@@ -154,7 +155,7 @@ impl<K: Ord> Codes<K> {
         read: impl FnOnce(&'r R) -> (i16, I),
     ) -> Self {
         let (of_request, each) = response.map(read).unzip();
-        Self { of_request: of_request.unwrap_or(0), each: each.into_iter().flatten().collect() }
+        Self { of_request: of_request.unwrap_or(0), each: each.into_iter().flatten().collect_map() }
     }
 
     fn get(&self, key: K) -> Option<i16> {

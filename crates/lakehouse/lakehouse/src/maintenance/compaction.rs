@@ -11,6 +11,7 @@ use futures_util::future::try_join_all;
 use iceberg::maintenance::{Rewrite, RewriteInput};
 use iceberg::{Commit, Entry, FileChanges, FileKind};
 use iceberg_files::Positions;
+use sorting::CollectMap as _;
 
 use super::merge::{Failure, Merged, Source, merge_groups};
 use super::{CONCURRENT_REQUESTS, DAY_MS, Turn, now_ms};
@@ -93,7 +94,7 @@ impl Compaction {
 async fn commit(table: &mut Table, merged: Vec<Merged>) -> Result<(), Error> {
     let mut changes = Rewrite::changes(&table.metadata, &table.files);
     let index = table.files.deletes();
-    let live: BTreeMap<_, _> = table.files.data_files().map(|it| (&it.file.path, it)).collect();
+    let live = table.files.data_files().map(|it| (&it.file.path, it)).collect_map();
     for Merged { file, sources } in merged {
         let (mut stale, mut start) = (Positions::default(), 0);
         for some in sources.chunks(CONCURRENT_REQUESTS) {

@@ -10,6 +10,7 @@ use broker::{LogLevel, LogLevels, LogOutput, Loggers};
 use names::CRATES;
 use node::StartError;
 use parking_lot::{Mutex, MutexGuard};
+use sorting::CollectMap as _;
 use tracing::subscriber::Interest;
 use tracing::{Metadata, Subscriber};
 use tracing_subscriber::layer::SubscriberExt;
@@ -129,7 +130,7 @@ impl Filter {
 /// `connector_cdc`. This gives such crates the level that they have without that directive.
 fn with_crate_boundaries(levels: &LogLevels) -> BTreeMap<&str, LogLevel> {
     let mut own: BTreeMap<&str, LogLevel> =
-        levels.own.iter().map(|(name, level)| (name.as_str(), *level)).collect();
+        levels.own.iter().map(|(name, level)| (name.as_str(), *level)).collect_map();
     for name in CRATES {
         // From the longest to the shortest.
         let prefixes = levels.own.iter().rev().filter(|(prefix, _)| name.starts_with(*prefix));

@@ -11,6 +11,7 @@ use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use sorting::CollectMap as _;
 use tokio::sync::oneshot;
 
 use super::Result;
@@ -112,5 +113,5 @@ pub(super) async fn ask(node: &Node, question: &Question) -> Result<Reports> {
     }
     let asking: Vec<_> = others.into_iter().map(|to| ask_one(node, to, question)).collect();
     let (others, report) = join(join_all(asking), Report::of(node, question)).await;
-    Ok(others.into_iter().chain([(own, Some(report))]).collect())
+    Ok(others.into_iter().chain([(own, Some(report))]).collect_map())
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use client_core::{ConsumedRecord, Error, ErrorCode, StateTopic, Str};
 use parking_lot::Mutex;
+use sorting::CollectMap as _;
 use wire::Uuid;
 
 use crate::node::Node;
@@ -147,7 +148,7 @@ impl Index {
             *times = times.split_off(&(now_ms + 1));
             !times.is_empty()
         });
-        self.due.iter().map(|(holder, times)| (holder.clone(), times.values().sum())).collect()
+        self.due.iter().map(|(holder, times)| (holder.clone(), times.values().sum())).collect_map()
     }
 }
 

@@ -7,6 +7,7 @@ use client_core::Cluster;
 use env::Instant;
 use futures_util::future::join;
 use object_storage::Store;
+use sorting::CollectMap as _;
 use system_topics::CONSUMER_OFFSETS;
 
 use super::{Failures, Place};
@@ -81,7 +82,7 @@ impl<'a> Uploader<'a> {
     ) -> Result<(), Error> {
         let is_compacted = phase == Phase::Compacted;
         let ends: BTreeMap<Place, i64> =
-            cursors.iter().map(|(place, it)| (*place, it.end)).collect();
+            cursors.iter().map(|(place, it)| (*place, it.end)).collect_map();
         let mut aside: BTreeMap<Place, Partition> = BTreeMap::new();
         let mut reader = Reader::new(self.cluster, cursors).skipping_failures();
         loop {

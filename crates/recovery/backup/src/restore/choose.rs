@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::Cluster;
 use object_storage::Store;
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 
 use super::RestoreOptions;
 use super::mark::{Mark, Marks};
@@ -196,7 +196,7 @@ async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summar
     let mut readable =
         Vec::from_iter(all.iter().filter_map(|it| Some((it, it.summary.as_ref().ok()?))));
     readable.shared_sort_by_key(|(_, summary)| !is_selective(summary));
-    let newest = BTreeMap::from_iter(readable.into_iter().map(|it| (History::from(it.1), it)));
+    let newest = readable.into_iter().map(|it| (History::from(it.1), it)).collect_map();
     let mut rebuilds = Vec::<&Summary>::new();
     let mut newest = Vec::from_iter(newest.into_values());
     newest.shared_sort_by_key(|(_, summary)| summary.time_ms);
@@ -220,7 +220,7 @@ async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summar
 /// Whether topics with at least half of the older cluster's offsets have reached them again.
 fn continues(newer: &Contents, older: &Contents) -> bool {
     let end = |topic: &Topic| topic.partitions.iter().map(|it| i128::from(it.end)).sum::<i128>();
-    let ends = BTreeMap::from_iter(newer.topics.iter().map(|it| (&it.name, end(it))));
+    let ends = newer.topics.iter().map(|it| (&it.name, end(it))).collect_map();
     let vote = |it: &Topic| if ends.get(&it.name) >= Some(&end(it)) { end(it) } else { -end(it) };
     older.topics.iter().map(vote).sum::<i128>() >= 0
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::Deliveries;
+use sorting::CollectMap as _;
 
 use super::commits::{Commits, Key};
 use super::mark::FINISHED_GROUP;
@@ -27,7 +28,7 @@ impl Plan {
     /// group read records again, but skip none.
     pub(super) fn select_groups(&mut self, commits: Option<Commits>) {
         let own = self.topics.iter().filter(|it| it.keeps_name());
-        let topics: BTreeMap<&str, &TopicPlan> = own.map(|it| (&*it.source, it)).collect();
+        let topics: BTreeMap<&str, &TopicPlan> = own.map(|it| (&*it.source, it)).collect_map();
         let mut positions =
             if self.earlier.is_some() { self.positions(0, &topics) } else { Positions::new() };
         let (mut behind, mut ahead) = (BTreeSet::new(), BTreeSet::new());
@@ -116,7 +117,7 @@ impl Plan {
         is_strict: bool,
     ) -> Result<Vec<String>, Error> {
         let topics: BTreeMap<&str, &TopicPlan> =
-            self.pending(places).map(|(_, it)| (&*it.name, it)).collect();
+            self.pending(places).map(|(_, it)| (&*it.name, it)).collect_map();
         let mut warnings = Vec::new();
         for group in &self.groups {
             let mut group = group.clone();

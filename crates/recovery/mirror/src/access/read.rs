@@ -1,7 +1,7 @@
 //! Reads the items of a source and of its mirror.
 
 use client_core::{AclRule, Admin, Cluster, ResourcePattern, check};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::extension::Extension as _;
 use wire::extensions::{ExportCredentialsRequest, ExportCredentialsResponse};
 use wire::messages::AlterReplicaLogDirsRequest;
@@ -187,7 +187,7 @@ async fn acls(admin: &Admin) -> Result<Items, client_core::Error> {
             (rule.principal.to_string(), rule.host.to_string(), rule.operation, rule.permission);
         (Item::Acl((on.resource_type, on.name.to_string(), on.pattern_type), who), Value::default())
     };
-    Ok(admin.describe_acls(None).await?.into_iter().map(item).collect())
+    Ok(admin.describe_acls(None).await?.into_iter().map(item).collect_map())
 }
 
 async fn quotas(admin: &Admin) -> Result<Items, client_core::Error> {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use client_core::ClusterSnapshot;
+use sorting::CollectMap as _;
 
 use super::item::{CLUSTER, GROUP, IDEMPOTENT_WRITE, LITERAL, TOPIC, TRANSACTIONAL_ID, USER};
 use super::{Item, Items, Kind, Value};
@@ -87,7 +88,7 @@ impl<'a> Selection<'a> {
             .keys()
             .filter(is_left_out)
             .flat_map(|denial| selected.keys().filter_map(|it| limit(denial, it)));
-        let mut limits: Items = limits.map(|it| (it, Value::default())).collect();
+        let mut limits: Items = limits.map(|it| (it, Value::default())).collect_map();
         selected.append(&mut limits);
         Ok(selected)
     }

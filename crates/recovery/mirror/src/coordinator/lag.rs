@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 
 use crate::state::{Lag, Status};
 
@@ -64,7 +64,7 @@ impl Lags {
         status.lag_records = behind.iter().map(|(_, lag)| lag.records).sum();
         status.synced_ms = behind.get(LISTED_MAX).map_or(status.time_ms, |(_, lag)| lag.synced_ms);
         let listed = behind.into_iter().take(LISTED_MAX);
-        status.behind = listed.map(|(name, lag)| (name.clone(), lag)).collect();
+        status.behind = listed.map(|(name, lag)| (name.clone(), lag)).collect_map();
     }
 }
 

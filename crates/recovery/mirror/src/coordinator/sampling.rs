@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client_core::{Cluster, ClusterSnapshot};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Str;
 use wire::offset_spec::LATEST;
 
@@ -181,7 +181,7 @@ impl Coordinator {
                     .ok()
                     .map(|ends| (name, ends))
             });
-            ends.collect()
+            ends.collect_map()
         };
         // A mirror is never ahead of its source, if its ends were read before.
         let earlier = std::mem::take(&mut self.local_ends);

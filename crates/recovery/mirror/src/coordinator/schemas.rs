@@ -13,6 +13,7 @@ use client_core::{
     ProducerConfig, ProducerRecord, StateTopic,
 };
 use serde_json::Value;
+use sorting::CollectMap as _;
 use system_topics::SCHEMAS;
 use system_topics::schema_ids::RESERVATION_KEY;
 use wire::Str;
@@ -192,7 +193,7 @@ pub(crate) fn strays(ours: &Records, theirs: &Records) -> Vec<Stray> {
         (parsed["id"].as_i64().unwrap_or(-1), parsed.get_mut("schema").map(Value::take))
     };
     let (theirs, mut strays) = (versions(theirs), Vec::new());
-    let by_id: BTreeMap<_, _> = theirs.values().flatten().map(|(_, value)| schema(value)).collect();
+    let by_id = theirs.values().flatten().map(|(_, value)| schema(value)).collect_map();
     for (version, record) in versions(ours) {
         let Some((key, value)) = record else { continue };
         let own = schema(&value);

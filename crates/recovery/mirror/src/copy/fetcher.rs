@@ -10,6 +10,7 @@ use std::time::Duration;
 use client_core::{Admin, Cluster, Connection, check};
 use env::{Backoff, Instant};
 use futures_util::future::{join, join_all};
+use sorting::CollectMap as _;
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchResponse, MetadataRequest};
 use wire::offset_spec::EARLIEST;
@@ -72,7 +73,7 @@ impl Fetcher {
             },
             slots: keys.collect(),
             cursors: BTreeMap::new(),
-            closed: (0..assigned.len()).map(|slot| (slot, None)).collect(),
+            closed: (0..assigned.len()).map(|slot| (slot, None)).collect_map(),
             open_at: context.env().now(),
             backoff: BACKOFF,
             session: Session::default(),

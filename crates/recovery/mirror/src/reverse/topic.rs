@@ -1,8 +1,7 @@
 //! Makes one topic of the old source a prefix of the new source's.
 
-use std::collections::BTreeMap;
-
 use client_core::{Admin, Cluster, ConfigChange, NewTopic, TopicSnapshot};
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -173,7 +172,7 @@ impl TopicPlan {
         let cut = |it: Surplus| {
             (it.partition, if empties { 0 } else { self.common[it.partition as usize] })
         };
-        let mut cuts = BTreeMap::from_iter(self.surplus(ends).into_iter().map(cut));
+        let mut cuts = self.surplus(ends).into_iter().map(cut).collect_map();
         cuts.extend(self.overtrimmed(&self.starts).into_iter().map(|partition| (partition, 0)));
         cuts.into_iter().collect()
     }

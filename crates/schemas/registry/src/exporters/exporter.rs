@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use sorting::CollectMap as _;
 use web::Credentials;
 use web::client::Target;
 
@@ -148,7 +149,7 @@ impl Info {
             };
             (name.clone(), value)
         });
-        shown.collect()
+        shown.collect_map()
     }
 
     /// Takes settings over; those that were shown as hidden stay.

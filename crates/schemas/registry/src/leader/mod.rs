@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client_core::{Cluster, Error, GroupConfig, GroupProtocol, JoinedMembers, Membership};
 use env::Task;
+use sorting::CollectMap as _;
 use tokio::sync::{Mutex, Notify, RwLock, watch};
 use wire::Str;
 
@@ -263,6 +264,6 @@ impl GroupProtocol for Identity {
         });
         let assignment = elect(&members.collect::<Vec<_>>());
         let assignment = Bytes::from(serde_json::to_vec(&assignment).unwrap_or_default());
-        Ok(joined.members.into_iter().map(|member| (member.id, assignment.clone())).collect())
+        Ok(joined.members.into_iter().map(|member| (member.id, assignment.clone())).collect_map())
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use metadata::{ClientQuotasImage, Tenant};
+use sorting::CollectMap as _;
 use wire::Str;
 
 /// What quotas limit.
@@ -164,7 +165,7 @@ pub fn connection_rates(image: &ClientQuotasImage) -> BTreeMap<Option<Str>, f64>
         let address = entity.get("ip")?;
         Some((address.clone(), *quotas.get("connection_creation_rate")?))
     });
-    rates.collect()
+    rates.collect_map()
 }
 
 #[cfg(test)]

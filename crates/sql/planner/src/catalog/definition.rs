@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use sorting::CollectMap as _;
+
 use super::{Catalog, Change, State};
 use crate::command::{StoredQuery, StoredSource};
 use crate::error::{Error, Result, list, reject};
@@ -36,8 +38,8 @@ impl QueryDefinition {
         let read = sources.iter().filter(|_| sink.is_some());
         let used = read.chain(sink.iter().filter(|_| stored.is_insert));
         let mut scope = State {
-            sources: used.map(|source| (source.name.clone(), Arc::clone(source))).collect(),
-            types: stored.types.iter().map(|(name, ty)| (name.into(), ty.0.clone())).collect(),
+            sources: used.map(|source| (source.name.clone(), Arc::clone(source))).collect_map(),
+            types: stored.types.iter().map(|(name, ty)| (name.into(), ty.0.clone())).collect_map(),
             ..State::default()
         };
         if let Some(view) = &stored.maintenance {

@@ -9,6 +9,7 @@ mod widening;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use sorting::CollectMap as _;
 use sql_syntax::SourceKind;
 
 pub(crate) use self::migration::Migration;
@@ -111,7 +112,7 @@ impl StateLayout {
 
     fn of(root: &Node, decisions: Decisions) -> Self {
         let rows = |(name, node)| (name, Rows { slots: slots::of(node), migrations: Vec::new() });
-        let rows = serialized(root).into_iter().map(rows).collect();
+        let rows = serialized(root).into_iter().map(rows).collect_map();
         let mut layout = StateLayout {
             decisions,
             operators: operators::describe(root),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use client_core::{Cluster, ConsumerConfig, Follow, Follower, NewTopic, Offsets, StateTopic};
 use parking_lot::Mutex;
+use sorting::CollectMap as _;
 use tokio::sync::{OnceCell, watch};
 use wire::Str;
 
@@ -179,7 +180,7 @@ impl CommandLog {
 
     /// The last command of each ID.
     pub(crate) fn statuses(&self) -> BTreeMap<String, Accepted> {
-        self.state.history.lock().iter().map(|it| (it.id.clone(), it.clone())).collect()
+        self.state.history.lock().iter().map(|it| (it.id.clone(), it.clone())).collect_map()
     }
 
     /// Returns a state with every command that any server has confirmed. Creates nothing.

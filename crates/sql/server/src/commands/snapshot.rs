@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use security::Owner;
+use sorting::CollectMap as _;
 use sql::{Applied, Catalog, Host, Settings};
 
 use super::{Action, Entry};
@@ -97,7 +98,7 @@ impl Snapshot {
             let before = self.views.get(&*view.name).zip(self.catalog.view(&view.name));
             (Arc::from(&*view.name), origin(before.map(|(it, old)| (it, Arc::ptr_eq(old, view)))))
         });
-        let views = views.collect();
+        let views = views.collect_map();
         let (sources, types, queries) = (sources.collect(), types.collect(), queries.collect());
         let mut settings = defaults.clone();
         for property in catalog.system_properties().clone() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use client_core::{
     Admin, Cluster, Consumer, ConsumerConfig, Isolation, OffsetReset, Record, TopicPartition,
 };
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use sql::InputRecord;
 use wire::offset_spec::{EARLIEST, LATEST};
 
@@ -180,7 +180,7 @@ impl<T> Feed<T> {
                 .iter()
                 .enumerate()
                 .map(|(index, it)| (it.id.clone(), index))
-                .collect(),
+                .collect_map(),
             heads: BinaryHeap::new(),
             starved: partitions.iter().filter(|it| it.is_starved()).count(),
             partitions,

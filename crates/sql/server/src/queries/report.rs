@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use ottla_streams::{PartitionLag, TaskRole};
 use serde::{Deserialize, Serialize};
+use sorting::CollectMap as _;
 use sql::Catalog;
 
 use super::Running;
@@ -138,7 +139,7 @@ impl Running {
 
 impl Server {
     fn report(&self) -> HostReport {
-        self.queries.all().iter().map(|query| (query.id.clone(), query.report(self))).collect()
+        self.queries.all().iter().map(|query| (query.id.clone(), query.report(self))).collect_map()
     }
 
     /// The other servers in the groups of the persistent queries.

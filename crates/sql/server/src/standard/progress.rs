@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use client_core::{Admin, Isolation, TopicPartition};
 use env::Instant;
+use sorting::CollectMap as _;
 use sql::QueryDefinition;
 use sql_scalar::{Error, code};
 use wire::Str;
@@ -87,7 +88,7 @@ impl Wait<'_> {
             partitions.extend((0..count).map(|index| ((Str::copy_from(topic), index), 0)));
         }
         let ends = self.list(&partitions, (LATEST, Isolation::ReadUncommitted)).await?;
-        Ok(partitions.into_keys().zip(ends).collect())
+        Ok(partitions.into_keys().zip(ends).collect_map())
     }
 
     async fn has_open_transaction(&self, ends: &Offsets) -> Result<bool> {

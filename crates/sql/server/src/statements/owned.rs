@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::Isolation;
+use sorting::CollectMap as _;
 use sql::{Catalog, CommandPlan, OwnedTopic, TopicOrigin};
 use wire::offset_spec::LATEST;
 use wire::{Str, Uuid};
@@ -72,8 +73,7 @@ impl Server {
                 continue;
             }
             let (count, _) = facts::layout(cluster, &topic).await?.unwrap_or_default();
-            let partitions: BTreeMap<_, _> =
-                (0..count).map(|index| ((name[0].clone(), index), 0)).collect();
+            let partitions = (0..count).map(|index| ((name[0].clone(), index), 0)).collect_map();
             let ends = offsets(cluster, &partitions, (LATEST, Isolation::ReadUncommitted)).await?;
             if ends.iter().all(|end| *end == 0) {
                 unused.push(topic);

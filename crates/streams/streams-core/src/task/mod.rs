@@ -13,6 +13,8 @@ mod state;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
+
 pub use config::{
     Collector, DeferredPartitioner, ErrorHandler, ErrorResponse, LateRecord, LateRecordListener,
     OutputRecord, Partitioning, TaskConfig, TaskCounters, TaskId,
@@ -432,7 +434,7 @@ impl Task {
             let text = parts.reduce(|all, part| format!("{all}, {part}"))?;
             Some((plan.stores[plan.nodes[node].store?].name.clone(), text))
         };
-        self.order.iter().filter_map(describe).collect()
+        self.order.iter().filter_map(describe).collect_map()
     }
 
     /// Closes the processors and returns the stores. Updates that were not flushed are lost.

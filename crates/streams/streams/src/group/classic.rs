@@ -13,6 +13,7 @@ use client_core::{
 };
 use env::{Instant, Task};
 use parking_lot::Mutex;
+use sorting::CollectMap as _;
 use tokio::sync::Notify;
 
 use super::assignor::{self, Seat};
@@ -271,6 +272,6 @@ impl client_core::GroupProtocol for Shared {
         let hosts = seats.iter().filter(|seat| seat.host.is_some());
         let hosts: String = hosts.flat_map(|seat| ["\n".to_owned(), seat.encode()]).collect();
         let assignments = seats.iter().map(|seat| Bytes::from(seat.encode() + &hosts));
-        Ok(joined.members.into_iter().map(|member| member.id).zip(assignments).collect())
+        Ok(joined.members.into_iter().map(|member| member.id).zip(assignments).collect_map())
     }
 }

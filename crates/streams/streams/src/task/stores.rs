@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use client_core::{Str, TopicPartition};
+use sorting::CollectMap as _;
 use streams_core::{StateStore, StoreDescriptor, Subtopology, TaskId};
 use system_topics::commit_metadata::{CHANGELOGS, COPIED_CHANGELOGS};
 
@@ -179,7 +180,7 @@ impl TaskStores {
             local.wipe(env).await?;
         }
         let position = |at: &TopicPartition| local.offset(at.1).unwrap_or_else(|| starts[at]);
-        Ok(partitions.iter().map(|at| (at.clone(), position(at))).collect())
+        Ok(partitions.iter().map(|at| (at.clone(), position(at))).collect_map())
     }
 
     /// Whether a store has records that were since truncated from its topic.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use client_core::{Admin, ErrorCode, Producer, ProducerConfig, Str, TOPIC_RESOURCE, TopicWriter};
 use env::Backoff;
+use sorting::CollectMap as _;
 
 use crate::error::Fault;
 use crate::instance::Instance;
@@ -124,5 +125,5 @@ pub(super) async fn partition_counts(
     let known = all.filter(|topic| codes.contains(&topic.error_code));
     known
         .filter_map(|topic| Some((topic.name.as_deref()?.into(), topic.partitions.len())))
-        .collect()
+        .collect_map()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use client_core::{Admin, Str, TopicPartition};
 use env::{Instant, Task, watch};
+use sorting::CollectMap as _;
 use wire::offset_spec::LATEST;
 
 use super::stamp::Written;
@@ -64,10 +65,10 @@ async fn read(instance: Arc<Instance>, request: Request) -> Snapshot {
         }
     }
     let asked: Offsets =
-        request.inputs.into_iter().chain(request.upstream).map(|at| (at, LATEST)).collect();
+        request.inputs.into_iter().chain(request.upstream).map(|at| (at, LATEST)).collect_map();
     let count = asked.len();
     let listed = admin.list_offsets(asked, false).await.inspect_err(failed).into_iter().flatten();
-    let ends: Offsets = listed.filter_map(|(at, end)| Some((at, end.ok()?.offset))).collect();
+    let ends: Offsets = listed.filter_map(|(at, end)| Some((at, end.ok()?.offset))).collect_map();
     Snapshot { is_local: remote.is_empty() && ends.len() == count, commits, ends }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reassignment::goals::Node;
+use sorting::CollectMap as _;
 
 use super::journal::DOWN_MAX;
 use super::{BrokerState, Journal, Observation, SETTLE_ROUNDS, settle_rounds};
@@ -56,7 +57,7 @@ impl Stability {
         self.unsettled.retain(|id, since| {
             seen.is_up(*id) && !seen.is_past(*since, settle_rounds(!seen.has_replicas(*id)))
         });
-        self.known = seen.brokers.iter().map(|(id, it)| (*id, state(it))).collect();
+        self.known = seen.brokers.iter().map(|(id, it)| (*id, state(it))).collect_map();
 
         let down =
             seen.brokers.iter().filter(|(id, it)| !it.broker.is_up && seen.has_replicas(**id));
@@ -64,7 +65,7 @@ impl Stability {
             let known = seen.journal.down.get(id).filter(|(epoch, _)| *epoch == it.epoch);
             (*id, known.copied().unwrap_or((it.epoch, seen.now_ms)))
         };
-        journal.down = down.take(DOWN_MAX).map(since).collect();
+        journal.down = down.take(DOWN_MAX).map(since).collect_map();
 
         let node = |(id, it): (&i32, &BrokerState)| Node {
             broker: it.broker.clone(),

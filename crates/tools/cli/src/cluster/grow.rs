@@ -6,6 +6,7 @@ use clap::Args;
 use client_core::{ConfigChange, TOPIC_RESOURCE};
 use kafka_tools::error::Error;
 use reassignment::{MIN_IN_SYNC, Move, Survey, is_unknown_topic, min_in_sync, names, topics_of};
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::extension::report;
 
@@ -155,7 +156,7 @@ fn plan(
         (topic.clone(), growth)
     };
     debug_assert!(topics_of(moves).iter().all(|topic| chosen.contains(*topic)));
-    chosen.iter().map(growth).collect()
+    chosen.iter().map(growth).collect_map()
 }
 
 fn show(context: &mut Context<'_>, plan: &[(&Str, &Growth)]) -> Result<(), Error> {

@@ -12,6 +12,7 @@ use clap::{Args, Subcommand};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use mirror::{Command, Filter, LinkOptions, Links, Phase, Source};
+use sorting::CollectMap as _;
 
 use super::Context;
 use super::backup::{note, patient};
@@ -210,7 +211,7 @@ fn source(servers: &str, properties: &Properties) -> Source {
             path.map_or_else(|| value.to_owned(), |it| it.to_string_lossy().into_owned()),
         )
     };
-    Source { servers: servers.to_owned(), properties: properties.pairs().map(pair).collect() }
+    Source { servers: servers.to_owned(), properties: properties.pairs().map(pair).collect_map() }
 }
 
 fn failed(error: mirror::Error) -> Error {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use client_core::{Admin, OffsetResult, TopicPartition};
 use serde_json::{Value, json};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use web::Response;
 use wire::Str;
 
@@ -136,7 +136,7 @@ pub(crate) async fn committed(
     group: &Group,
 ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
     let positions = positions(admin, group).await?.into_iter();
-    Ok(positions.filter_map(|(at, position)| Some((at, position.offset?))).collect())
+    Ok(positions.filter_map(|(at, position)| Some((at, position.offset?))).collect_map())
 }
 
 /// Looks offsets up by a time, or by Kafka's numbers for the start and the end.
@@ -148,7 +148,7 @@ pub(crate) async fn look_up(
     let asked = partitions.map(|at| (at.clone(), timestamp)).collect();
     let found = admin.list_offsets(asked, false).await?;
     // A deleted topic has no offsets.
-    Ok(found.into_iter().filter_map(|(at, result)| Some((at, result.ok()?))).collect())
+    Ok(found.into_iter().filter_map(|(at, result)| Some((at, result.ok()?))).collect_map())
 }
 
 /// The lag in each partition, from offsets that are fetched now.
@@ -173,7 +173,7 @@ async fn partitions(console: &Console, lags: &[PartitionLag], members: &[Member]
     let owners: BTreeMap<&TopicPartition, &Member> = members
         .iter()
         .flat_map(|member| member.partitions.iter().map(move |partition| (partition, member)))
-        .collect();
+        .collect_map();
     let mut late: Vec<&PartitionLag> = lags.iter().filter(|it| it.lag > Some(0)).collect();
     late.shared_sort_by_key(|partition| std::cmp::Reverse(partition.lag));
     let mut waiting_since = BTreeMap::new();

@@ -3,6 +3,7 @@
 use queue_admin::{NewQueue, Purge, Redrive, Source};
 use serde::Deserialize;
 use serde_json::json;
+use sorting::CollectMap as _;
 use web::Response;
 
 use super::groups::group_id;
@@ -40,7 +41,7 @@ pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
         source: Source::NewTopic { partitions, retention_ms: None },
         replication_factor: None,
         has_dead_letters: true,
-        settings: limit.into_iter().collect(),
+        settings: limit.into_iter().collect_map(),
     };
     queue_admin::create(&call.admin(), &new).await?;
     Ok(Response::empty())

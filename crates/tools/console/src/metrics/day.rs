@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use sorting::CollectMap as _;
 
 use super::tier::{Column, Series, Stored, Tier};
 use super::{Key, Metric, Scope};
@@ -64,7 +65,7 @@ pub(crate) fn in_steps(day: &Tier, key: Key, subject: &str) -> Option<Series> {
     let last = day.times().last()? / STEP_MS;
     let first = (day.times().first()? / STEP_MS).max(last - STEPS + 1);
     let steps = day.times().iter().map(|time| time / STEP_MS);
-    let values: BTreeMap<i64, Option<f64>> = steps.zip(day.series(key, subject)?).collect();
+    let values: BTreeMap<i64, Option<f64>> = steps.zip(day.series(key, subject)?).collect_map();
     Some((first..=last).map(|step| *values.get(&step)?).collect())
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use backup::{Created, Summary};
 use client_core::{Admin, Cluster};
 use serde::Serialize;
+use sorting::CollectMap as _;
 use tier_admin::Damage;
 use wire::Str;
 use wire::extension::report::STORAGE;
@@ -84,7 +85,8 @@ impl Backups {
             return;
         }
         self.newest.insert(0, Backup { id: id.clone(), time_ms, bytes, new_bytes, lacks_secrets });
-        self.failed = created.failed.iter().map(|it| (it.name.clone(), it.to_string())).collect();
+        self.failed =
+            created.failed.iter().map(|it| (it.name.clone(), it.to_string())).collect_map();
         self.age_ms = (now_ms - time_ms).try_into().unwrap_or(0);
         self.count += 1;
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::Partitions;
+use sorting::CollectMap as _;
 use wire::Str;
 
 use super::{Context, Error, Replica, moves, plan, plural, throttle};
@@ -43,7 +44,7 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             moves::State::Active { current, .. } => Some((replica, current)),
             _ => None,
         })
-        .collect();
+        .collect_map();
     if back.is_empty() {
         // In Apache Kafka's tool, this text does not end with a line break either.
         write!(context.terminal.out(), "None of the specified partition moves are active.")?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client_core::{Error as ClientError, Partitions};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::{ErrorCode, Str};
 
 use super::{Context, Error, Place, Replica, plural};
@@ -52,7 +52,7 @@ pub(super) async fn states(
         };
         (replica.clone(), state)
     };
-    Ok(targets.iter().map(state).collect())
+    Ok(targets.iter().map(state).collect_map())
 }
 
 /// Formats a state.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use wire::Str;
 
 use super::{Context, Error, Replica, moves, plan, throttle};
@@ -22,7 +22,7 @@ async fn partitions(context: &mut Context<'_>, plan: &plan::Plan) -> Result<bool
     let under_way = context.admin.list_reassignments().await?;
     context.terminal.print("Status of partition reassignment:")?;
     let targets: BTreeMap<&(Str, i32), &Vec<i32>> =
-        plan.partitions.iter().map(|(key, replicas)| (key, replicas)).collect();
+        plan.partitions.iter().map(|(key, replicas)| (key, replicas)).collect_map();
     for (key, target) in targets {
         let (topic, partition) = key;
         if under_way.contains_key(key) {

@@ -10,6 +10,7 @@ use metadata::MetadataVersion;
 use metadata::features::{default_levels, reason_not_allowed};
 use quorum_node::bootstrap::feature_records;
 use quorum_node::{Endpoint, FormatOptions, InitialVoters};
+use sorting::CollectMap as _;
 use wire::Uuid;
 
 use super::directories::{Directories, identity};
@@ -161,7 +162,7 @@ fn levels(given: &Given) -> Result<(MetadataVersion, Vec<(String, i16)>), Error>
     let mut others: BTreeMap<String, i16> = default_levels(version)
         .filter(|(name, _)| *name != KRAFT_VERSION)
         .map(|(name, level)| (name.to_owned(), level))
-        .collect();
+        .collect_map();
     for (name, level) in asked.into_iter().filter(|(name, _)| name != KRAFT_VERSION) {
         let mut known: Vec<&str> = default_levels(version).map(|(known, _)| known).collect();
         if !known.contains(&name.as_str()) {

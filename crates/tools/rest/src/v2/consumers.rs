@@ -1,6 +1,6 @@
 //! The consumers of this proxy, and requests to them. One without requests for five minutes ends.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use env::Instant;
 use schema_client::{Decoder, Format, Part, Style};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 use tokio::sync::Mutex;
 use web::Response;
 use web::url::encode;
@@ -390,7 +390,7 @@ pub(super) async fn commit(mut call: Call) -> Result<Response, Error> {
         Some(wanted) => {
             // What is named was read: the group goes on after it.
             let offsets = wanted.offsets.iter().map(|at| (at.key(), at.offset.saturating_add(1)));
-            let offsets: BTreeMap<_, _> = offsets.collect();
+            let offsets = offsets.collect_map();
             let metadata = wanted.offsets.iter();
             let metadata = metadata.filter_map(|at| Some((at.key(), at.metadata.clone()?.into())));
             instance.commit_offsets(&offsets, metadata.collect()).await?;

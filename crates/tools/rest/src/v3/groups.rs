@@ -1,8 +1,7 @@
 //! Groups of consumers, their members, and how far behind they are.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use sorting::CollectMap as _;
 use web::Response;
 use web::url::encode;
 use wire::consumer_protocol::ConsumerProtocolAssignment;
@@ -239,7 +238,7 @@ impl Lag<'_> {
 async fn lags<'a>(call: &Call, group: &'a Group) -> Result<Vec<Lag<'a>>, Error> {
     let admin = call.proxy.admin();
     let committed = admin.group_offsets(&group.id, None).await?;
-    let asked = committed.keys().map(|at| (at.clone(), -1)).collect::<BTreeMap<_, _>>();
+    let asked = committed.keys().map(|at| (at.clone(), -1)).collect_map();
     let ends = admin.list_offsets(asked, false).await?;
     let lags = committed.into_iter().filter_map(|(at, offset)| {
         // A topic may be gone.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use sorting::CollectMap as _;
 use tokio::sync::mpsc;
 use wire::messages::share_fetch_response::{AcquiredRecords, PartitionData};
 use wire::messages::{ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse};
@@ -214,7 +215,7 @@ impl Delivered {
         // Another member may be able to read the other records.
         let rest = if failed.is_some() { AcknowledgeType::Release } else { AcknowledgeType::Gap };
         acquired.finish();
-        let missing = acquired.missing.into_iter().map(|offset| (offset, rest)).collect();
+        let missing = acquired.missing.into_iter().map(|offset| (offset, rest)).collect_map();
         Self { records, missing, failed }
     }
 }

@@ -10,6 +10,7 @@ mod stream;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use sorting::CollectMap as _;
 use tokio::sync::mpsc;
 use wire::{Str, Uuid};
 
@@ -246,7 +247,7 @@ impl ShareConsumer {
     fn ids(&self) -> BTreeMap<Str, Uuid> {
         let names = self.subscription.topics().unwrap_or_default();
         let id = |name: Str| self.topics.get(&name).map(|topic| (name.clone(), topic.id));
-        names.into_iter().filter_map(id).collect()
+        names.into_iter().filter_map(id).collect_map()
     }
 
     /// Takes the unsent acknowledgements for a leader.

@@ -11,6 +11,7 @@ use client_core::{
 };
 use connector::{Error, SettingError, Settings};
 use env::Env;
+use sorting::CollectMap as _;
 use wire::Uuid;
 
 use super::acls::{self, ALLOW, LITERAL};
@@ -204,8 +205,7 @@ impl Topics {
         for topics in self.owned.chunks(TOPICS_PER_REQUEST) {
             let remote = |topic: &Str| Str::from(self.policy.remote_name(topic));
             let remotes: Vec<Str> = topics.iter().map(remote).collect();
-            let current: BTreeMap<_, _> =
-                describe_configs(&self.target, &remotes).await?.into_iter().collect();
+            let current = describe_configs(&self.target, &remotes).await?.into_iter().collect_map();
             for (topic, wanted) in self.source_configs(topics).await? {
                 let remote = remote(&topic);
                 let changes = changes(wanted, current.get(&remote).map_or(&[], Vec::as_slice));
@@ -301,5 +301,5 @@ async fn partition_counts(admin: &Admin, side: &str) -> Result<BTreeMap<Str, (Uu
     let count = |it: wire::messages::metadata_response::MetadataResponseTopic| {
         Some((it.name?.detach(), (it.topic_id, i32::try_from(it.partitions.len()).ok()?)))
     };
-    Ok(topics.into_iter().filter_map(count).collect())
+    Ok(topics.into_iter().filter_map(count).collect_map())
 }

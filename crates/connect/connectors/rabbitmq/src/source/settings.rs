@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use connector::{Importance, Setting, SettingError, Settings};
+use sorting::CollectMap as _;
 
 use crate::settings::{self as common, Address, map, short};
 
@@ -93,7 +94,7 @@ impl Config {
             address: Address::read(settings)?,
             queues,
             topic: settings.required(&TOPIC)?.into(),
-            topics: topics.into_iter().map(|(queue, topic)| (queue, topic.into())).collect(),
+            topics: topics.into_iter().map(|(queue, topic)| (queue, topic.into())).collect_map(),
             prefetch: if prefetch == 0 { PREFETCH_USUAL } else { prefetch },
             is_prefetch_global: settings.boolean(&PREFETCH_GLOBAL)?,
         })

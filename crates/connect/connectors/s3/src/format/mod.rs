@@ -5,10 +5,9 @@ mod compress;
 mod lines;
 mod parquet;
 
-use std::collections::BTreeMap;
-
 use connector::{Data, Refused, Schema, Settings, SinkRecord};
 use convert::{Converter, ConverterPlugin, Side};
+use sorting::CollectMap as _;
 
 pub(crate) use self::compress::Compression;
 use self::lines::Lines;
@@ -103,6 +102,6 @@ pub(crate) fn converter(
 ) -> Result<Box<dyn Converter>, String> {
     let plugin = ConverterPlugin::find(class).ok_or_else(|| format!("{class} is not available"))?;
     let settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    let settings = Settings::from(settings.collect::<BTreeMap<_, _>>());
+    let settings = Settings::from(settings.collect_map());
     (plugin.make)(&settings, Side::Value).map_err(|error| error.to_string())
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use metadata::ResourceType;
 use peers::Purpose;
+use sorting::CollectMap as _;
 use wire::extension::Extension;
 use wire::extensions::{QueueStats, QueueStatsRequest};
 use wire::messages::DescribeShareGroupOffsetsRequest;
@@ -107,6 +108,6 @@ impl Broker {
             && !image.configs.is_being_copied(name);
         let topic = image.topics.by_name(name).filter(|_| is_served);
         let leader = |index| Some((topic?.partition(index)?.leader, index));
-        (0..topic.map_or(0, |it| it.partition_count() as i32)).filter_map(leader).collect()
+        (0..topic.map_or(0, |it| it.partition_count() as i32)).filter_map(leader).collect_map()
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use config::table::{self, Area};
 use config::{Kind, Operation, Value};
+use sorting::CollectMap as _;
 use wire::Str;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 
@@ -185,7 +186,7 @@ impl Controller {
         let none = ConfigMap::new();
         let current = self.image.configs.get(target.resource).map_or(&none, |configs| &**configs);
         let wanted: BTreeMap<&Str, &Option<Str>> =
-            configs.iter().map(|(name, value)| (name, value)).collect();
+            configs.iter().map(|(name, value)| (name, value)).collect_map();
         let is_broker = target.resource.resource_type == ResourceType::Broker;
         let altered: Vec<ConfigRecord> = wanted
             .iter()

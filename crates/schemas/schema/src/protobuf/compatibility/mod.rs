@@ -7,6 +7,8 @@ mod fields;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use sorting::CollectMap as _;
+
 use super::Schema;
 use super::elements::{Definition, Field, Label, Message};
 use super::names::{Names, join};
@@ -124,7 +126,7 @@ impl Comparison<'_> {
         }
         let by_number = |message: &'_ Message| -> BTreeMap<i32, (Option<String>, Field)> {
             let fields = message.all_fields();
-            fields.map(|(oneof, f)| (f.number, (oneof.map(str::to_owned), f.clone()))).collect()
+            fields.map(|(oneof, f)| (f.number, (oneof.map(str::to_owned), f.clone()))).collect_map()
         };
         let (read, written) = (by_number(reader), by_number(writer));
         self.step(read.len() + written.len())?;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use sorting::CollectMap as _;
 use twox_hash::XxHash3_64;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +50,7 @@ impl Ledger {
             time_ms: Some(*time_ms).filter(|ms| *ms >= 0),
             digest: *digest,
             has_gap: *has_gap != 0,
-            positions: positions.collect(),
+            positions: positions.collect_map(),
         }
     }
 

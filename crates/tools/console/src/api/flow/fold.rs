@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sorting::SharedSort as _;
+use sorting::{CollectMap as _, SharedSort as _};
 
 /// The node for whatever fits nowhere else.
 const OTHERS: &str = "others";
@@ -42,7 +42,7 @@ impl<'a> Fold<'a> {
         let folded: usize = prefixes.iter().map(|(_, count)| count).sum();
         Self {
             alone: names.into_iter().map(|(name, _)| name).collect(),
-            prefixes: prefixes.into_iter().collect(),
+            prefixes: prefixes.into_iter().collect_map(),
             others: rest.len() - folded,
         }
     }

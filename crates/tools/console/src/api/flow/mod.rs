@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fold::Fold;
 use graph::{Column, Graph, Node, NodeKey, State, Traffic};
 use serde::Serialize;
+use sorting::CollectMap as _;
 use web::Response;
 use web::url::encode;
 
@@ -70,7 +71,8 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
 
 /// All brokers, including those that host replicas but are not in the cluster.
 fn brokers(snapshot: &ClusterSnapshot) -> Vec<Broker> {
-    let mut leaders: BTreeMap<i32, usize> = snapshot.brokers.iter().map(|it| (it.id, 0)).collect();
+    let mut leaders: BTreeMap<i32, usize> =
+        snapshot.brokers.iter().map(|it| (it.id, 0)).collect_map();
     for partition in snapshot.topics.iter().flat_map(|topic| &topic.partitions) {
         for replica in &*partition.replicas {
             *leaders.entry(*replica).or_default() += usize::from(*replica == partition.leader);
@@ -106,7 +108,8 @@ fn folded_names(graph: &Graph) -> BTreeMap<NodeKey, String> {
     let mut names = BTreeMap::new();
     for column in [Column::Writer, Column::Topic, Column::Reader] {
         let own = graph.nodes.values().filter(|node| node.column == column);
-        let weights: BTreeMap<&str, f64> = own.map(|it| (it.name.as_str(), weight(it))).collect();
+        let weights: BTreeMap<&str, f64> =
+            own.map(|it| (it.name.as_str(), weight(it))).collect_map();
         let fold = Fold::new(&weights, NODES_MAX);
         for name in weights.keys() {
             let (into, count) = fold.node_of(name);

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use client_core::TopicPartition;
+use sorting::CollectMap as _;
 
 use super::cursor::{Cursor, Incomplete};
 use super::range::Ranges;
@@ -34,7 +35,7 @@ pub(super) async fn starts(
             }
         }
     }
-    Ok(ranges.into_iter().map(|(at, (_, high))| (at, high)).collect())
+    Ok(ranges.into_iter().map(|(at, (_, high))| (at, high)).collect_map())
 }
 
 /// Returns the offset of a record for each range that has one.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client_core::{OffsetResult, TopicPartition};
+use sorting::CollectMap as _;
 use web::url::Query;
 use wire::Str;
 
@@ -86,5 +87,5 @@ pub(super) async fn ranges(
         });
         (at, (start, end))
     });
-    Ok(ranges.collect())
+    Ok(ranges.collect_map())
 }
