@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use broker::{Broker, BrokerHandler, Loggers};
+use client_core::BoxFuture;
 use config::ServerConfig;
 use env::{Env, Executor, Task};
 use ldap::LdapClient;
@@ -100,7 +101,7 @@ impl Node {
         progress: Progress,
     ) -> Result<Self, StartError> {
         let handler: HandlerFactory = Box::new(|broker| Arc::new(BrokerHandler::new(broker)));
-        Box::pin(Self::assemble(env, options, store, ldap, progress, handler)).await
+        Self::start_boxed(env, options, store, ldap, progress, handler).await
     }
 
     /// Like [`Node::start`], with another handler than [`BrokerHandler`], for fault injection.
@@ -109,7 +110,19 @@ impl Node {
         options: NodeOptions,
         handler: HandlerFactory,
     ) -> Result<Self, StartError> {
-        Box::pin(Self::assemble(env, options, None, None, Progress::new(env), handler)).await
+        Self::start_boxed(env, options, None, None, Progress::new(env), handler).await
+    }
+
+    /// Not `async`, or each crate that starts a node would compile all of its tasks again.
+    fn start_boxed(
+        env: &Env,
+        options: NodeOptions,
+        store: Option<Store>,
+        ldap: Option<Arc<dyn LdapClient>>,
+        progress: Progress,
+        handler: HandlerFactory,
+    ) -> BoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(Self::assemble(env, options, store, ldap, progress, handler))
     }
 
     async fn assemble(
@@ -251,7 +264,11 @@ impl Node {
 
     /// Stops in order: gives leaderships away, closes connections, hands the quorum over, brings
     /// all logs onto the disk.
-    pub async fn stop(mut self) {
+    pub fn stop(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.stop_in_order())
+    }
+
+    async fn stop_in_order(mut self) {
         if let Some(growth) = &self.growth {
             growth.abort();
         }
