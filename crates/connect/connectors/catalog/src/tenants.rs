@@ -133,7 +133,10 @@ pub fn check_tenant_setting(
         Some(reason) => reason,
         None if !is_allowed => "it is unknown, has no effect, or is not known to be safe",
         None if name == "connection.url" && simple_name(class).starts_with("Jdbc") => {
+            #[cfg(feature = "jdbc")]
             return connector_jdbc::check_untrusted_url(value);
+            #[cfg(not(feature = "jdbc"))]
+            "this build has no JDBC connectors"
         }
         None => return Ok(()),
     };

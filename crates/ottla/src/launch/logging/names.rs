@@ -234,8 +234,9 @@ mod tests {
         let from_engines = layers.split("layer engines").nth(1).unwrap();
         let shipped = from_engines.split("layer development").next().unwrap();
         let crates = shipped.lines().skip(1).filter(|line| line.starts_with("    "));
-        // The operator is a binary of its own.
-        let crates = crates.filter(|line| line.trim() != "operator");
+        // The operator is a binary of its own, and `workspace-features` has no code.
+        let crates =
+            crates.filter(|line| !matches!(line.trim(), "operator" | "workspace-features"));
         for package in crates.map(|line| line.split_whitespace().next().unwrap()) {
             let other = LIBRARIES.iter().find(|(known, _)| *known == package);
             let name = other.map_or(package, |(_, library)| library).replace('-', "_");

@@ -75,6 +75,7 @@ async fn start_node(env: &Env, more: &[(&str, &str)]) -> (ServerConfig, Node) {
     for (name, value) in more {
         settings.set(*name, *value, Origin::CommandLine);
     }
+    service_config::join();
     let config = ServerConfig::new(settings).expect("a configuration");
     let options = NodeOptions {
         config: config.clone(),
