@@ -45,7 +45,7 @@ def secure_listener(folder: pathlib.Path, node: nodes.Node) -> dict[str, str]:
 
 
 def run_tests(properties: dict[str, str]) -> None:
-    tests = builds.test_command("OTTLA_CLIENT_TESTS", "ottla-client", "client")
+    tests = builds.client_tests()
     lines = "\n".join(f"{name}={value}" for name, value in properties.items())
     assert b": test" in subprocess.check_output([*tests, "facade::", "--list"], cwd=nodes.ROOT)
     subprocess.run([*tests, "facade::"], env={**os.environ, "OTTLA_TEST_CLIENT": lines}, cwd=nodes.ROOT, check=True)

@@ -10,7 +10,9 @@ from pathlib import Path
 from harness import install
 from harness.nodes import CACHE, ROOT
 
-#: The release that upgrades start from.
+#: The release that the release gate upgrades from.
+LATEST = "2554df1d"
+#: The release before it. Several tests rely on its older formats and behaviour.
 PREVIOUS = "4bb95915"
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 #: Without this package, Cargo would compile most crates again with other features.
@@ -34,13 +36,26 @@ def built(variable: str, path: str, *options: str) -> Path:
     return output / path
 
 
+def operator() -> Path:
+    return built("OTTLA_OPERATOR", "debug/ottla-operator", "--package", "ottla-operator", "--features", "kubernetes")
+
+
+def streams_examples() -> Path:
+    return built("OTTLA_EXAMPLES", "debug/examples", "--package", "ottla-streams", "--examples")
+
+
+def extract(revision: str, source: Path) -> Path:
+    """Writes the tree of a revision to a new directory, and returns that."""
+    source.mkdir(parents=True)
+    archive = subprocess.run(["git", "archive", revision], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+    return source
+
+
 @contextlib.contextmanager
 def previous_source(directory: Path) -> Iterator[tuple[Path, dict[str, str]]]:
     """Yields the tree of `PREVIOUS` below a directory, and the variables for building it."""
-    source = directory / "source"
-    source.mkdir(parents=True)
-    archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True, check=True).stdout
-    subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+    source = extract(PREVIOUS, directory / "source")
     # With the same profiles, which end each manifest, the two trees share their compiled libraries.
     old, new = ((tree / "Cargo.toml").read_text().partition("\n[profile.") for tree in (source, ROOT))
     (source / "Cargo.toml").write_text("".join([old[0], *new[1:]]))
@@ -60,8 +75,39 @@ def previous_release() -> Path:
     return Path(given) if given else install.installed(f"release-{PREVIOUS}", from_history) / "debug" / "ottla"
 
 
+def latest_release() -> Path:
+    """The binary of `LATEST`: the variable OTTLA_LATEST, or a release build from the repository's history."""
+
+    def from_history(directory: Path) -> None:
+        source = extract(LATEST, directory / "source")
+        command = ["cargo", "build", "--quiet", "--locked", "--release", "--package", "ottla", "--target-dir", "target"]
+        subprocess.run(command, cwd=source, env={**os.environ, "RUSTC_WORKSPACE_WRAPPER": ""}, check=True)
+        shutil.copy(source / "target" / "release" / "ottla", directory)
+        shutil.rmtree(source)
+
+    given = os.environ.get("OTTLA_LATEST")
+    return ROOT / given if given else install.installed(f"release-{LATEST}", from_history) / "ottla"
+
+
 def test_command(variable: str, package: str, test: str) -> list[str]:
     """Returns the command of an integration test's binary. Its arguments can be appended."""
     if variable in os.environ:
         return [str(ROOT / os.environ[variable])]
     return ["cargo", "test", "--quiet", *SHARED_FEATURES, "--package", package, "--test", test, "--"]
+
+
+def client_tests() -> list[str]:
+    return test_command("OTTLA_CLIENT_TESTS", "ottla-client", "client")
+
+
+def streams_core_tests() -> list[str]:
+    return test_command("STREAMS_CORE_TESTS", "ottla-streams-core", "streams")
+
+
+def build_for_gate() -> None:
+    """Builds what the release gate's tests would, so that no compiler competes with their timeouts."""
+    latest_release()
+    operator()
+    streams_examples()
+    for tests in (client_tests(), streams_core_tests()):
+        subprocess.run([*tests, "--list"], cwd=ROOT, stdout=subprocess.DEVNULL, check=True)

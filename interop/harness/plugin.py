@@ -5,7 +5,7 @@ import os
 import shutil
 import signal
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -35,6 +35,10 @@ def is_met(requirement: str) -> bool:
     return Path(requirement).exists() if requirement.startswith("/") else shutil.which(requirement) is not None
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--no-skips", action="store_true", help="fail a test that is skipped, for whatever reason")
+
+
 def pytest_configure() -> None:
     # As after Ctrl-C, the fixtures then stop their servers.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -55,6 +59,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if missing := [requirement for requirement in requirements if not is_met(requirement)]:
         item.config.stash[IS_INCOMPLETE] = True
         pytest.skip(f"needs {', '.join(missing)}")
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.skipped and item.config.getoption("no_skips") and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+    return report
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

@@ -1,6 +1,7 @@
 """Runs pytest on the suites of one subsystem, in a virtual environment with that directory's `requirements.txt`.
 
 Usage: python3 -m harness.run DIRECTORY[/test_NAME.py] [PYTEST ARGUMENTS], in the directory `interop`.
+With `--build-for-gate` instead, it only builds the programs that the release gate needs.
 
 Tests with the marker `namespaces` run in a second process, in private namespaces, so that no host outlives them.
 That process has no network, so the directory's `prepare.py` runs first, with the same arguments, and installs what
@@ -14,7 +15,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness import install
+from harness import builds, install
 from harness.hosts import isolated
 from harness.nodes import HERE
 
@@ -46,6 +47,9 @@ def quick_java(java: str) -> Path:
 
 
 def main(arguments: list[str]) -> int:
+    if arguments == ["--build-for-gate"]:
+        builds.build_for_gate()
+        return 0
     target = HERE / (arguments[0].partition("::")[0] if arguments else "")
     if target == HERE or not target.exists():
         subsystems = sorted({file.relative_to(HERE).parts[0] for file in HERE.glob("*/**/test_*.py")})
@@ -63,11 +67,13 @@ def main(arguments: list[str]) -> int:
         env["PATH"] = f"{quick_java(java)}:{env['PATH']}"
     pytest = [str(python), "-m", "pytest", *arguments]
     codes = [subprocess.run(pytest, cwd=HERE, env=env, check=False).returncode]
-    if uses_namespaces(target) and can_isolate():
+    files = [HERE / argument.partition("::")[0] for argument in arguments[1:] if ".py" in argument]
+    needs_namespaces = any(map(uses_namespaces, [target, *filter(Path.is_file, files)]))
+    if needs_namespaces and can_isolate():
         if (subsystem / "prepare.py").exists():
             subprocess.run([python, subsystem / "prepare.py", *arguments], cwd=HERE, env=env, check=True)
         codes.append(subprocess.run(isolated(pytest), cwd=HERE, env={**env, ISOLATED: "1"}, check=False).returncode)
-    elif uses_namespaces(target):
+    elif needs_namespaces:
         print("not run: some tests need permission to create network namespaces")
         codes.append(INCOMPLETE)
     ran = [code for code in codes if code != NO_TESTS] or [NO_TESTS]

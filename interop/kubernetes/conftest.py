@@ -61,8 +61,7 @@ def start_testbed(stack: ExitStack, session: pytest.Session) -> Path:
 @pytest.fixture(scope="session")
 def bed(request: pytest.FixtureRequest, binary: Path) -> Iterator[Bed]:
     options, tag = request.config.option, f"run{os.getpid()}"
-    build = ("--package", "ottla-operator", "--features", "kubernetes")
-    operator = builds.built("OTTLA_OPERATOR", "debug/ottla-operator", *build)
+    operator = builds.operator()
     # Nothing can be installed from inside the test bed's network.
     Minio.program()
     with ExitStack() as stack:

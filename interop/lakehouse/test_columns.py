@@ -17,7 +17,8 @@ from harness.waiting import succeed
 from judges import PyIceberg
 
 LANGUAGES = [Avro, Protobuf, JsonSchema, PlainJson]
-SEEDS = range(int(os.environ.get("SEEDS", "1")))
+FIRST_SEED = int(os.environ.get("SEEDS_FROM", "0"))
+SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "1")))
 OPERATORS = {"=": operator.eq, "<": operator.lt, ">=": operator.ge}
 
 

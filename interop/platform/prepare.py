@@ -21,3 +21,5 @@ if __name__ == "__main__":
         builds.cargo(ROOT, builds.TARGET, "build", "--package", "ottla-streams", "--example", "word_count")
     if any(re.search(r"test_upgrade|test_sequence|^platform/?$", argument) for argument in sys.argv[1:]):
         builds.previous_release()
+    if any(re.search(r"test_latest_release|^platform/?$", argument) for argument in sys.argv[1:]):
+        builds.latest_release()

@@ -1,15 +1,20 @@
-"""Each event happens to a new shop. There is one test for each event and product."""
+"""Each event happens to a new shop. There is one test for each event and product.
+
+SHOP_EVENTS=NAME,... selects events, and SHOP_SEED decides their random choices.
+"""
 
 import os
 import random
 
 import pytest
 from shop.business import PRODUCTS
-from shop.cells import EVENTS, opened, undergo
+from shop.cells import named_events, opened, undergo
 
 from harness.plugin import kept_after_failure
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "ss", "curl", "micromamba", "PostgreSQL", "root")]
+
+EVENTS = named_events(os.environ.get("SHOP_EVENTS", ""))
 
 
 @pytest.fixture(scope="module", params=EVENTS, ids=lambda event: event.__name__)

@@ -17,4 +17,4 @@ def test_random_order(network, directory):
     dice = random.Random(int(os.environ.get("SHOP_SEED", "1")))
     sequence = list(EVENTS)
     dice.shuffle(sequence)
-    play(directory, [events.rolling_upgrade, *sequence], dice, str(builds.previous_release()))
+    play(directory, [events.rolling_upgrade, *sequence], dice, str(builds.previous_release()), is_previous=True)

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "curl", "microm
 @pytest.fixture(scope="module")
 def errors(request, network):
     with kept_after_failure(request.session) as root:
-        with opened(root, str(builds.previous_release())) as shop:
+        with opened(root, str(builds.previous_release()), is_previous=True) as shop:
             found = undergo(shop, rolling_upgrade, random.Random(1))
         yield found
 

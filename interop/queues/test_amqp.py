@@ -4,6 +4,7 @@ Accepted differences are in amqp_clients/differences.txt. RabbitMQ's results are
 changes. With three nodes, publishers and consumers use different ones.
 
 AMQP_SEEDS=FIRST..END selects the generated sequences, and AMQP_KILLS says how many single nodes the crash test kills.
+AMQP_SEED_OFFSET is added to every seed.
 """
 
 import contextlib
@@ -229,7 +230,8 @@ def test_generated(directory: pathlib.Path, rabbitmq: Callable[[], Cluster], nam
         return amqp_generated.record(kind, rabbitmq(), seed)
 
     sources = [HERE / "amqp_generated.py", HERE / "amqp_combined.py", HERE / "amqp_wire.py"]
-    seeds = range(*map(int, os.environ.get("AMQP_SEEDS", usual_seeds).split("..")))
+    offset = int(os.environ.get("AMQP_SEED_OFFSET", "0"))
+    seeds = range(*(offset + int(bound) for bound in os.environ.get("AMQP_SEEDS", usual_seeds).split("..")))
     traces = {seed: recorded(f"{name}-{seed}", sources, functools.partial(record, seed)) for seed in seeds}
     failed = []
     with amqp_servers.ottla(directory, count) as cluster:

@@ -72,7 +72,7 @@ def send_words(node: nodes.Node, topic: str, counts: collections.Counter[str]) -
 
 @pytest.fixture(scope="module")
 def examples() -> Path:
-    return builds.built("OTTLA_EXAMPLES", "debug/examples", "--package", "ottla-streams", "--examples")
+    return builds.streams_examples()
 
 
 @pytest.fixture(scope="module")

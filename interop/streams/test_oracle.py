@@ -81,6 +81,6 @@ def test_generated_topologies(directory: pathlib.Path) -> None:
     invalid, failed = transcript.count("\n! invalid"), transcript.count("\n! failed")
     print(f"Kafka Streams rejected {invalid} of {len(seeds)} topologies and failed in {failed}")
     assert invalid + failed <= 1 + len(seeds) // 20
-    tests = builds.test_command("STREAMS_CORE_TESTS", "ottla-streams-core", "streams")
+    tests = builds.streams_core_tests()
     environment = {**os.environ, "STREAMS_TRANSCRIPT": str(path)}
     subprocess.run([*tests, "oracle", "--nocapture"], cwd=nodes.ROOT, env=environment, check=True)

@@ -39,22 +39,22 @@ RUSH_SECONDS = 12
 
 
 class Shop:
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, *, is_previous: bool = False) -> None:
         self.site = site
         #: The first error of each product in the checks during an event.
         self.errors: dict[type[Product], str] = {}
         site.create_login("user create shop --prefix shop.")
         site.ottla("role grant SystemAdmin --to User:shop")
         self.products: list[Product] = []
-        self.deploy()
+        self.deploy(is_previous=is_previous)
         errors = {product.name: error for product, error in self.settle().items()}
         expect(not errors, f"before any event: {errors}")
 
-    def deploy(self) -> None:
-        """Deploys the products that are missing, as far as the nodes' release has them."""
-        deployed, is_current = {type(it) for it in self.products}, self.site.cluster.program == "ottla"
+    def deploy(self, *, is_previous: bool = False) -> None:
+        """Deploys the products that are missing; with `is_previous`, only those that `builds.PREVIOUS` has."""
+        deployed = {type(it) for it in self.products}
         for kind in PRODUCTS:
-            if kind not in deployed and (is_current or kind.is_in_previous_release):
+            if kind not in deployed and (kind.is_in_previous_release or not is_previous):
                 self.products.append(kind(self.site))
 
     def __getitem__(self, kind: type[P]) -> P:

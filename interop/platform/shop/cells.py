@@ -22,6 +22,12 @@ EVENTS: list[Event] = [
 Errors = dict[type[Product], str]
 
 
+def named_events(names: str) -> list[Event]:
+    """Returns the events with these names, separated by commas, or all of them for an empty string."""
+    known = {event.__name__: event for event in EVENTS}
+    return [known[name] for name in names.split(",")] if names else EVENTS
+
+
 class Table:
     def __init__(self) -> None:
         self.columns: dict[str, dict[type[Product], str]] = {}
@@ -45,9 +51,9 @@ class Table:
 
 
 @contextlib.contextmanager
-def opened(root: Path, program: str = "ottla") -> Iterator[Shop]:
+def opened(root: Path, program: str = "ottla", *, is_previous: bool = False) -> Iterator[Shop]:
     with contextlib.ExitStack() as stack:
-        yield Shop(Site(root, stack, program))
+        yield Shop(Site(root, stack, program), is_previous=is_previous)
 
 
 def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:
@@ -56,9 +62,11 @@ def undergo(shop: Shop, event: Event, dice: random.Random) -> Errors:
     return shop.settle(list(shop.errors)) | shop.errors
 
 
-def play(root: Path, sequence: list[Event], dice: random.Random, program: str = "ottla") -> None:
+def play(
+    root: Path, sequence: list[Event], dice: random.Random, program: str = "ottla", *, is_previous: bool = False
+) -> None:
     """Takes one shop through the events, up to the first that a product fails."""
-    with opened(root, program) as shop:
+    with opened(root, program, is_previous=is_previous) as shop:
         for number, event in enumerate(sequence, 1):
             errors = {product.name: error for product, error in undergo(shop, event, dice).items()}
             past = ", ".join(it.__name__ for it in sequence[:number])

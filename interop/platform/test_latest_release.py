@@ -1,0 +1,19 @@
+"""The shop opens with every product on the latest release, and its nodes are upgraded one at a time.
+
+That release is built once, unless the variable OTTLA_LATEST names its binary.
+"""
+
+import random
+from pathlib import Path
+
+import pytest
+from shop import events
+from shop.cells import play
+
+from harness import builds
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.requires("ip", "ss", "curl", "micromamba", "PostgreSQL", "root")]
+
+
+def test_rolling_upgrade(network: None, directory: Path) -> None:
+    play(directory, [events.rolling_upgrade], random.Random(1), str(builds.latest_release()))
