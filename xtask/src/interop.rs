@@ -48,7 +48,11 @@ pub(crate) fn build(is_release: bool) -> Result<PathBuf, Box<dyn std::error::Err
     if !command.status()?.success() {
         return Err("ottla does not build".into());
     }
-    let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-    let target = target.unwrap_or_else(|| workspace::root().join("target"));
-    Ok(target.join(if is_release { "release" } else { "debug" }).join("ottla"))
+    Ok(binary(is_release))
+}
+
+/// Returns where Cargo puts the binary.
+pub(crate) fn binary(is_release: bool) -> PathBuf {
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    workspace::root().join(target).join(if is_release { "release" } else { "debug" }).join("ottla")
 }

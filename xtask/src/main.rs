@@ -39,7 +39,7 @@ const TASKS: &[Task] = &[
     Task { name: "check", about: "run the checks that compile nothing", run: ci::check },
     Task {
         name: "ci",
-        about: "run every check of a change [--quick | --full | --changed] [--shard K/N] [--list]",
+        about: "run every check of a change [--quick | --full | --changed | --release] [--budget MINUTES]",
         run: ci::run,
     },
     Task { name: "codegen", about: "generate the protocol messages [--check]", run: run_codegen },

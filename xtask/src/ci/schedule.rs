@@ -1,7 +1,43 @@
-//! Runs several steps at a time.
+//! Runs several steps at a time, and estimates how long that takes.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::steps::{Phase, Step};
+
+/// Returns the declared time of the steps, in their order and without builds.
+pub(super) fn minutes(steps: &[&Step], jobs: NonZeroUsize) -> u64 {
+    let of_phase = |phase: &[&Step]| {
+        let mut timeline = Timeline::new(jobs);
+        phase.iter().map(|step| timeline.add(step.minutes)).max()
+    };
+    let phases = steps.chunk_by(|a, b| a.phase == b.phase);
+    phases.filter(|phase| phase[0].phase != Phase::Build).filter_map(of_phase).sum()
+}
+
+/// When steps would start and end if each took its declared minutes.
+pub(super) struct Timeline {
+    jobs: NonZeroUsize,
+    /// In ascending order.
+    ends: Vec<u64>,
+}
+
+impl Timeline {
+    pub(super) fn new(jobs: NonZeroUsize) -> Self {
+        Self { jobs, ends: Vec::new() }
+    }
+
+    pub(super) fn next_start(&self) -> u64 {
+        self.ends.iter().nth_back(self.jobs.get() - 1).copied().unwrap_or_default()
+    }
+
+    /// Adds a step, and returns its end.
+    pub(super) fn add(&mut self, minutes: u64) -> u64 {
+        let end = self.next_start() + minutes;
+        self.ends.insert(self.ends.partition_point(|it| *it < end), end);
+        end
+    }
+}
 
 /// Starts the steps in their order, and returns their results in that order.
 pub(super) fn run<S: Sync, T: Send>(
@@ -28,6 +64,12 @@ mod tests {
     use std::sync::Barrier;
 
     use super::*;
+
+    #[test]
+    fn a_step_starts_when_a_job_is_free() {
+        let mut timeline = Timeline::new(NonZeroUsize::new(2).unwrap());
+        assert_eq!([5, 3, 3, 2].map(|minutes| timeline.add(minutes)), [5, 3, 6, 7]);
+    }
 
     #[test]
     fn as_many_steps_overlap_as_there_are_jobs() {

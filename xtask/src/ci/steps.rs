@@ -1,11 +1,11 @@
 //! The steps of CI, in the order in which they run.
 
-use std::fmt;
 use std::time::Duration;
 
+use super::gate::GATE;
 use super::requirements;
 
-/// Each tier includes the steps of those before it.
+/// Up to `Full`, each tier includes the steps of those before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Tier {
     /// `check`
@@ -15,12 +15,14 @@ pub(super) enum Tier {
     /// `ci`
     #[default]
     Default,
-    /// `ci --full`
+    /// `ci --full`: the long steps, which `ci --budget` runs without the others.
     Full,
+    /// `ci --release`
+    Gate,
 }
 
 /// Steps of different phases never run at the same time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     Check,
     /// Other steps would spend their time limits waiting for Cargo's lock.
@@ -53,17 +55,22 @@ impl Action {
     }
 }
 
-/// Shows the command as a shell takes it.
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let quoted = |word: &str| {
-            if word.contains([' ', '[']) { format!("'{word}'") } else { word.to_owned() }
-        };
-        if let Some((name, value)) = self.variable {
-            write!(f, "{name}={} ", quoted(value))?;
-        }
-        f.write_str(if matches!(self.action, Action::Cargo(_)) { "cargo" } else { "cargo xtask" })?;
-        self.action.arguments().iter().try_for_each(|argument| write!(f, " {}", quoted(argument)))
+/// How a step is given other seeds than its usual ones.
+#[derive(Debug)]
+pub(super) struct Seeds {
+    per_round: u64,
+    /// Arguments and `VARIABLE=VALUE`, separated by spaces. `{from}` stands for the first seed of a
+    /// round, `{to}` for that of the next, and `{round}` for its number.
+    template: &'static str,
+}
+
+impl Seeds {
+    pub(super) fn words(&self, round: u64) -> Vec<String> {
+        let from = round * self.per_round;
+        let text = self.template.replace("{round}", &round.to_string());
+        let text = text.replace("{from}", &from.to_string());
+        let text = text.replace("{to}", &(from + self.per_round).to_string());
+        text.split(' ').map(str::to_owned).collect()
     }
 }
 
@@ -81,7 +88,10 @@ pub(super) struct Step {
     /// An environment variable and its value.
     pub(super) variable: Option<(&'static str, &'static str)>,
     /// The commands that it needs, separated by spaces.
-    commands: &'static str,
+    pub(super) commands: &'static str,
+    pub(super) seeds: Option<Seeds>,
+    /// The products that it covers in the release gate, separated by spaces.
+    pub(super) products: &'static str,
 }
 
 impl Step {
@@ -104,11 +114,20 @@ impl Step {
         }
     }
 
-    const fn during(self, phase: Phase) -> Self {
+    /// The default CI keeps the development build, for its assertions and overflow checks.
+    pub(super) fn tests_release_binary(&self) -> bool {
+        self.tier == Tier::Gate || self.tier == Tier::Full && self.suite().is_some()
+    }
+
+    const fn seeded(self, per_round: u64, template: &'static str) -> Self {
+        Self { seeds: Some(Seeds { per_round, template }), ..self }
+    }
+
+    pub(super) const fn during(self, phase: Phase) -> Self {
         Self { phase, ..self }
     }
 
-    const fn takes(self, minutes: u64) -> Self {
+    pub(super) const fn takes(self, minutes: u64) -> Self {
         Self { minutes, ..self }
     }
 
@@ -116,7 +135,7 @@ impl Step {
         Self { crates, ..self }
     }
 
-    const fn needs(self, commands: &'static str) -> Self {
+    pub(super) const fn needs(self, commands: &'static str) -> Self {
         Self { commands, ..self }
     }
 
@@ -124,7 +143,7 @@ impl Step {
         self.with("KAFKA_VERSION", PREVIOUS_KAFKA)
     }
 
-    const fn with(self, name: &'static str, value: &'static str) -> Self {
+    pub(super) const fn with(self, name: &'static str, value: &'static str) -> Self {
         Self { variable: Some((name, value)), ..self }
     }
 }
@@ -132,25 +151,47 @@ impl Step {
 const fn step(tier: Tier, name: &'static str, action: Action) -> Step {
     let is_test = matches!(tier, Tier::Full) || matches!(action, Action::Pytest(_));
     let phase = if is_test { Phase::Test } else { Phase::Check };
-    Step { name, tier, phase, action, minutes: 1, crates: "", variable: None, commands: "" }
+    Step {
+        name,
+        tier,
+        phase,
+        action,
+        minutes: 1,
+        crates: "",
+        variable: None,
+        commands: "",
+        seeds: None,
+        products: "",
+    }
 }
 
 const fn cargo(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
     step(tier, name, Action::Cargo(arguments))
 }
 
-const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
+pub(super) const fn xtask(tier: Tier, name: &'static str, arguments: &'static str) -> Step {
     step(tier, name, Action::Xtask(arguments))
 }
 
 /// A short interop suite of the default CI.
-const fn short(name: &'static str, arguments: &'static str) -> Step {
+pub(super) const fn short(name: &'static str, arguments: &'static str) -> Step {
     step(Tier::Default, name, Action::Pytest(arguments)).needs("python3")
 }
 
 /// An interop suite of `ci --full`, which tests these crates.
 const fn suite(name: &'static str, arguments: &'static str, crates: &'static str) -> Step {
     Step { tier: Tier::Full, ..short(name, arguments).tests(crates) }
+}
+
+/// Precedes the steps that test the release binary, unless the variable `OTTLA` names a binary.
+pub(super) const RELEASE_BUILD: Step =
+    cargo(Tier::Default, "release-build", "build --quiet --release --package ottla")
+        .during(Phase::Build)
+        .takes(40);
+
+/// Returns the steps that can be selected by name.
+pub(super) fn all() -> impl Iterator<Item = &'static Step> {
+    STEPS.iter().chain(GATE)
 }
 
 #[rustfmt::skip]
@@ -205,14 +246,14 @@ pub(super) const STEPS: &[Step] = &[
     short("share-consumer", "queues/test_share_queues.py -k features").during(Phase::Timed),
     short("connect-rebalances", "connect/test_rebalances.py").during(Phase::Timed),
     short("slow-disk", "broker/test_slow_disk.py").during(Phase::Timed),
-    xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax sql-binder amqp-codec iceberg fuzz/"),
-    xtask(Tier::Full, "sim", "sim").takes(20).tests("sim"),
-    xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(10).tests("sim"),
-    xtask(Tier::Full, "sim-disks", "sim --disks").takes(10).tests("sim"),
-    xtask(Tier::Full, "sim-queues", "sim --queues").takes(10).tests("sim"),
-    xtask(Tier::Full, "sim-tiered", "sim --tiered").takes(10).tests("sim"),
-    xtask(Tier::Full, "sim-encrypted", "sim --encrypted --seeds 300").takes(10).tests("sim"),
-    xtask(Tier::Full, "sim-mirror", "sim --mirror --seeds 200").takes(10).tests("mirror"),
+    xtask(Tier::Full, "fuzz", "fuzz --quick --seconds 20 --seed 1").takes(20).tests("wire records schema sql-syntax sql-binder amqp-codec iceberg fuzz/").seeded(1, "--seed {to}"),
+    xtask(Tier::Full, "sim", "sim").takes(20).tests("sim").seeded(1000, "--from {from}"),
+    xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(10).tests("sim").seeded(1000, "--from {from}"),
+    xtask(Tier::Full, "sim-disks", "sim --disks").takes(10).tests("sim").seeded(1000, "--from {from}"),
+    xtask(Tier::Full, "sim-queues", "sim --queues").takes(10).tests("sim").seeded(1000, "--from {from}"),
+    xtask(Tier::Full, "sim-tiered", "sim --tiered").takes(10).tests("sim").seeded(1000, "--from {from}"),
+    xtask(Tier::Full, "sim-encrypted", "sim --encrypted --seeds 300").takes(10).tests("sim").seeded(300, "--from {from}"),
+    xtask(Tier::Full, "sim-mirror", "sim --mirror --seeds 200").takes(10).tests("mirror").seeded(200, "--from {from}"),
     xtask(Tier::Full, "sim-canaries", "sim --canaries").takes(20).tests("sim xtask/src/sim"),
     suite("clients-live", "broker/test_clients.py -k not recorded", "node").takes(12),
     suite("clients-4.3", "broker/test_clients.py -k live", "node").takes(12).with_previous_kafka(),
@@ -242,9 +283,9 @@ pub(super) const STEPS: &[Step] = &[
     suite("operations", "cluster/test_operations.py", "node docs/guide/migration.md").takes(8),
     suite("balancing", "cluster/test_balancing.py", "balancer reassignment node").takes(3),
     suite("runbooks", "cluster/test_runbooks.py", "node crates/ottla/src/ docs/guide/runbooks.md").takes(10),
-    suite("platform", "platform/test_events.py -k not under_load", "ottla").takes(42),
-    suite("platform-under-load", "platform/test_events.py -k under_load", "ottla").takes(10),
-    suite("platform-sequence", "platform/test_sequence.py", "ottla").takes(35),
+    suite("platform", "platform/test_events.py -k not under_load", "ottla").takes(42).seeded(1, "SHOP_SEED={to}"),
+    suite("platform-under-load", "platform/test_events.py -k under_load", "ottla").takes(10).seeded(1, "SHOP_SEED={to}"),
+    suite("platform-sequence", "platform/test_sequence.py", "ottla").takes(35).seeded(1, "SHOP_SEED={to}"),
     suite("platform-upgrade", "platform/test_upgrade.py", "ottla").takes(12),
     suite("silent-host", "platform/test_silent_host.py", "node client-core").takes(6),
     suite("overloaded-host", "platform/test_overloaded_host.py", "quorum-node node").takes(11),
@@ -260,9 +301,9 @@ pub(super) const STEPS: &[Step] = &[
     suite("schemas", "connect/schemas", "registry rest crates/ottla/src/services/").takes(4),
     suite("connect", "connect/test_workers.py", "connect crates/ottla/src/services/").takes(7),
     suite("tenant-services", "connect/test_tenant_services.py", "connect connectors sql-server crates/ottla/src/services/").takes(4),
-    suite("formats", "connect/formats -k not few", "connector-s3 connect").takes(3),
+    suite("formats", "connect/formats -k not few", "connector-s3 connect").takes(3).seeded(1000, "FORMAT_SEEDS={from}..{to}"),
     suite("samples", "connect/test_samples.py", "connector-cdc connector-jdbc"),
-    suite("sinks", "connect/sinks -k not test_dependencies", "connectors connect").takes(28),
+    suite("sinks", "connect/sinks -k not test_dependencies", "connectors connect").takes(28).seeded(1, "MONGODB_SEED={to}"),
     suite("re-creation", "connect/sinks/test_dependencies.py", "connectors connect").takes(20),
     suite("stores", "connect/stores", "connector-s3 connector-redis connector-cassandra connect").takes(12),
     suite("pipeline", "connect/test_pipeline.py", "connector-cdc connector-s3 connector-clickhouse docs/guide/cdc-pipeline.md"),
@@ -272,21 +313,21 @@ pub(super) const STEPS: &[Step] = &[
     suite("cdc-postgres-18", "cdc/test_postgres.py --postgres-version=18 -k published_columns", "connector-cdc"),
     suite("binlog", "cdc/test_binlog.py", "connector-cdc connect").takes(11),
     suite("cdc-races-mysql", "cdc/test_snapshot_races.py -k mysql or for_long", "connector-cdc").takes(3),
-    suite("differential", "cdc/differential -k not short", "connector-cdc connector-jdbc connect").takes(30),
-    suite("differential-sinks", "cdc/differential --oracles=mongodb,clickhouse,chdb --seeds=0..25 -k seeds and postgres", "connector-mongodb connector-clickhouse").takes(4),
+    suite("differential", "cdc/differential -k not short", "connector-cdc connector-jdbc connect").takes(30).seeded(100, "--seeds={from}..{to}"),
+    suite("differential-sinks", "cdc/differential --oracles=mongodb,clickhouse,chdb --seeds=0..25 -k seeds and postgres", "connector-mongodb connector-clickhouse").takes(4).seeded(25, "--seeds={from}..{to}"),
     suite("rust-client", "client/test_apache_kafka.py", "client").takes(6),
     suite("client-formats", "client/test_confluent.py", "client"),
     suite("publishing", "client/test_publishing.py", "client streams").takes(10),
     suite("public-api", "client/test_public_api.py", "client streams").takes(10),
-    suite("streams", "streams/test_oracle.py", "streams-core").takes(2),
+    suite("streams", "streams/test_oracle.py", "streams-core").takes(2).seeded(2000, "STREAMS_SEEDS={from}..{to}"),
     suite("streams-examples", "streams/test_examples.py", "streams docs/guide/stream-processing.md").takes(10),
-    suite("streams-runtime", "streams/test_runtime.py", "streams").takes(40),
-    suite("streams-runtime-apache", "streams/test_runtime.py --apache -k faults or takeover or reset or outputs", "streams").takes(12),
-    suite("sql", "sql", "sql-server sql-shell docs/guide/sql.md crates/ottla/src/services/").takes(8),
-    suite("standard-sql", "standard_sql", "sql-server docs/guide/standard-sql.md docs/guide/sql-views.md docs/reference/standard-sql-functions.md").takes(10),
-    cargo(Tier::Full, "sql-oracle", "test --package ottla-workspace-features --package ottla-sql-server --lib oracle").with("SEEDS", "1000").takes(30).tests("sql-server"),
-    suite("lakehouse", "lakehouse", "lakehouse iceberg-catalog cli docs/guide/iceberg.md crates/ottla/src/services/").takes(15),
-    suite("amqp", "queues/test_amqp.py", "amqp-server node crates/ottla/src/services/").takes(18),
+    suite("streams-runtime", "streams/test_runtime.py", "streams").takes(40).seeded(1, "--seed={to}"),
+    suite("streams-runtime-apache", "streams/test_runtime.py --apache -k faults or takeover or reset or outputs", "streams").takes(12).seeded(1, "--seed={to}"),
+    suite("sql", "sql", "sql-server sql-shell docs/guide/sql.md crates/ottla/src/services/").takes(8).seeded(4, "SQL_SEEDS={from}..{to}"),
+    suite("standard-sql", "standard_sql", "sql-server docs/guide/standard-sql.md docs/guide/sql-views.md docs/reference/standard-sql-functions.md").takes(10).seeded(4, "STANDARD_SQL_SEEDS={from}..{to} EXPRESSION_SEEDS={round}:{round}"),
+    cargo(Tier::Full, "sql-oracle", "test --package ottla-workspace-features --package ottla-sql-server --lib oracle").with("SEEDS", "1000").takes(30).tests("sql-server").seeded(1000, "FROM={from}"),
+    suite("lakehouse", "lakehouse", "lakehouse iceberg-catalog cli docs/guide/iceberg.md crates/ottla/src/services/").takes(15).seeded(1, "SEEDS_FROM={from}"),
+    suite("amqp", "queues/test_amqp.py", "amqp-server node crates/ottla/src/services/").takes(18).seeded(100, "AMQP_SEED_OFFSET={from}"),
     suite("amqp-access", "queues/test_amqp_access.py", "amqp-server node crates/ottla/src/services/").takes(2),
     suite("amqp-groups", "queues/test_amqp_groups.py", "amqp-server node").takes(2),
     suite("amqp-topics", "queues/test_amqp_topics.py", "amqp-server node").takes(2),
@@ -320,12 +361,13 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::{Path, PathBuf};
 
+    use super::super::invocation::Invocation;
     use super::*;
 
     #[test]
     fn names_are_unique() {
-        let names: BTreeSet<&str> = STEPS.iter().map(|step| step.name).collect();
-        assert_eq!(names.len(), STEPS.len());
+        let names: BTreeSet<&str> = all().map(|step| step.name).collect();
+        assert_eq!(names.len(), all().count());
     }
 
     fn test_files(path: &Path) -> Vec<PathBuf> {
@@ -341,7 +383,7 @@ mod tests {
     fn every_test_file_has_a_step_and_every_suite_has_tests() {
         let root = crate::workspace::root().join("interop");
         let mut left = BTreeSet::from_iter(test_files(&root));
-        for suite in STEPS.iter().filter_map(Step::suite) {
+        for suite in all().filter_map(Step::suite) {
             let files = test_files(&root.join(suite));
             assert!(!files.is_empty(), "{suite} has no tests");
             left.retain(|file| !files.contains(file));
@@ -354,6 +396,6 @@ mod tests {
         let step = short("a", "sql --apache -k b or c").with_previous_kafka();
         assert_eq!(step.action.arguments(), ["interop", "sql", "--apache", "-k", "b or c"]);
         let shown = "KAFKA_VERSION=4.3.1 cargo xtask interop sql --apache -k 'b or c'";
-        assert_eq!(step.to_string(), shown);
+        assert_eq!(Invocation::new(&step, 0).to_string(), shown);
     }
 }
