@@ -1,4 +1,5 @@
-# Runs every step of `cargo xtask ci --full`, in shards. A test of xtask checks that there are enough of them.
+# Runs the default CI, the release gate, and the long steps in shards with new seeds. A test of xtask checks that
+# there are enough shards.
 name: Nightly
 
 on:
@@ -10,7 +11,48 @@ permissions:
   contents: read
 
 jobs:
-  full:
+  default:
+    name: Default CI, with assertions
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container:
+      image: rust:bookworm
+      # The suites create network namespaces and mounts.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
+      - run: .ci/run
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: results-default
+          path: |
+            target/ci/results.tsv
+            /tmp/ottla-*/**/server.log
+            /tmp/ottla-*/*.log
+            /tmp/ottla-*/*/log
+
+  gate:
+    uses: ./.github/workflows/gate.yml
+
+  binary:
+    name: Release binary for the shards
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container: rust:bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install
+      - run: cargo build --locked --release --package ottla
+      - uses: actions/upload-artifact@v4
+        with:
+          name: binary
+          path: target/release/ottla
+          retention-days: 7
+
+  long:
+    needs: binary
     name: Shard ${{ matrix.shard }}
     runs-on: ubuntu-latest
     timeout-minutes: 180
@@ -27,22 +69,16 @@ jobs:
         with:
           # The rolling upgrade builds an earlier release.
           fetch-depth: 0
-      - uses: actions/setup-node@v4
+      - uses: ./.github/actions/setup
+      - uses: actions/download-artifact@v4
         with:
-          node-version: 22
-      - uses: actions/setup-go@v5
+          name: binary
+          path: target/nightly
+      - uses: actions/cache/restore@v4
         with:
-          go-version: stable
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-      - name: Install Java and Maven
-        run: |
-          git config --global --add safe.directory "$PWD"
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
+          path: target/ci/history.tsv
+          key: history-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: history-${{ matrix.shard }}-
       - name: Fetch Strimzi's examples and CRDs
         run: |
           cd "$RUNNER_TEMP"
@@ -56,9 +92,16 @@ jobs:
           cp 0.51.0/install/cluster-operator/*-Crd-* strimzi/crds/v1beta2-and-v1
           echo "STRIMZI=$PWD/strimzi" >> "$GITHUB_ENV"
       - name: Run the shard
-        run: .ci/run --full --strict --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+        run: |
+          chmod +x "$OTTLA"
+          .ci/run --budget 120 --strict --shard ${{ matrix.shard }}/${{ strategy.job-total }}
         env:
-          SHOP_SEED: ${{ github.run_number }}
+          OTTLA: target/nightly/ottla
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: target/ci/history.tsv
+          key: history-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -1,4 +1,5 @@
-# Builds and tests the packages of each platform. A tag also drafts a GitHub release. No registry is written to.
+# Runs the release gate, and builds and tests the packages of each platform. A tag also drafts a GitHub release.
+# No registry is written to.
 name: Release
 
 on:
@@ -10,6 +11,9 @@ permissions:
   contents: read
 
 jobs:
+  gate:
+    uses: ./.github/workflows/gate.yml
+
   packages:
     name: ${{ matrix.platform }}
     runs-on: ${{ matrix.runner }}
@@ -78,13 +82,14 @@ jobs:
   draft:
     name: Draft release
     if: github.ref_type == 'tag'
-    needs: packages
+    needs: [gate, packages]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
       - uses: actions/download-artifact@v4
         with:
+          pattern: "{linux,darwin}-*"
           path: platforms
       - name: Attach the packages and their checksums
         env:
