@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
-use sorting::SharedSort as _;
 
 use crate::columns::ColumnRules;
 
@@ -76,7 +75,7 @@ impl WarningLog {
     #[cfg(test)]
     pub(crate) fn logged(&self) -> Vec<String> {
         let mut logged: Vec<String> = self.state().logged.iter().cloned().collect();
-        logged.shared_sort();
+        logged.sort();
         logged
     }
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use encryption::{Keyring, Wanted};
 use parking_lot::Mutex;
-use sorting::SharedSort as _;
 use wire::Uuid;
 
 use super::{Found, Loaded, LoadedLog, LogDirs};
@@ -138,7 +137,7 @@ impl LogDirs {
             found.load(&mut loaded);
         }
         lock_siblings(&mut loaded, now_ms);
-        loaded.shared_sort();
+        loaded.sort();
         loaded
     }
 

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use encryption::{Keyring, Wanted};
 use env::Env;
 use parking_lot::Mutex;
-use sorting::SharedSort as _;
 use wire::Uuid;
 
 use crate::dir::encryption::Encryption;
@@ -219,7 +218,7 @@ impl LogDirs {
         if !loaded.locked.is_empty() {
             Box::pin(self.load_encrypted(&mut loaded)).await;
         }
-        loaded.shared_sort();
+        loaded.sort();
         loaded
     }
 
