@@ -41,9 +41,6 @@ pub(crate) fn build(is_release: bool) -> Result<PathBuf, Box<dyn std::error::Err
     command.args(["build", "--quiet", "--package", "ottla"]);
     if is_release {
         command.arg("--release");
-    } else {
-        // With other features than `cargo test --workspace`, most crates would be compiled again.
-        command.args(["--package", workspace::FEATURES_PACKAGE]);
     }
     if !command.status()?.success() {
         return Err("ottla does not build".into());

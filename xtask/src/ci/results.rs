@@ -32,6 +32,11 @@ impl Results {
         Ok(Self { file: super::directory()?.join("results.tsv"), tree })
     }
 
+    /// Returns the variables that name another binary or other tests, if any is set.
+    pub(super) fn overrides(&self) -> Option<&str> {
+        Some(self.tree.split_once(' ')?.1)
+    }
+
     pub(super) fn add(&self, step: &str, seconds: u64, count: Count) -> io::Result<()> {
         let line =
             format!("{}\t{step}\t{seconds}\t{}\t{}\n", self.tree, count.passed, count.failed);

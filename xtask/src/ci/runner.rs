@@ -161,10 +161,12 @@ impl<'a> Runner<'a> {
         let passed = results.passed();
         let suites = GATE.iter().filter(|step| step.suite().is_some()).map(|step| step.name);
         let left = Vec::from_iter(suites.filter(|name| !passed.contains_key(*name)));
-        if left.is_empty() {
-            println!("== release gate: passed on this source");
-        } else {
+        if !left.is_empty() {
             println!("== release gate: not passed on this source: {}", left.join(","));
+        } else if let Some(overrides) = results.overrides() {
+            println!("== release gate: passed, but only with {overrides}");
+        } else {
+            println!("== release gate: passed on this source");
         }
     }
 

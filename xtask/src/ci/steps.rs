@@ -257,7 +257,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim-canaries", "sim --canaries").takes(20).tests("sim xtask/src/sim"),
     suite("clients-live", "broker/test_clients.py -k not recorded", "node").takes(12),
     suite("clients-4.3", "broker/test_clients.py -k live", "node").takes(12).with_previous_kafka(),
-    cargo(Tier::Full, "clippy-release", "clippy --quiet --package ottla -- -D warnings").tests("ottla").takes(6),
+    cargo(Tier::Full, "clippy-release", "clippy --quiet --package ottla --no-default-features --features connect,sql -- -D warnings").tests("ottla").takes(6),
     suite("small-build", "broker/test_small_build.py", "service crates/ottla/").takes(4),
     suite("dev", "dev", "dev-server crates/ottla/src/commands/dev/").takes(4),
     suite("packages", "packages", "dev-server packages/ xtask/src/dist/ deploy/ docs/guide/testing.md crates/ottla/src/launch/").takes(8),

@@ -16,6 +16,7 @@ const HOT: &[&str] = &[
     "crates/client/client-core/src/consumer/fetched.rs",
     "crates/connect/connectors/datagen",
     "crates/connect/connectors/mongodb/src/json",
+    "crates/connect/convert/src/avro/latest.rs",
     "crates/kafka/broker/src/share/fetch.rs",
     "crates/kafka/group/src/streams/assign",
     "crates/kafka/metadata/src/image/topics.rs",
