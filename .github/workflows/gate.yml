@@ -27,8 +27,8 @@ jobs:
         run: sed -n 's/^LATEST = "\(.*\)"$/revision=\1/p' interop/harness/builds.py >> "$GITHUB_OUTPUT"
       - uses: actions/cache@v4
         with:
-          path: target/interop/release-${{ steps.latest.outputs.revision }}
-          key: release-${{ steps.latest.outputs.revision }}
+          path: target/interop/build-${{ steps.latest.outputs.revision }}
+          key: build-${{ steps.latest.outputs.revision }}
       - run: .ci/run --release
       - uses: actions/upload-artifact@v4
         if: always()

@@ -53,40 +53,37 @@ def extract(revision: str, source: Path) -> Path:
 
 
 @contextlib.contextmanager
-def previous_source(directory: Path) -> Iterator[tuple[Path, dict[str, str]]]:
-    """Yields the tree of `PREVIOUS` below a directory, and the variables for building it."""
-    source = extract(PREVIOUS, directory / "source")
-    # With the same profiles, which end each manifest, the two trees share their compiled libraries.
+def previous_source(directory: Path, revision: str = PREVIOUS) -> Iterator[tuple[Path, dict[str, str]]]:
+    """Yields the tree of a release below a directory, and the variables for building it."""
+    source = extract(revision, directory / "source")
+    # With the same features and profiles, which end each manifest, the two trees share their compiled libraries.
     old, new = ((tree / "Cargo.toml").read_text().partition("\n[profile.") for tree in (source, ROOT))
     (source / "Cargo.toml").write_text("".join([old[0], *new[1:]]))
+    if revision == LATEST:
+        features = "crates/testing/workspace-features/Cargo.toml"
+        shutil.copy(ROOT / features, source / features)
     # Cargo would confuse the two trees' own crates, but keeps those of each wrapper apart.
     yield source, {"RUSTC_WORKSPACE_WRAPPER": str(install.script(directory / "wrapper", 'exec "$@"'))}
     shutil.rmtree(source)
 
 
-def previous_release() -> Path:
-    """The binary of `PREVIOUS`: the variable OTTLA_PREVIOUS, or a development build from the repository's history."""
+def released(revision: str, variable: str) -> Path:
+    """The binary of a release: the one that the variable names, or a development build from the history."""
 
     def from_history(directory: Path) -> None:
-        with previous_source(directory) as (source, variables):
+        with previous_source(directory, revision) as (source, variables):
             cargo(source, directory, "build", "--package", "ottla", **variables)
 
-    given = os.environ.get("OTTLA_PREVIOUS")
-    return Path(given) if given else install.installed(f"release-{PREVIOUS}", from_history) / "debug" / "ottla"
+    given = os.environ.get(variable)
+    return ROOT / given if given else install.installed(f"build-{revision}", from_history) / "debug" / "ottla"
+
+
+def previous_release() -> Path:
+    return released(PREVIOUS, "OTTLA_PREVIOUS")
 
 
 def latest_release() -> Path:
-    """The binary of `LATEST`: the variable OTTLA_LATEST, or a release build from the repository's history."""
-
-    def from_history(directory: Path) -> None:
-        source = extract(LATEST, directory / "source")
-        command = ["cargo", "build", "--quiet", "--locked", "--release", "--package", "ottla", "--target-dir", "target"]
-        subprocess.run(command, cwd=source, env={**os.environ, "RUSTC_WORKSPACE_WRAPPER": ""}, check=True)
-        shutil.copy(source / "target" / "release" / "ottla", directory)
-        shutil.rmtree(source)
-
-    given = os.environ.get("OTTLA_LATEST")
-    return ROOT / given if given else install.installed(f"release-{LATEST}", from_history) / "ottla"
+    return released(LATEST, "OTTLA_LATEST")
 
 
 def test_command(variable: str, package: str, test: str) -> list[str]:

@@ -61,7 +61,7 @@ def main(arguments: list[str]) -> int:
     env = {**os.environ, "PYTHONPATH": f"{HERE}:{subsystem}", "AWS_EC2_METADATA_DISABLED": "true"}
     # Packages are installed without bytecode, so the first import writes it.
     env.pop("PYTHONDONTWRITEBYTECODE", None)
-    # `.ci/run` means it for rustc, not for servers.
+    # `.cargo/config.toml` means it for rustc, not for servers.
     env.pop("MALLOC_CONF", None)
     if java := shutil.which("java"):
         env["PATH"] = f"{quick_java(java)}:{env['PATH']}"

@@ -207,7 +207,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Default, "scripts", "lint-scripts").needs("python3 node npm mvn").takes(2),
     xtask(Tier::Default, "workflows", "lint-workflows").needs("micromamba"),
     xtask(Tier::Default, "web", "web --check").needs("node npm"),
-    // Every other step has the simulator, which the release build lacks.
+    // Every other step has the simulator, which the small build lacks.
     cargo(Tier::Default, "clippy-env", "clippy --quiet --package ottla-env -- -D warnings"),
     // The fallbacks for systems other than Linux.
     cargo(Tier::Default, "clippy-portable", "clippy --quiet --package ottla-env --features portable -- -D warnings"),
