@@ -47,11 +47,15 @@ struct State {
     connections: Vec<Connection>,
     /// The pairs of hosts that cannot reach each other. Each pair has the smaller address first.
     cut: BTreeSet<(IpAddr, IpAddr)>,
+    /// The ports whose packets are dropped.
+    blocked: BTreeSet<(IpAddr, u16)>,
 }
 
 #[derive(Debug)]
 struct Connection {
     hosts: (IpAddr, IpAddr),
+    /// The host and port that accepted it.
+    server: (IpAddr, u16),
     pipes: [WeakPipe; 2],
 }
 
@@ -88,6 +92,7 @@ impl SimNetwork {
             next_taken: 0,
             connections: Vec::new(),
             cut: BTreeSet::new(),
+            blocked: BTreeSet::new(),
         };
         Self(Arc::new(Inner { state: Mutex::new(state), healed: Notify::new() }))
     }
@@ -138,10 +143,20 @@ impl SimNetwork {
         });
     }
 
+    /// As [`cut`](Self::cut), for all connections to one port of a host.
+    pub fn block(&self, host: IpAddr, port: u16) {
+        let mut state = self.state();
+        state.blocked.insert((host, port));
+        let connections = state.connections.iter().filter(|it| it.server == (host, port));
+        let pipes = connections.flat_map(|it| &it.pipes).filter_map(WeakPipe::upgrade);
+        pipes.for_each(|pipe| pipe.set_cut(true));
+    }
+
     /// Connects all hosts again.
     pub fn heal(&self) {
         let mut state = self.state();
         state.cut.clear();
+        state.blocked.clear();
         state.each_pipe(|_, pipe| pipe.set_cut(false));
         self.0.healed.notify_waiters();
     }
@@ -202,7 +217,11 @@ impl State {
         let pipe = || Pipe::new(self.conditions, self.random.fork());
         let (forth, back) = (pipe(), pipe());
         let pipes = [forth.downgrade(), back.downgrade()];
-        self.connections.push(Connection { hosts: pair(a.0, b.0), pipes });
+        self.connections.push(Connection {
+            hosts: pair(a.0, b.0),
+            server: (b.0, b.1.port()),
+            pipes,
+        });
         let end = |input: &Pipe, output: &Pipe, local, peer| {
             let (reader, writer) = (SimReader::new(input.clone()), SimWriter::new(output.clone()));
             Socket::sim(SimSocket { reader, writer, local }, peer)
@@ -267,7 +286,7 @@ impl SimHost {
         loop {
             let healed = self.network.0.healed.notified();
             let cut = self.network.state().cut.contains(&pair(self.address, target));
-            if !cut {
+            if !cut && !self.network.state().blocked.contains(&(target, address.port())) {
                 break;
             }
             healed.await;
