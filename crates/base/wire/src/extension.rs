@@ -6,10 +6,11 @@
 
 use crate::generated::extensions::{
     ActAs, ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
-    DescribePrincipalsRequest, DescribePrincipalsResponse, ExportCredentialsRequest,
-    ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest, ImportResponse,
-    PermissionsRequest, PermissionsResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest,
-    Relay, ScramKeys, StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
+    DescribePrincipalsRequest, DescribePrincipalsResponse, DigestRequest, DigestResponse,
+    ExportCredentialsRequest, ExportCredentialsResponse, Health, HoldRequest, HoldResponse,
+    ImportRequest, ImportResponse, PermissionsRequest, PermissionsResponse, Ping, QueueProbe,
+    QueueStats, QueueStatsRequest, RefetchRequest, RefetchResponse, Relay, ScramKeys,
+    StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
@@ -20,6 +21,13 @@ pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
 /// Followed by the name of a SCRAM user: the cluster-wide broker setting with that user's ID.
 /// DescribeConfigs does not list it.
 pub const USER_ID_PREFIX: &str = "user.id.";
+
+/// Followed by a broker ID: the cluster-wide broker setting that demotes that broker by hand. Its
+/// value is the reason. DescribeConfigs does not list it.
+pub const DEMOTED_PREFIX: &str = "broker.demoted.";
+
+/// Like [`DEMOTED_PREFIX`], for a broker that the controller found degraded.
+pub const DEGRADED_PREFIX: &str = "broker.degraded.";
 
 /// Followed by the name of a local user: the resource of type User on which Read allows running jobs
 /// as that user.
@@ -95,6 +103,12 @@ pub mod tag {
     pub const QUEUE_CHECKPOINT: u32 = 10_119;
     /// ApiVersions: failure detection.
     pub const PING: u32 = 10_120;
+    /// ApiVersions, beside a ping: the sender's clock, its own problem, and the brokers it reaches.
+    pub const HEALTH: u32 = 10_121;
+    /// AlterReplicaLogDirs: digests a part of a replica.
+    pub const DIGEST: u32 = 10_122;
+    /// AlterReplicaLogDirs: replaces a part of a replica with the records of another.
+    pub const REFETCH: u32 = 10_123;
     /// ShareFetch on a multiplexed connection, empty: it starts after the session's waiting fetches,
     /// instead of interrupting them.
     pub const CHAINED_FETCH: u32 = 10_125;
@@ -136,6 +150,13 @@ pub mod report {
     /// An entry of [`SERVICES`]: an ID that a cluster does not keep when it is rebuilt with the same
     /// cluster ID. It is empty if the broker knows none.
     pub const HISTORY: &str = "history";
+    /// Of a broker: the settings of all [demoted](super::DEMOTED_PREFIX) and
+    /// [degraded](super::DEGRADED_PREFIX) brokers.
+    pub const HEALTH: &str = "ottla.health";
+    /// An entry of [`HEALTH`]: how far the broker has applied the metadata log.
+    pub const METADATA_OFFSET: &str = "metadata.offset";
+    /// Followed by a broker ID, an empty entry of [`HEALTH`]: that broker gives up its leaderships.
+    pub const IN_EFFECT_PREFIX: &str = "in.effect.";
     /// Of a group: its push subscription. Only the broker that runs the subscription has entries.
     pub const PUSH: &str = "ottla.push";
     /// Of a group, followed by `PARTITION:TOPIC`: the states of a share partition's first records.
@@ -206,6 +227,8 @@ requests! {
     TRUNCATE TruncateRequest -> TruncateResponse;
     ARRIVALS ArrivalsRequest -> ArrivalsResponse;
     CHECK_REMOTE_LOG CheckRemoteLogRequest -> CheckRemoteLogResponse;
+    DIGEST DigestRequest -> DigestResponse;
+    REFETCH RefetchRequest -> RefetchResponse;
     QUEUE_STATS QueueStatsRequest -> QueueStats;
     DESCRIBE_PRINCIPALS DescribePrincipalsRequest -> DescribePrincipalsResponse;
     PERMISSIONS PermissionsRequest -> PermissionsResponse;
@@ -225,6 +248,10 @@ impl Extension for QueueProbe {
 
 impl Extension for Ping {
     const TAG: u32 = tag::PING;
+}
+
+impl Extension for Health {
+    const TAG: u32 = tag::HEALTH;
 }
 
 impl Extension for ScramKeys {

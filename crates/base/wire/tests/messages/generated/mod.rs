@@ -7255,6 +7255,106 @@ impl Filled for extensions::check_remote_log_response::DamagedRange {
     }
 }
 
+impl Filled for extensions::digest_request::DigestRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic = f.str("topic");
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let stop_at_gap = f.bool("stop_at_gap");
+        let by_key = f.bool("by_key");
+        let key_min = f.i64("key_min");
+        let key_max = f.i64("key_max");
+        let compacted_end_offset = f.i64("compacted_end_offset");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic,
+            topic_id,
+            partition,
+            start_offset,
+            end_offset,
+            stop_at_gap,
+            by_key,
+            key_min,
+            key_max,
+            compacted_end_offset,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::digest_response::DigestResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let local_log_start_offset = f.i64("local_log_start_offset");
+        let last_stable_offset = f.i64("last_stable_offset");
+        let compacted_end_offset = f.i64("compacted_end_offset");
+        let unexpired_offset = f.i64("unexpired_offset");
+        let is_size_limited = f.bool("is_size_limited");
+        let next_offset = f.i64("next_offset");
+        let damage = f.str("damage");
+        let record_count = f.i64("record_count");
+        let digest = f.i64("digest");
+        let keys = f.array("keys");
+        let values = f.array("values");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            error_code,
+            error_message,
+            local_log_start_offset,
+            last_stable_offset,
+            compacted_end_offset,
+            unexpired_offset,
+            is_size_limited,
+            next_offset,
+            damage,
+            record_count,
+            digest,
+            keys,
+            values,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::refetch_request::RefetchRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic = f.str("topic");
+        let topic_id = f.uuid("topic_id");
+        let partition = f.i32("partition");
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let source = f.i32("source");
+        let prepare_only = f.bool("prepare_only");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic,
+            topic_id,
+            partition,
+            start_offset,
+            end_offset,
+            source,
+            prepare_only,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::refetch_response::RefetchResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let error_message =
+            if f.null("error_message") { None } else { Some(f.str("error_message")) };
+        let start_offset = f.i64("start_offset");
+        let end_offset = f.i64("end_offset");
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, error_message, start_offset, end_offset, unknown_tagged_fields }
+    }
+}
+
 impl Filled for extensions::export_credentials_request::ExportCredentialsRequest {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let unknown_tagged_fields = f.tags();
@@ -7377,6 +7477,17 @@ impl Filled for extensions::ping::Ping {
         let suspects = f.array("suspects");
         let unknown_tagged_fields = f.tags();
         Self { node_id, incarnation_id, suspects, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::health::Health {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let wall_ms = f.i64("wall_ms");
+        let problem = f.str("problem");
+        let reached = f.array("reached");
+        let unreached = f.array("unreached");
+        let unknown_tagged_fields = f.tags();
+        Self { wall_ms, problem, reached, unreached, unknown_tagged_fields }
     }
 }
 
@@ -9527,6 +9638,10 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::arrivals_response::ArrivalsResponse>(),
     Case::of::<extensions::check_remote_log_request::CheckRemoteLogRequest>(),
     Case::of::<extensions::check_remote_log_response::CheckRemoteLogResponse>(),
+    Case::of::<extensions::digest_request::DigestRequest>(),
+    Case::of::<extensions::digest_response::DigestResponse>(),
+    Case::of::<extensions::refetch_request::RefetchRequest>(),
+    Case::of::<extensions::refetch_response::RefetchResponse>(),
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),
@@ -9534,6 +9649,7 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::queue_stats::QueueStats>(),
     Case::of::<extensions::queue_probe::QueueProbe>(),
     Case::of::<extensions::ping::Ping>(),
+    Case::of::<extensions::health::Health>(),
     Case::of::<extensions::describe_principals_request::DescribePrincipalsRequest>(),
     Case::of::<extensions::describe_principals_response::DescribePrincipalsResponse>(),
     Case::of::<extensions::relay::Relay>(),
