@@ -9,7 +9,9 @@ pub mod environment;
 mod error;
 pub mod fields;
 pub mod iceberg;
+mod java_classes;
 mod log_config;
+mod name_pattern;
 mod names;
 pub mod properties;
 mod push;
@@ -32,9 +34,11 @@ pub use encryption::{ENCRYPTION_KEY, EncryptionConfig, check_key_name};
 pub use environment::{Mapping, data_dir};
 pub use error::Error;
 pub use iceberg::IcebergConfig;
+pub use java_classes::UnenforcedClass;
 pub use log_config::{
     CleanupPolicy, CompressionType, LogConfig, ThrottledReplicas, TimestampType, TopicDefaults,
 };
+pub use name_pattern::NamePattern;
 pub use push::{PUSH_SECRET_PREFIX, PushUrl};
 pub use server::{
     ConnectionOverrides, DynamicSettings, FetchConfig, GroupCoordinatorConfig, ListenerLimits,

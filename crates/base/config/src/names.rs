@@ -2,6 +2,7 @@
 //! and names that can change while a broker runs.
 
 use crate::error::Error;
+use crate::java_classes::UnenforcedClass;
 use crate::setting::{Kind, Mode, Setting};
 use crate::table;
 use crate::value::Value;
@@ -96,6 +97,9 @@ pub(crate) fn broker_kind(name: &str) -> Option<Kind> {
 
 /// Checks the value of a dynamic broker setting, also of one with the prefix of a listener.
 pub(crate) fn check_dynamic(name: &str, text: &str) -> Result<(), Error> {
+    if let Some(class) = UnenforcedClass::of(name, text) {
+        return Err(Error::rejected(class.to_string()));
+    }
     let plain = after_listener(name).unwrap_or(name);
     let Some(row) = broker_row(plain) else { return Ok(()) };
     match row.parse(text)? {

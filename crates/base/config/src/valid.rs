@@ -3,6 +3,7 @@
 use crate::endpoint;
 use crate::error::Error;
 use crate::iceberg;
+use crate::name_pattern::NamePattern;
 use crate::push;
 use crate::value::Value;
 
@@ -51,6 +52,8 @@ pub enum Valid {
     IcebergPartitioning,
     /// `earliest`, `latest` or `by_duration:{ISO 8601 duration}`.
     OffsetReset,
+    /// A regular expression for topic names, or nothing.
+    NamePattern,
 }
 
 /// What a list may hold.
@@ -144,6 +147,12 @@ impl Valid {
             Valid::IcebergTable => iceberg::check_table(name, value),
             Valid::IcebergPartitioning => iceberg::check_partitioning(name, value),
             Valid::OffsetReset => check_offset_reset(name, value),
+            Valid::NamePattern => match value {
+                Some(Value::String(text)) if !text.is_empty() => {
+                    NamePattern::new(name, text).map(drop)
+                }
+                _ => Ok(()),
+            },
         }
     }
 }
@@ -176,6 +185,7 @@ impl std::fmt::Display for Valid {
             Valid::IcebergTable => f.write_str("NAMESPACE.TABLE"),
             Valid::IcebergPartitioning => f.write_str("auto, none, or TRANSFORM(COLUMN),..."),
             Valid::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
+            Valid::NamePattern => f.write_str("regular expression"),
         }
     }
 }

@@ -147,3 +147,14 @@ fn topics_have_what_is_set_for_the_broker() {
         }
     }
 }
+
+#[test]
+fn the_states_of_users_and_brokers_are_cluster_settings_without_a_row() {
+    let config = server(&[]).unwrap();
+    for name in ["user.id.ann", "broker.demoted.2", "broker.degraded.2"] {
+        for operation in [crate::Operation::Set, crate::Operation::Delete] {
+            let change = crate::Change { name, operation, value: Some("any text") };
+            assert_eq!(config.check_broker_changes("", &[change]), Ok(()), "{name}");
+        }
+    }
+}

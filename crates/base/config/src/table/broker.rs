@@ -1,14 +1,15 @@
 //! The node itself: identity, threads, shutdown, policies, metrics.
 
 use crate::setting::{Setting, boolean, class, int, list, long, string};
-use crate::valid::Items;
+use crate::valid::{Items, Valid};
 
 /// The rows, by name.
 pub(super) const ROWS: &[Setting] = &[
     class("alter.config.policy.class.name", "")
         .null()
         .low()
-        .doc("Policy class that validates config changes."),
+        .never()
+        .doc("Policy class that validates config changes. It stops a controller's first start."),
     int("background.threads", 10)
         .at_least(1)
         .high()
@@ -27,10 +28,10 @@ pub(super) const ROWS: &[Setting] = &[
     ),
     boolean("controlled.shutdown.enable", true)
         .doc("Transfer partition leadership to other brokers before shutting down."),
-    class("create.topic.policy.class.name", "")
-        .null()
-        .low()
-        .doc("Policy class that validates topic creation."),
+    class("create.topic.policy.class.name", "").null().low().never().doc(
+        "Policy class that validates topic creation. It stops a controller's first start; use \
+         `topic.policy.*` instead.",
+    ),
     boolean("delete.topic.enable", true).high().works().doc("Allow topics to be deleted."),
     int("kafka.metrics.polling.interval.secs", 10)
         .at_least(1)
@@ -93,6 +94,23 @@ pub(super) const ROWS: &[Setting] = &[
          receiver. Files rotate at 64 MiB and three old ones are kept. If unset, client metrics \
          are not collected. Subscriptions (`kafka-client-metrics.sh`) select the metrics.",
     ),
+    int("topic.policy.max.partitions", i32::MAX).at_least(1).cluster_wide().own().works().doc(
+        "Maximum number of partitions that a topic can be created with or increased to. System \
+         topics are exempt.",
+    ),
+    int("topic.policy.min.replication.factor", 1).at_least(1).cluster_wide().own().works().doc(
+        "Minimum replication factor that a topic can be created with or lowered to. System topics \
+         are exempt.",
+    ),
+    string("topic.policy.name.pattern", "")
+        .valid(Valid::NamePattern)
+        .cluster_wide()
+        .own()
+        .works()
+        .doc(
+            "Regular expression that the whole name of a new topic must match, without a tenant's \
+             prefix. Empty allows any name. System topics are exempt.",
+        ),
     boolean("unstable.api.versions.enable", false)
         .high()
         .internal()

@@ -104,8 +104,8 @@ pub(super) const ROWS: &[Setting] = &[
     ),
     long("log.dirs.min.free.bytes", -1).at_least(-1).own().works().doc(
         "Minimum free disk space per log directory. Below it, produce requests fail with a \
-         retriable error, while fetches, offset commits and deletions continue. -1: 5% of the \
-         disk, at most 1 GiB.",
+         retriable error, while fetches, offset commits and deletions continue. Followers stop at \
+         half of it. -1: 5% of the disk, at most 1 GiB.",
     ),
     boolean("log.flush.before.ack", false).cluster_wide().own().works().doc(
         "Fsync on the leader before a record is committed: acks=all waits for an fsync shared by \
@@ -225,10 +225,10 @@ pub(super) const ROWS: &[Setting] = &[
         .cluster_wide()
         .works()
         .doc("Default of `segment.ms`: time after which a segment rolls."),
-    double("log.scrub.bytes.per.second", 0.0).at_least(0).cluster_wide().own().works().doc(
-        "Rate at which the scrubber continuously verifies the checksums of closed segments; 0 \
-         disables it. A corrupt batch is logged with its file and position, and fetching it \
-         returns CORRUPT_MESSAGE.",
+    double("log.scrub.bytes.per.second", -1.0).at_least(-1).cluster_wide().own().works().doc(
+        "Rate at which the scrubber verifies the checksums of closed segments, again and again. 0 \
+         disables it. -1 checks each segment once a week, at 4 MiB/s. A corrupt batch is logged, \
+         not served, and repaired from another replica.",
     ),
     int("log.segment.bytes", 1_073_741_824)
         .at_least(1_048_576)

@@ -17,7 +17,8 @@ pub(super) const ROWS: &[Setting] = &[
     class("client.quota.callback.class", "")
         .null()
         .low()
-        .doc("Callback class that determines client quotas. Java classes are not loaded."),
+        .never()
+        .doc("Callback class that determines client quotas. It stops the first start."),
     int("controller.quota.window.num", 11)
         .at_least(1)
         .low()

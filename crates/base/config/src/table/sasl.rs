@@ -168,7 +168,7 @@ pub(super) const ROWS: &[Setting] = &[
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
     )
     .never()
-    .doc("Class that validates JWTs. Java classes are not loaded."),
+    .doc("Class that validates JWTs. A custom class stops the first start."),
     string("sasl.oauthbearer.scope", "").works().null().doc("Scope of token requests."),
     string("sasl.oauthbearer.scope.claim.name", "scope")
         .works()
@@ -183,8 +183,7 @@ pub(super) const ROWS: &[Setting] = &[
         .null()
         .doc("Token endpoint URL of the OAuth/OIDC provider."),
     class("sasl.server.callback.handler.class", "").null().never().doc(
-        "Callback handler class for authenticating clients. Java classes are not \
-         loaded.",
+        "Callback handler class for authenticating clients. A custom class stops the first start.",
     ),
     int("sasl.server.max.receive.size", 524_288)
         .works()

@@ -39,9 +39,10 @@ pub(super) const ROWS: &[Setting] = &[
         "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
     )
     .per_broker()
+    .never()
     .doc(
-        "Class that builds the principal of an authenticated connection. Java classes are not \
-         loaded.",
+        "Class that builds the principal of an authenticated connection. A custom class stops the \
+         first start.",
     ),
     string("security.providers", "").null().low().never().doc("Java security providers."),
     boolean("ssl.allow.dn.changes", false)
@@ -75,7 +76,7 @@ pub(super) const ROWS: &[Setting] = &[
         .low()
         .per_broker()
         .never()
-        .doc("SSL engine factory class. Java classes are not loaded."),
+        .doc("SSL engine factory class. A custom class stops the first start."),
     password("ssl.key.password").works().per_broker().doc("Password of the private key."),
     string("ssl.keymanager.algorithm", "SunX509")
         .per_broker()
