@@ -17,11 +17,13 @@ use requests::{Operation, RequestContext, Resource};
 use security::ProcessKey;
 use tokio::sync::Notify;
 use wire::extension::Extension;
+use wire::extensions::Health;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{Request, Response, Str, TaggedFields, Uuid};
 
 use crate::abort_on_drop::AbortOnDrop;
 use crate::active::Stopwatch;
+use crate::health::HealthReports;
 
 const INTERVAL: Duration = Duration::from_millis(PING_INTERVAL);
 /// The first version of ApiVersions with tagged fields.
@@ -46,6 +48,7 @@ struct Shared {
     key: Arc<ProcessKey>,
     stopwatch: Stopwatch,
     detector: Mutex<FailureDetector>,
+    health: HealthReports,
     check_now: Notify,
     /// The result of the last check.
     suspects: watch::Sender<Vec<Suspect>>,
@@ -80,6 +83,7 @@ impl Liveness {
             key,
             stopwatch: Stopwatch::new(env.now()),
             detector: Mutex::new(FailureDetector::new(node_id, timeout_ms(config))),
+            health: HealthReports::new(env.clock().clone(), node_id),
             check_now: Notify::new(),
             suspects: watch::Sender::new(Vec::new()),
         }))
@@ -93,6 +97,10 @@ impl Liveness {
     /// The key that the incarnation ID is a hash of.
     pub fn key(&self) -> &Arc<ProcessKey> {
         &self.0.key
+    }
+
+    pub fn health(&self) -> &HealthReports {
+        &self.0.health
     }
 
     pub fn suspects(&self) -> watch::Receiver<Vec<Suspect>> {
@@ -226,7 +234,7 @@ impl Liveness {
             };
             match connection.call_version(&request, VERSION, RESPONSE_TIMEOUT).await {
                 Ok(response) => match ping_in(&response.unknown_tagged_fields) {
-                    Some(ping) => self.heard(ping),
+                    Some(ping) => self.heard(ping, &response.unknown_tagged_fields),
                     None => return PingEnd::Ignored,
                 },
                 Err(_) => return PingEnd::Failed,
@@ -247,12 +255,15 @@ impl Liveness {
         if !context.may_unlogged(Operation::ClusterAction, Resource::Cluster) {
             return None;
         }
-        self.heard(ping);
+        self.heard(ping, &request.unknown_tagged_fields);
         let unknown_tagged_fields = self.own_ping();
         Some(ApiVersionsResponse { unknown_tagged_fields, ..Default::default() }.into())
     }
 
-    fn heard(&self, ping: Ping) {
+    fn heard(&self, ping: Ping, tags: &TaggedFields) {
+        if let Some(Ok(health)) = Health::from_tags(tags) {
+            self.0.health.heard(ping.node, health);
+        }
         let mut detector = self.detector();
         // Read the clock under the lock, so that the detector sees monotonic times.
         if detector.heard(ping, self.0.stopwatch.at(self.0.env.now())) {
@@ -268,7 +279,11 @@ impl Liveness {
             ..wire::extensions::Ping::default()
         };
         // Numbers and UUIDs can always be encoded.
-        ping.to_tags().unwrap_or_default()
+        let mut tags = ping.to_tags().unwrap_or_default();
+        for (tag, bytes) in self.0.health.own().to_tags().unwrap_or_default().as_slice() {
+            tags.push(*tag, bytes.clone());
+        }
+        tags
     }
 
     fn detector(&self) -> MutexGuard<'_, FailureDetector> {

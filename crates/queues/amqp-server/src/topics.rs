@@ -235,5 +235,7 @@ pub(crate) async fn is_absent(admin: &Admin, name: &Str) -> Result<bool, Error> 
         validate_only: true,
         ..CreateTopicsRequest::default()
     };
-    Ok(admin.cluster().call(&request).await?.topics.iter().any(|it| it.error_code == 0))
+    // The controller checks policies only for a name that is free.
+    let free = [0, ErrorCode::PolicyViolation.code()];
+    Ok(admin.cluster().call(&request).await?.topics.iter().any(|it| free.contains(&it.error_code)))
 }

@@ -6,6 +6,7 @@ use wire::Str;
 
 use super::error::{Error, Reason, Result};
 use super::partition_change::PartitionChange;
+use super::topic_policy::TopicPolicy;
 use super::{ByTopic, Controller, Decision, check_record_count};
 use crate::ids::BrokerIds;
 use crate::image::{Image, Partition, Topic};
@@ -51,10 +52,11 @@ impl Controller {
     ) -> Result<Decision<AlterReassignmentsResult>> {
         let mut records = Vec::new();
         let mut results = Vec::with_capacity(request.topics.len());
+        let policy = TopicPolicy::new(self);
         for (name, partitions) in &request.topics {
             let of_topic = partitions.iter().map(|wanted| {
                 let may_change = request.allow_replication_factor_change;
-                let result = self.alter_reassignment(name, wanted, may_change);
+                let result = self.alter_reassignment(name, wanted, may_change, &policy);
                 (wanted.index, result.map(|record| records.extend(record)))
             });
             results.push((name.clone(), of_topic.collect()));
@@ -68,6 +70,7 @@ impl Controller {
         name: &str,
         wanted: &Reassign,
         may_change_replication_factor: bool,
+        policy: &TopicPolicy<'_>,
     ) -> Result<Option<MetadataRecord>> {
         let unknown = |text: String| Error::new(Reason::UnknownTopicOrPartition, text);
         let Some(topic) = self.image.topics.by_name(name) else {
@@ -81,8 +84,12 @@ impl Controller {
             None => self.cancel_reassignment(topic, index, partition),
             Some(replicas) => {
                 self.validate_replicas(replicas, None)?;
+                let current = replication_factor(partition);
                 if !may_change_replication_factor {
-                    check_replication_factor(partition, replicas.len())?;
+                    check_replication_factor(current, replicas.len())?;
+                }
+                if replicas.len() < current {
+                    policy.check_replication_factor(name, replicas.len())?;
                 }
                 Ok(self.start_reassignment(topic, index, partition, replicas))
             }
@@ -200,11 +207,10 @@ fn ongoing(index: i32, partition: &Partition) -> Option<OngoingReassignment> {
     })
 }
 
-/// Refuses a target that changes the number of replicas. A running reassignment counts as
-/// completed.
-fn check_replication_factor(partition: &Partition, wanted: usize) -> Result<()> {
+/// A running reassignment counts as completed.
+fn replication_factor(partition: &Partition) -> usize {
     let stays = |id: &&i32| !partition.removing_replicas.contains(id);
-    let current = if partition.is_reassigning() {
+    if partition.is_reassigning() {
         partition
             .replicas
             .iter()
@@ -214,7 +220,11 @@ fn check_replication_factor(partition: &Partition, wanted: usize) -> Result<()> 
             .len()
     } else {
         partition.replicas.len()
-    };
+    }
+}
+
+/// Refuses a target that changes the number of replicas.
+fn check_replication_factor(current: usize, wanted: usize) -> Result<()> {
     if current == wanted {
         return Ok(());
     }

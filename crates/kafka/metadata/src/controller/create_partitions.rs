@@ -7,6 +7,7 @@ use wire::Str;
 use super::create_topics::all_inactive;
 use super::error::{Error, Reason, Result};
 use super::tenants::{Counted, TenantUsage};
+use super::topic_policy::TopicPolicy;
 use super::{Controller, Decision, PartitionQuota, Random, check_record_count, placement};
 use crate::image::{Partition, Topic};
 use wire::stored::metadata::MetadataRecord;
@@ -64,10 +65,11 @@ impl Controller {
         }
         let mut records = Vec::new();
         let mut usage = TenantUsage::new(&self.image);
+        let policy = TopicPolicy::new(self);
         for topic in unique() {
             let result = match self.image.configs.mirror_link(&topic.name) {
                 Some(link) if !request.is_of_link => Err(mirrored(&topic.name, link)),
-                _ => self.grow_topic(topic, random, quota, &mut usage),
+                _ => self.grow_topic(topic, random, quota, &mut usage, &policy),
             };
             results.push((topic.name.clone(), result.map(|mut new| records.append(&mut new))));
             check_record_count(&records)?;
@@ -84,11 +86,13 @@ impl Controller {
         random: &mut dyn Random,
         quota: &PartitionQuota<'_>,
         usage: &mut TenantUsage<'_>,
+        policy: &TopicPolicy<'_>,
     ) -> Result<Vec<MetadataRecord>> {
         let unknown = || Error::without_text(Reason::UnknownTopicOrPartition);
         let topic = self.image.topics.by_name(&request.name).ok_or_else(unknown)?;
         let added = added_count(topic, request)?;
         self.protect_remote_metadata(&topic.name, "get more partitions")?;
+        policy.check_partitions(&topic.name, topic.partition_count() + added)?;
         usage.add(self.image.tenants.owner(&topic.name), &[(Counted::Partitions, added)])?;
         quota(added)?;
         let replication_factor = topic.partitions().next().map_or(0, |(_, p)| p.replicas.len());

@@ -11,6 +11,7 @@ use super::configs::EffectiveConfig;
 use super::error::{Error, Reason, Result};
 use super::names::{has_collision_characters, validate_topic_name};
 use super::tenants::{Counted, TenantUsage};
+use super::topic_policy::TopicPolicy;
 use super::{Controller, Decision, PARTITIONS_PER_REQUEST_MAX, PartitionQuota, Random, placement};
 use crate::image::{ConfigResource, Partition};
 
@@ -85,9 +86,19 @@ impl Controller {
         let mut records = Vec::new();
         let mut results: CreateTopicsResult = Vec::with_capacity(request.topics.len());
         let mut usage = TenantUsage::new(&self.image);
+        let policy = TopicPolicy::new(self);
         for topic in topics {
             let result = self.check_case(&topic.name, &results).and_then(|()| {
-                self.create_topic(topic, request.is_forwarded, random, quota, &mut usage)
+                // So a client can ask whether it could create a topic again, before it deletes it.
+                if request.validate_only
+                    && self.image.topics.id(&topic.name).is_some()
+                    && let Some(first) = topic.assignments.first()
+                {
+                    policy.check_name(&topic.name)?;
+                    policy.check_partitions(&topic.name, topic.assignments.len())?;
+                    policy.check_replication_factor(&topic.name, first.brokers.len())?;
+                }
+                self.create_topic(topic, request.is_forwarded, random, quota, &mut usage, &policy)
             });
             let result = result.map(|(created, mut of_topic)| {
                 records.append(&mut of_topic);
@@ -124,6 +135,7 @@ impl Controller {
         random: &mut dyn Random,
         quota: &PartitionQuota<'_>,
         usage: &mut TenantUsage<'_>,
+        policy: &TopicPolicy<'_>,
     ) -> Result<(CreatedTopic, Vec<MetadataRecord>)> {
         self.check_new_name(&topic.name)?;
         let mut configs = values(topic)?;
@@ -141,6 +153,10 @@ impl Controller {
         } else {
             self.assign_partitions(topic)?
         };
+        let replication_factor = partitions.first().map_or(0, |p| p.replicas.len());
+        policy.check_name(&topic.name)?;
+        policy.check_partitions(&topic.name, partitions.len())?;
+        policy.check_replication_factor(&topic.name, replication_factor)?;
         partitions.iter_mut().for_each(|partition| partition.leader_epoch = leader_epoch);
         let added = [(Counted::Topics, 1), (Counted::Partitions, partitions.len())];
         usage.add(self.image.tenants.owner(&topic.name), &added)?;
@@ -158,7 +174,7 @@ impl Controller {
         }));
         let description = topic.may_describe_configs.then(|| TopicDescription {
             partition_count: partitions.len() as i32,
-            replication_factor: partitions.first().map_or(0, |p| p.replicas.len() as i16),
+            replication_factor: replication_factor as i16,
             configs: self.effective_topic_configs(&configs),
         });
         Ok((CreatedTopic { id, description }, records))

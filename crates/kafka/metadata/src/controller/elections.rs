@@ -184,7 +184,7 @@ impl Controller {
         self.elections(|partition| !partition.has_leader(), if_allowed)
     }
 
-    fn elections(
+    pub(super) fn elections(
         &self,
         selects: impl Fn(&Partition) -> bool,
         election_of: impl Fn(&Topic) -> Option<Election>,

@@ -41,7 +41,7 @@ struct TopicRules {
 impl Controller {
     /// Starts a change of a partition; it has no effect yet.
     pub(super) fn partition_change<'a>(
-        &self,
+        &'a self,
         topic: &Topic,
         index: i32,
         partition: &'a Partition,
@@ -55,7 +55,7 @@ impl Controller {
 
     /// Does the same where the topic's effective `min.insync.replicas` is known.
     fn partition_change_under<'a>(
-        &self,
+        &'a self,
         min_isr: usize,
         topic: &Topic,
         index: i32,
@@ -66,6 +66,7 @@ impl Controller {
             topic_id: topic.id,
             index,
             partition,
+            cluster: &self.image.cluster,
             options: self.image.features.record_options(),
             min_isr,
             is_acceptable_leader,
@@ -219,6 +220,8 @@ impl Controller {
         self.leader_and_isr_updates(removed, in_isr, &mut records);
         let in_elr = |_: &Topic, _, p: &Partition| p.eligible_leader_replicas.contains(&id);
         self.leader_and_isr_updates(removed, in_elr, &mut records);
+        let demotions = self.image.cluster.demotions().filter(|(_, of, _)| *of == id);
+        records.extend(demotions.map(|(kind, ..)| kind.record(id, None)));
         records.push(MetadataRecord::UnregisterBroker(UnregisterBrokerRecord {
             broker_id: id,
             broker_epoch: broker.epoch,

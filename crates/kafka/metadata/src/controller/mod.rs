@@ -13,6 +13,7 @@ mod configs;
 mod create_partitions;
 mod create_topics;
 mod decision;
+mod degradation;
 mod delegation_tokens;
 mod delete_topics;
 mod directories;
@@ -31,9 +32,12 @@ mod registration;
 mod scram;
 mod settings;
 mod tenants;
+mod topic_policy;
 mod unclean_recovery;
 mod update_features;
 mod users;
+
+use std::collections::BTreeMap;
 
 use wire::Uuid;
 
@@ -110,6 +114,7 @@ pub struct Controller {
     image: Image,
     heartbeats: Heartbeats,
     log_reports: LogReports,
+    recoveries: BTreeMap<i32, degradation::Recovery>,
 }
 
 impl Controller {
@@ -127,7 +132,13 @@ impl Controller {
                 heartbeats.assume_contact(broker.id, broker.epoch, now);
             }
         }
-        Self { settings, image, heartbeats, log_reports: LogReports::default() }
+        Self {
+            settings,
+            image,
+            heartbeats,
+            log_reports: LogReports::default(),
+            recoveries: BTreeMap::new(),
+        }
     }
 
     /// Returns the image with all appended records, committed or not.
@@ -148,6 +159,10 @@ impl Controller {
             match self.image.cluster.broker(id) {
                 Some(broker) => self.heartbeats.register(id, broker.fenced),
                 None => self.heartbeats.remove(id),
+            }
+            // A broker that is not demoted any more gets its leaderships back, as after a restart.
+            if matches!(record, MetadataRecord::Config(it) if it.value.is_none()) {
+                self.heartbeats.set_returning(id, true);
             }
         }
         Ok(())

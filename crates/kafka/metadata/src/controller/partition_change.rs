@@ -7,15 +7,16 @@ use wire::stored::metadata::PartitionChangeRecord;
 
 use super::reassignment::Reassignment;
 use crate::ids::{BrokerIds, Directories, NO_LEADER};
-use crate::image::{LeaderRecoveryState, NO_LEADER_CHANGE, Partition};
+use crate::image::{ClusterImage, LeaderRecoveryState, NO_LEADER_CHANGE, Partition};
 use crate::record_version::RecordOptions;
 
-/// The replicas that may be elected.
+/// The replicas that may be elected. A demoted broker is the last choice among those in sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Election {
     /// Keeps the current leader if it may still lead, else takes the first in-sync replica.
     Online,
-    /// Takes the preferred replica if it is in sync, else acts like `Online`.
+    /// Takes the preferred replica if it is in sync, else acts like `Online`, but also replaces a
+    /// demoted leader.
     Preferred,
     /// Acts like `Online`, but takes any live replica if none is in sync (kafka-semantics 58).
     Unclean,
@@ -27,6 +28,7 @@ pub(super) struct PartitionChange<'a> {
     pub(super) topic_id: Uuid,
     pub(super) index: i32,
     pub(super) partition: &'a Partition,
+    pub(super) cluster: &'a ClusterImage,
     pub(super) options: RecordOptions,
     pub(super) min_isr: usize,
     /// Tells whether a broker is alive and the log directory of its replica is online.
@@ -140,15 +142,15 @@ impl PartitionChange<'_> {
             let has_records = self.isr.contains(&id) || (self.isr.is_empty() && elr.contains(&id));
             has_records && (self.is_acceptable_leader)(id)
         };
-        let preferred = self.replicas.first().copied();
-        let is_preferred_wanted = self.election == Election::Preferred;
-        if let Some(id) = preferred.filter(|id| is_preferred_wanted && is_valid(*id)) {
-            return clean(id);
+        let (current, is_preferred) = (self.partition.leader, self.election == Election::Preferred);
+        if !is_preferred && is_valid(current) {
+            return clean(current);
         }
-        if is_valid(self.partition.leader) {
-            return clean(self.partition.leader);
-        }
-        if let Some(id) = self.replicas.iter().copied().find(|id| is_valid(*id)) {
+        let preferred = self.replicas.first().copied().filter(|_| is_preferred);
+        let others = || [current].into_iter().chain(self.replicas.iter().copied());
+        let favored =
+            preferred.into_iter().chain(others()).filter(|id| !self.cluster.is_demoted(*id));
+        if let Some(id) = favored.chain(others()).find(|id| is_valid(*id)) {
             return clean(id);
         }
         let is_unclean = self.election == Election::Unclean;

@@ -126,6 +126,8 @@ impl Changes {
             client_quotas: differing(&before.client_quotas.entities, &after.client_quotas.entities),
             ..Self::default()
         };
+        changes.brokers.extend(differing(&before.cluster.demoted, &after.cluster.demoted));
+        changes.brokers.extend(differing(&before.cluster.degraded, &after.cluster.degraded));
         changes.topics_between(before, after);
         let (old, new) = (&before.configs, &after.configs);
         let resources = old.iter().chain(new.iter()).map(|(resource, _)| resource);

@@ -245,6 +245,10 @@ fn range(min: i16, max: i16) -> LevelRange {
 pub struct ClusterImage {
     pub brokers: BTreeMap<i32, Arc<BrokerRegistration>>,
     pub controllers: BTreeMap<i32, Arc<ControllerRegistration>>,
+    /// The brokers that an operator has demoted, with the reason.
+    pub demoted: BTreeMap<i32, Str>,
+    /// The brokers that the controller has found degraded, with the reason.
+    pub degraded: BTreeMap<i32, Str>,
 }
 
 impl ClusterImage {

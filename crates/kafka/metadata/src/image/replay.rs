@@ -118,6 +118,10 @@ impl Image {
             Arc::make_mut(&mut self.scram).replay_id(user, record.value.as_deref());
             return Ok(Replayed::Scram);
         }
+        if let Some((kind, id)) = super::Demotion::of(record) {
+            Arc::make_mut(&mut self.cluster).replay_demotion(kind, id, record.value.as_ref());
+            return Ok(Replayed::Broker(id));
+        }
         let changed = self.configs.replay(record)?;
         if let Some((tenant, _)) = config::tenant::split(&record.name) {
             Arc::make_mut(&mut self.tenants).refresh(tenant, &self.configs);

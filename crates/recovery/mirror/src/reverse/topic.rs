@@ -2,8 +2,10 @@
 
 use client_core::{Admin, Cluster, ConfigChange, NewTopic, TopicSnapshot};
 use sorting::CollectMap as _;
-use wire::Str;
+use wire::messages::CreateTopicsRequest;
+use wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use wire::offset_spec::{EARLIEST, LATEST};
+use wire::{ErrorCode, Str};
 
 use super::Surplus;
 use crate::error::During as _;
@@ -222,6 +224,34 @@ impl TopicPlan {
         steps
     }
 
+    /// A topic that is older than a policy could be deleted, but not created again.
+    async fn check_policies(&self, old: &Cluster, step: &str) -> Result<(), Error> {
+        let assignments = (0..).zip(&self.assignment).map(|(partition_index, brokers)| {
+            CreatableReplicaAssignment {
+                partition_index,
+                broker_ids: brokers.clone(),
+                ..Default::default()
+            }
+        });
+        let topic = CreatableTopic {
+            name: self.name.clone(),
+            num_partitions: -1,
+            replication_factor: -1,
+            assignments: assignments.collect(),
+            ..CreatableTopic::default()
+        };
+        let request =
+            CreateTopicsRequest { topics: vec![topic], validate_only: true, ..Default::default() };
+        let mut results = old.call(&request).await.during(step)?.topics.into_iter();
+        match results.find(|it| it.error_code == ErrorCode::PolicyViolation.code()) {
+            Some(it) => Err(Error::Rejected(format!(
+                "cannot {step}: {}",
+                it.error_message.unwrap_or_default()
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Removes the surplus below `ends`. The gate says that the link stops, and stays so.
     pub(super) async fn apply(&self, old: &Cluster, link: &str, ends: &[i64]) -> Result<(), Error> {
         let (name, stopping) = (&self.name, gate::stopping(link));
@@ -230,6 +260,7 @@ impl TopicPlan {
             let (admin, mut configs) = (Admin::new(old), self.settings.own());
             configs.push((Str::from_static(GATE), stopping.into()));
             let step = format!("replace topic {name}");
+            self.check_policies(old, &step).await?;
             for (_, deleted) in
                 admin.delete_topics(std::slice::from_ref(name)).await.during(&step)?
             {

@@ -219,6 +219,8 @@ impl Controller {
         for record in altered.iter().chain(deleted) {
             self.check_min_isr_change(record)?;
             users::check_id(record)?;
+            crate::controller::topic_policy::check_setting(record)?;
+            self.check_demotion(record)?;
             if !target.is_new && existing.get(&record.name) != record.value.as_ref() {
                 self.check_remote_metadata_change(target.resource, record)?;
                 self.check_encryption_change(target.resource, record, existing.get(&record.name))?;
