@@ -12,6 +12,7 @@ use client_core::{Admin, Cluster, Placement};
 use config::ServerConfig;
 use metadata::{Image, ResourceType};
 use parking_lot::Mutex;
+use reassignment::Voter;
 use reassignment::status::Status;
 use system_topics::settings::BALANCER_JOURNAL;
 
@@ -41,6 +42,12 @@ enum Error {
     Journal,
     #[error("a request failed: {0}")]
     Request(#[from] client_core::Error),
+}
+
+struct Newest {
+    image: Arc<Image>,
+    config: Arc<ServerConfig>,
+    voters: Vec<Voter>,
 }
 
 pub struct Balancer {
@@ -127,15 +134,16 @@ impl Balancer {
         reports: &mut Reports,
         now_ms: &(impl Fn() -> i64 + Sync),
     ) -> Result<Status, Error> {
-        let (image, config) = self.newest(admin).await?;
+        let Newest { image, config, voters } = self.newest(admin).await?;
         let sampled_ms = now_ms();
         let reports = reports.collect(admin, active(&image)).await;
-        let decision = machine.decide(&observe::observation(&image, &config, reports, sampled_ms)?);
+        let decision =
+            machine.decide(&observe::observation(&image, &config, reports, &voters, sampled_ms)?);
         let apply = async {
-            apply::settings(admin, &self.newest(admin).await?.0, &decision).await?;
+            apply::settings(admin, &self.newest(admin).await?.image, &decision).await?;
             self.published.lock().count(&decision.ended);
             if !decision.reassign.is_empty() || !decision.elect.is_empty() {
-                apply::moves(admin, &self.newest(admin).await?.0, &decision).await?;
+                apply::moves(admin, &self.newest(admin).await?.image, &decision).await?;
             }
             Ok::<_, Error>(())
         };
@@ -145,16 +153,17 @@ impl Balancer {
 
     /// Returns metadata with everything that the quorum has committed by now. This fences a broker that
     /// is cut off and only believes that it runs the balancer.
-    async fn newest(&self, admin: &Admin) -> Result<(Arc<Image>, Arc<ServerConfig>), Error> {
+    async fn newest(&self, admin: &Admin) -> Result<Newest, Error> {
         let caught_up = async {
-            let end = admin.describe_quorum().await?.state.high_watermark;
+            let quorum = admin.describe_quorum().await?.state;
+            let end = quorum.high_watermark;
             loop {
                 let (image, config) = (self.host)().filter(|_| end >= 0).ok_or(Error::Quorum)?;
                 if owner(&image) != Some(self.node_id) {
                     return Err(Error::Replaced);
                 }
                 if image.provenance.last_contained_offset + 1 >= end {
-                    return Ok((image, config));
+                    return Ok(Newest { image, config, voters: Voter::all(&quorum) });
                 }
                 admin.cluster().env().sleep(METADATA_POLL).await;
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use reassignment::goals::{Resource, TOLERANCE};
 use reassignment::status::{BrokerLoad, Problem};
 
-use super::{Machine, PartitionState, Round};
+use super::{Machine, PartitionState, Round, SETTLE_ROUNDS};
 
 /// Growth is not extrapolated from fewer rounds than these.
 const FORECAST_ROUNDS: i64 = 240;
@@ -65,7 +65,8 @@ pub(super) fn problems(
     brokers: &[BrokerLoad],
     is_idle: bool,
 ) -> Vec<Problem> {
-    let mut found = Vec::new();
+    let mut found = Vec::from_iter(outage(machine));
+    voters(machine, round, &mut found);
     if is_idle && round.pause.is_none_or(|pause| pause.allows_repair()) {
         lost(round, &mut found);
     }
@@ -78,6 +79,26 @@ pub(super) fn problems(
         load(machine, round, &mut found);
     }
     found
+}
+
+fn outage(machine: &Machine) -> Option<Problem> {
+    let brokers = &machine.stability.outage.brokers;
+    let first = brokers.first()?;
+    let title = format!("{} brokers are down together, including broker {first}", brokers.len());
+    let advice = "Their replicas are not replaced during an outage. Start them, add brokers in \
+                  their place, or remove them with `ottla cluster drain`.";
+    Some(problem("outage", title, advice))
+}
+
+fn voters(machine: &Machine, round: &Round<'_>, found: &mut Vec<Problem>) {
+    for (id, since) in &machine.stability.lagging_voters {
+        let is_lost = round.nodes.iter().any(|it| it.broker.id == *id && it.is_lost);
+        if is_lost || round.seen.is_past(*since, SETTLE_ROUNDS) {
+            let title = format!("Voter {id} of the controller quorum is down or lagging");
+            let advice = "The quorum survives one failure fewer. Start the node, or replace it.";
+            found.push(problem("voter", title, advice));
+        }
+    }
 }
 
 fn lost(round: &Round<'_>, found: &mut Vec<Problem>) {

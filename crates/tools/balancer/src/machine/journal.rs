@@ -31,6 +31,7 @@ pub struct Entry {
     pub epoch: i32,
     pub from: Vec<i32>,
     pub to: Vec<i32>,
+    #[serde(flatten, with = "reason")]
     pub reason: Reason,
 }
 
@@ -70,5 +71,35 @@ mod key {
     pub(super) fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<Key, D::Error> {
         let (id, index) = <(String, i32)>::deserialize(deserializer)?;
         Ok((id.parse().map_err(serde::de::Error::custom)?, index))
+    }
+}
+
+/// Release 0.1.0 pauses at a reason that it does not know, but ignores an unknown field.
+mod reason {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::Reason;
+
+    #[derive(Serialize, Deserialize)]
+    struct Stored {
+        reason: Reason,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_spread: bool,
+    }
+
+    pub(super) fn serialize<S: Serializer>(
+        reason: &Reason,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        let is_spread = *reason == Reason::Spread;
+        let reason = if is_spread { Reason::Rack } else { *reason };
+        Stored { reason, is_spread }.serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'a, D: Deserializer<'a>>(
+        deserializer: D,
+    ) -> Result<Reason, D::Error> {
+        let Stored { reason, is_spread } = Stored::deserialize(deserializer)?;
+        Ok(if is_spread { Reason::Spread } else { reason })
     }
 }

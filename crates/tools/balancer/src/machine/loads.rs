@@ -74,12 +74,15 @@ impl Track {
     }
 
     fn usage(&self, seen: &Observation, state: &PartitionState) -> Usage {
-        let is_whole =
-            state.lagging().next().is_none() && state.target.iter().all(|id| seen.is_up(*id));
+        let may_move = state.target.iter().all(|id| seen.is_up(*id))
+            && self.traffic.is_some()
+            && !seen.settings.excludes(&state.topic);
         let mobility = if state.is_reassigning() || state.leader < 0 || self.size.is_none() {
             Mobility::Pinned
-        } else if is_whole && self.traffic.is_some() && !seen.settings.excludes(&state.topic) {
+        } else if may_move && state.lagging().next().is_none() {
             Mobility::Free
+        } else if may_move && state.lagging().all(|id| seen.is_degraded(id)) {
+            Mobility::RepairOrDisk
         } else {
             Mobility::RepairOnly
         };

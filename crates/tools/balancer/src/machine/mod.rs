@@ -8,6 +8,7 @@ mod explain;
 mod journal;
 mod loads;
 mod observation;
+mod outage;
 mod pacing;
 mod planning;
 mod running;
@@ -79,7 +80,7 @@ impl Round<'_> {
     }
 
     fn allows(&self, reason: Reason) -> bool {
-        self.pause.is_none_or(|pause| pause.allows_repair() && matches!(reason, Reason::Lost(_)))
+        self.pause.is_none_or(|pause| pause.allows(reason))
     }
 
     fn is_over_limit(&self, node: &Node) -> bool {
@@ -95,7 +96,7 @@ impl Round<'_> {
         let partitions = self.seen.partitions.iter().zip(self.usages);
         partitions.filter_map(|(it, usage)| {
             let first = *it.target.first().filter(|first| **first != it.leader)?;
-            (usage.mobility == Mobility::Free && self.seen.takes_load(first)).then_some(it.key)
+            (usage.mobility == Mobility::Free && self.seen.may_lead(first)).then_some(it.key)
         })
     }
 }

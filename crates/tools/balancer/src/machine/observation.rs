@@ -24,6 +24,8 @@ pub struct Observation {
     pub brokers: BTreeMap<i32, BrokerState>,
     /// Sorted by key.
     pub partitions: Vec<PartitionState>,
+    /// The voters of the controller quorum that have not caught up with its leader.
+    pub lagging_voters: Vec<i32>,
 }
 
 #[derive(Debug, Clone)]
@@ -33,6 +35,11 @@ pub struct BrokerState {
     pub epoch: Option<i64>,
     /// `None` if its load is unknown.
     pub report: Option<Report>,
+    /// The controller does not elect it. Plans still give it its share of preferred leaders, so
+    /// neither a demotion nor its end moves anything.
+    pub is_demoted: bool,
+    /// It is up but unhealthy, such as with a stalled or full disk.
+    pub is_degraded: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -94,6 +101,25 @@ impl Observation {
 
     pub(super) fn takes_load(&self, id: i32) -> bool {
         self.brokers.get(&id).is_some_and(|it| it.broker.is_up && !it.broker.is_cordoned)
+    }
+
+    pub(super) fn may_lead(&self, id: i32) -> bool {
+        self.takes_load(id) && self.brokers.get(&id).is_some_and(|it| !it.is_demoted)
+    }
+
+    pub(super) fn is_degraded(&self, id: i32) -> bool {
+        self.brokers.get(&id).is_some_and(|it| it.is_degraded)
+    }
+
+    /// Whether these are two brokers of one rack.
+    pub(super) fn share_rack(&self, one: i32, other: i32) -> bool {
+        let rack = |id: i32| self.brokers.get(&id).and_then(|it| it.broker.rack.as_ref());
+        one != other && rack(one).is_some() && rack(one) == rack(other)
+    }
+
+    /// Whether a node that has been down since a time has reached the failure threshold.
+    pub(super) fn is_overdue(&self, since_ms: i64) -> bool {
+        self.settings.lost_after_ms.is_some_and(|it| self.now_ms.saturating_sub(since_ms) >= it)
     }
 
     pub(super) fn has_replicas(&self, id: i32) -> bool {

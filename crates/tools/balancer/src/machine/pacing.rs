@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reassignment::CHANGES_MAX;
-use reassignment::goals::{Mobility, Reason};
+use reassignment::goals::Reason;
 use reassignment::pace::{Health, Throttle};
 
 use super::journal::MOVES_BYTES_MAX;
@@ -101,9 +101,7 @@ impl Pacing {
             let Some(at) = round.seen.position(entry.key) else { continue };
             let (partition, mobility) = (&round.seen.partitions[at], round.usages[at].mobility);
             let is_repair = matches!(entry.reason, Reason::Lost(_));
-            let may_move =
-                mobility == Mobility::Free || (is_repair && mobility != Mobility::Pinned);
-            if !may_move || partition.target != entry.from {
+            if !mobility.allows(entry.reason) || partition.target != entry.from {
                 continue;
             }
             entry.epoch = partition.epoch;
@@ -111,7 +109,9 @@ impl Pacing {
             let is_copying = !decision.journal.moves.is_empty();
             if entry.added().next().is_none() && reordered.len() < CHANGES_MAX {
                 decision.reassign.push(start);
-                decision.elect.push(entry.key);
+                if entry.to.first().is_some_and(|id| round.seen.may_lead(*id)) {
+                    decision.elect.push(entry.key);
+                }
                 reordered.push(entry);
             } else if has_leader_moves || (is_copying && self.overload.is_some() && !is_repair) {
                 queue.push(entry);

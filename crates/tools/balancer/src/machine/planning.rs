@@ -1,7 +1,7 @@
 //! Decides when to plan, and for which goals.
 
 use reassignment::Broker;
-use reassignment::goals::{Model, Node, Resource, Scope, TOLERANCE};
+use reassignment::goals::{Model, Node, Reason, Resource, Scope, TOLERANCE};
 
 use super::loads::Loads;
 use super::{Entry, Journal, Round, settle_rounds};
@@ -63,7 +63,8 @@ impl Planning {
             return;
         }
         let is_full = nodes.iter().any(|it| round.is_over_limit(it));
-        if !round.is_calm()
+        if !round.is_warm
+            || !round.allows(Reason::Rack)
             || (is_full && last_copy_ms.is_some_and(|ms| seen.now_ms - ms < DELETION_MS))
         {
             return;
@@ -74,7 +75,7 @@ impl Planning {
             }
             self.lacks_room = journal.moves.is_empty();
         }
-        if is_due && journal.moves.is_empty() {
+        if is_due && round.is_calm() && journal.moves.is_empty() {
             self.is_stuck = !self.plan(round, journal, Scope::Load);
             self.phase = if self.is_stuck { Phase::Stuck(seen.now_ms) } else { Phase::Moving };
         }
@@ -84,7 +85,8 @@ impl Planning {
     fn advance(&mut self, round: &Round<'_>, loads: &mut Loads, journal: &mut Journal) -> bool {
         let seen = round.seen;
         let mut furthest = Resource::ALL.into_iter().filter_map(|it| round.model.furthest(it));
-        let mut is_uneven = furthest.any(|(_, deviation)| deviation.abs() > TOLERANCE);
+        let mut is_uneven =
+            furthest.any(|(_, deviation)| deviation.abs() > TOLERANCE) || round.model.can_spread();
         if seen.settings.only_fills_empty_brokers {
             let goes_on =
                 seen.journal.is_filling && !self.is_stuck && (is_uneven || !round.is_calm());

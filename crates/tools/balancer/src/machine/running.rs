@@ -112,6 +112,7 @@ impl Running {
         }
         let limit = entry.reason.fill_limit(seen.settings.disk_limit).max(seen.settings.disk_limit);
         let is_full = |id| seen.report(id).is_some_and(|report| report.fullest > limit);
-        !seen.settings.is_enabled || entry.added().any(|id| !seen.takes_load(id) || is_full(id))
+        !seen.settings.is_enabled
+            || entry.added().any(|id| !seen.takes_load(id) || seen.is_degraded(id) || is_full(id))
     }
 }

@@ -18,6 +18,9 @@ pub(super) struct Node {
     pub(super) epoch: i64,
     pub(super) capacity: u64,
     pub(super) is_silent: bool,
+    pub(super) is_demoted: bool,
+    /// It copies nothing.
+    pub(super) is_degraded: bool,
 }
 
 pub(super) struct Partition {
@@ -41,6 +44,7 @@ pub(super) struct Cluster {
     pub(super) latency: Duration,
     pub(super) copied: u64,
     pub(super) racks: usize,
+    pub(super) lagging_voters: Vec<i32>,
     now_ms: i64,
 }
 
@@ -118,7 +122,14 @@ impl Cluster {
     pub(super) fn add_node(&mut self) {
         let rack = self.nodes.len().checked_rem(self.racks).map(|rack| rack.to_string());
         let broker = Broker { id: self.nodes.len() as i32, rack, is_up: true, is_cordoned: false };
-        self.nodes.push(Node { broker, epoch: 0, capacity: 1 << 44, is_silent: false });
+        self.nodes.push(Node {
+            broker,
+            epoch: 0,
+            capacity: 1 << 44,
+            is_silent: false,
+            is_demoted: false,
+            is_degraded: false,
+        });
     }
 
     pub(super) fn set_up(&mut self, id: i32, is_up: bool) {
@@ -133,6 +144,19 @@ impl Cluster {
         }
     }
 
+    pub(super) fn demote(&mut self, id: i32) {
+        self.nodes[id as usize].is_demoted = true;
+        for it in self.partitions.iter_mut().filter(|it| it.state.leader == id) {
+            it.state.leader = it.state.isr.iter().copied().find(|other| *other != id).unwrap_or(id);
+            it.changed();
+        }
+    }
+
+    pub(super) fn degrade(&mut self, id: i32) {
+        self.nodes[id as usize].is_degraded = true;
+        self.demote(id);
+    }
+
     /// Lets a round pass. Traffic varies by a fifth.
     pub(super) fn advance(&mut self, random: &Random) {
         self.now_ms += ROUND_SECONDS as i64 * 1_000;
@@ -145,9 +169,10 @@ impl Cluster {
             leader.bytes_out += written * it.consumers;
             let in_sync = it.state.isr.len();
             for (id, log) in &mut it.logs {
+                let node = &self.nodes[*id as usize];
                 if it.state.isr.contains(id) {
                     log.size = it.size;
-                } else if self.nodes[*id as usize].broker.is_up {
+                } else if node.broker.is_up && !node.is_degraded {
                     let bytes = it.size.saturating_sub(log.size).min(budgets[*id as usize]);
                     budgets[*id as usize] -= bytes;
                     log.size += bytes;
@@ -176,7 +201,13 @@ impl Cluster {
             });
             (
                 node.broker.id,
-                BrokerState { broker: node.broker.clone(), epoch: Some(node.epoch), report },
+                BrokerState {
+                    broker: node.broker.clone(),
+                    epoch: Some(node.epoch),
+                    report,
+                    is_demoted: node.is_demoted,
+                    is_degraded: node.is_degraded,
+                },
             )
         });
         Observation {
@@ -184,6 +215,7 @@ impl Cluster {
             settings: settings.clone(),
             journal: self.journal.clone(),
             brokers: brokers.collect(),
+            lagging_voters: self.lagging_voters.clone(),
             partitions: self.partitions.iter().map(|it| it.state.clone()).collect(),
         }
     }

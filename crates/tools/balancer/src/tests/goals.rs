@@ -6,14 +6,14 @@ use reassignment::goals::{Disk, Mobility, Model, Node, Scope, Traffic, Usage};
 
 use super::simulation::{Outcome, Simulation};
 
-fn balanced() -> Outcome<Simulation> {
+pub(super) fn balanced() -> Outcome<Simulation> {
     let mut sim = Simulation::new(1, 4, 0, 80);
     sim.converge()?;
     sim.cluster.copied = 0;
     Ok(sim)
 }
 
-fn has(kind: &'static str) -> impl Fn(&Simulation) -> bool {
+pub(super) fn has(kind: &'static str) -> impl Fn(&Simulation) -> bool {
     move |sim| sim.status.problems.iter().any(|it| it.kind == kind)
 }
 
@@ -154,6 +154,50 @@ fn a_small_idle_cluster_fills_a_new_node_after_a_minute() -> Outcome {
     let replicas = sim.cluster.partitions.iter().filter(|it| it.state.isr.contains(&3)).count();
     assert!((8..=9).contains(&replicas), "{replicas}");
     sim.stays_still(50)
+}
+
+/// Three brokers that have grown to six, with topics of 12 partitions. The first topics are idle.
+fn grown(racks: usize, topics: usize, idle: usize) -> Simulation {
+    let mut sim = Simulation::new(1, 3, racks, topics * 12);
+    for (at, it) in sim.cluster.partitions.iter_mut().enumerate() {
+        it.state.topic = format!("t{}", at / 12).into();
+        if at / 12 < idle {
+            (it.size, it.produced) = (100, 0);
+        }
+    }
+    (0..3).for_each(|_| sim.cluster.add_node());
+    sim
+}
+
+fn assert_spread(sim: &Simulation) {
+    for topic in sim.cluster.partitions.chunks(12) {
+        for id in 0..6 {
+            let led = topic.iter().filter(|it| it.state.leader == id).count();
+            let held = topic.iter().filter(|it| it.state.isr.contains(&id)).count();
+            assert!(led.abs_diff(2) <= 1 && held.abs_diff(6) <= 1, "{id} leads {led} of {held}");
+        }
+    }
+}
+
+#[test]
+fn each_topic_is_spread_over_new_brokers_and_the_load_is_even() -> Outcome {
+    let mut sim = grown(3, 12, 1);
+    sim.converge()?;
+    assert_spread(&sim);
+    Ok(())
+}
+
+#[test]
+fn topics_are_spread_although_the_totals_are_even() -> Outcome {
+    let mut sim = grown(0, 4, 4);
+    for (it, at) in sim.cluster.partitions.iter_mut().zip(0..) {
+        it.reassign(Some((0..3).map(|place| at / 24 * 3 + (at + place) % 3).collect()));
+    }
+    sim.until(|it| it.status.state == "balanced")?;
+    assert_spread(&sim);
+    assert!(sim.status.moves.iter().any(|it| it.reason == "the topic is spread unevenly"));
+    sim.fail_over();
+    sim.stays_still(120)
 }
 
 /// Also a benchmark: `BALANCER_PARTITIONS` sets its size.

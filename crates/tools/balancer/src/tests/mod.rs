@@ -1,11 +1,13 @@
 //! The machine in a simulated cluster, its settings and its stored format.
 
 mod cluster;
+mod failures;
 mod goals;
 mod scenarios;
 mod simulation;
 
 use config::{DynamicSettings, Origin, ServerConfig, StaticConfig};
+use reassignment::goals::Reason;
 
 use crate::Settings;
 use crate::machine::Journal;
@@ -68,4 +70,15 @@ fn the_journal_of_version_1_is_read_and_a_later_one_is_not() {
     );
     assert_eq!(Journal::decode(Some(text)).unwrap().encode().unwrap(), text);
     assert_eq!(Journal::decode(Some(&text.replacen('1', "2", 1))), None);
+}
+
+#[test]
+fn a_move_that_spreads_a_topic_is_stored_with_a_reason_that_the_first_release_knows() {
+    let text = concat!(
+        r#"1:{"moves":[{"key":["AAAAAAAAAAAAAAAAAAAAAQ",3],"epoch":7,"from":[1,2],"to":[1,4],"#,
+        r#""reason":"rack","is_spread":true}],"down":{},"is_filling":false}"#
+    );
+    let journal = Journal::decode(Some(text)).unwrap();
+    assert_eq!(journal.moves[0].reason, Reason::Spread);
+    assert_eq!(journal.encode().unwrap(), text);
 }

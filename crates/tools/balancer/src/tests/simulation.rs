@@ -78,6 +78,8 @@ impl Simulation {
         }
         for (_, index) in decision.elect.into_iter().filter(|_| requests >= 3) {
             let state = &mut self.cluster.partitions[index as usize].state;
+            let may_lead = !self.cluster.nodes[state.target[0] as usize].is_demoted;
+            ensure!(may_lead, "elects a demoted broker");
             if state.isr.contains(&state.target[0]) {
                 (state.leader, state.epoch) = (state.target[0], state.epoch + 1);
             }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use sorting::SharedSort as _;
 
+use super::spread::Role;
 use super::{Model, Reason, Resource, TOLERANCE, exchange};
 
 /// The resources that only copies can even out, and those that follow the leader.
@@ -193,6 +194,11 @@ impl Search<'_> {
             return None;
         }
         let (from, to) = transfer.unwrap_or((old, old));
+        if model.spread.added_skew(at, Role::Replica, from, to) > 0
+            || model.spread.added_skew(at, Role::Leader, old, leader) > 0
+        {
+            return None;
+        }
         let nodes = [from, to, old, leader];
         let (mut good, mut harm, mut is_on_target) = (0.0, 0.0, false);
         for (place, &node) in nodes.iter().enumerate() {

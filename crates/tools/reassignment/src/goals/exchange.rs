@@ -27,7 +27,11 @@ pub(super) fn find(model: &Model<'_>, node: usize) -> Option<[(usize, usize); 2]
             let added =
                 (model.placed[takes].lead[OUT] - model.placed[gives].lead[OUT]) / model.scale[OUT];
             let (own, others) = (gain(node, added), gain(other, -added));
-            if own > 0.0 && -others < own * HARM_MAX && own + others > best.0 {
+            if own > 0.0
+                && -others < own * HARM_MAX
+                && own + others > best.0
+                && model.spread.may_swap(gives, takes, node, other)
+            {
                 best = (own + others, Some([(gives, other), (takes, node)]));
             }
         }

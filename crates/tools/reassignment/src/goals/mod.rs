@@ -1,10 +1,12 @@
 //! Plans for the balancer's goals, in their order: replace lost replicas, keep racks apart, keep
-//! disks under their limit, even out load. No move changes a partition's number of replicas.
+//! disks under their limit, spread each topic, even out load. No move changes a partition's number of
+//! replicas.
 
 mod even;
 mod exchange;
 mod model;
 mod rules;
+mod spread;
 
 use serde::{Deserialize, Serialize};
 
@@ -74,7 +76,20 @@ pub struct Traffic {
 pub enum Mobility {
     Pinned,
     RepairOnly,
+    /// Only replicas on degraded brokers are out of sync, as those on a full disk are.
+    RepairOrDisk,
     Free,
+}
+
+impl Mobility {
+    pub fn allows(self, reason: Reason) -> bool {
+        match self {
+            Self::Pinned => false,
+            Self::RepairOnly => matches!(reason, Reason::Lost(_)),
+            Self::RepairOrDisk => matches!(reason, Reason::Lost(_) | Reason::Disk(_)),
+            Self::Free => true,
+        }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -99,6 +114,7 @@ pub enum Reason {
     Lost(i32),
     Rack,
     Disk(i32),
+    Spread,
     Above(i32, Resource),
     Below(i32, Resource),
 }
@@ -109,6 +125,7 @@ impl std::fmt::Display for Reason {
             Self::Lost(id) => write!(f, "broker {id} is lost"),
             Self::Rack => f.write_str("replicas share a rack"),
             Self::Disk(id) => write!(f, "broker {id} is over the disk limit"),
+            Self::Spread => f.write_str("the topic is spread unevenly"),
             Self::Above(id, it) => write!(f, "broker {id} is above the mean in {}", it.title()),
             Self::Below(id, it) => write!(f, "broker {id} is below the mean in {}", it.title()),
         }
@@ -134,6 +151,7 @@ impl Model<'_> {
         }
         if scope == Scope::Load {
             self.update_means();
+            spread::topics(&mut self);
             even::out(&mut self);
         }
         self.steps()

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::spread::Spread;
 use super::{Load, Mobility, Node, Reason, Resource, Step, Usage};
 
 /// Deviations are shares of the mean, or of these values if they are larger. So one empty replica, a
@@ -28,6 +29,7 @@ pub struct Model<'a> {
     /// The partitions of each broker that may move for any reason.
     pub(super) movable: Vec<BTreeSet<usize>>,
     pub(super) scale: Load,
+    pub(super) spread: Spread,
     racks: Vec<usize>,
     rack_count: usize,
     used: Vec<u64>,
@@ -71,6 +73,7 @@ impl<'a> Model<'a> {
             placed: usages.iter().map(|usage| Placed::new(usage, &positions)).collect(),
             movable: vec![BTreeSet::new(); nodes.len()],
             scale: SCALE_MIN,
+            spread: Spread::new(usages, nodes.len()),
             racks: (0..nodes.len()).map(rack).collect(),
             rack_count: BTreeSet::from_iter(members.iter().map(|at| rack(*at))).len(),
             members,
@@ -88,6 +91,7 @@ impl<'a> Model<'a> {
                 }
             }
         }
+        model.spread.set_bands(&model.members);
         model.update_means();
         Resource::ALL.into_iter().for_each(|resource| model.cap_hot_partitions(resource));
         model
@@ -128,6 +132,7 @@ impl<'a> Model<'a> {
 
     fn count(&mut self, at: usize, sign: f64) {
         let Placed { replicas, each, lead, .. } = &self.placed[at];
+        self.spread.count(at, replicas, sign as i32);
         let leader = replicas.iter().find(|node| self.nodes[**node].broker.is_up);
         for (node, load) in replicas.iter().map(|it| (it, each)).chain(leader.zip(Some(lead))) {
             self.loads[*node].iter_mut().zip(load).for_each(|(sum, it)| *sum += sign * it);
@@ -169,6 +174,13 @@ impl<'a> Model<'a> {
             return 0;
         }
         self.in_rack(replicas, to) - self.in_rack(replicas, from) + 1
+    }
+
+    /// Whether a partition has no running replica in the rack of `to`.
+    pub(super) fn adds_rack(&self, at: usize, to: usize) -> bool {
+        let is_there =
+            |it: &usize| self.nodes[*it].broker.is_up && self.racks[*it] == self.racks[to];
+        !self.placed[at].replicas.iter().any(is_there)
     }
 
     pub(super) fn id(&self, node: usize) -> i32 {

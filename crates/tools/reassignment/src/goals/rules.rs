@@ -6,7 +6,8 @@ use super::{Mobility, Model, Reason};
 
 impl Reason {
     /// The share of its space up to which a broker is filled for this reason. It is less than the
-    /// limit, so that a replica does not soon leave again. Only a lost replica may exceed the limit.
+    /// limit, so that a replica does not soon leave again. Only a lost replica may exceed the limit,
+    /// and plans allow that only where it adds a rack.
     pub fn fill_limit(self, disk_limit: f64) -> f64 {
         if matches!(self, Self::Lost(_)) {
             disk_limit.max(0.95)
@@ -29,6 +30,8 @@ fn destination(model: &Model<'_>, at: usize, from: usize, reason: Reason) -> Opt
     };
     let limit = reason.fill_limit(model.disk_limit);
     let open = model.members.iter().copied().filter(|to| model.can_take(*to, at, limit));
+    let open =
+        open.filter(|to| model.adds_rack(at, *to) || model.can_take(*to, at, model.disk_limit));
     open.map(rank).min_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))).map(|it| it.2)
 }
 
@@ -74,14 +77,18 @@ pub(super) fn free_disks(model: &mut Model<'_>) {
             continue;
         }
         let reason = Reason::Disk(model.id(from));
-        let sizes = model.movable[from].iter().map(|at| (model.usages[*at].partition.bytes, *at));
+        let may_leave = |at: &usize| {
+            model.usages[*at].mobility.allows(reason) && model.placed[*at].replicas.contains(&from)
+        };
+        let leaving = (0..model.placed.len()).filter(may_leave);
+        let sizes = leaving.map(|at| (model.usages[at].partition.bytes, at));
         let mut sizes = Vec::from_iter(sizes.filter(|(bytes, _)| *bytes > 0));
         sizes.sort_unstable();
         let fitting = sizes.iter().rev().map(|(bytes, at)| (*bytes, *at));
         for (excess_min, at) in fitting.chain(sizes.iter().map(|(_, at)| (1, *at))) {
             let excess = -model.room(from, reason.fill_limit(model.disk_limit)).unwrap_or(0.0);
             if excess >= excess_min as f64
-                && model.movable[from].contains(&at)
+                && model.placed[at].replicas.contains(&from)
                 && let Some(to) = destination(model, at, from, reason)
                 && model.added_crowding(at, from, to) <= 0
             {
