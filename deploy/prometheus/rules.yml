@@ -40,6 +40,25 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.logDirectory }} on {{ $labels.instance }} has less than 10% free disk space"}
+      - alert: BrokerDegraded
+        expr: max by (broker, reason) (ottla_broker_degraded) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.broker }} is degraded: {{ $labels.reason }}"}
+      - alert: CorruptBatches
+        expr: increase(ottla_log_scrubber_rotten_batches_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has found corrupt batches; check its disk, and run ottla cluster verify"}
+      - alert: IncompleteReplicas
+        expr: ottla_log_incomplete_replicas > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has lost segments, and has not fetched them from other replicas yet"}
+      - alert: MetricsLeftOut
+        expr: ottla_metrics_left_out > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The metrics of {{ $labels.instance }} omit some {{ $labels.kind }}, so no alert covers those"}
       - alert: TooLargeConsumerGroupLag
         expr: sum by (consumergroup, topic) (kafka_consumergroup_lag) > 100000
         for: 5m
@@ -50,6 +69,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a time lag of {{ $value | humanize }} ms on {{ $labels.topic }}"}
+      - alert: TooManyProducerIds
+        expr: kafka_server_replicamanager_produceridcount / ottla_producer_id_limit > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is above 80% of its limit of producer IDs; the leaders' logs name the client that creates them"}
       - alert: LogsNotCompacted
         expr: kafka_log_logcleanermanager_uncleanable_partitions_count > 0
         for: 5m

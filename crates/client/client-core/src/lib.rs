@@ -29,11 +29,11 @@ mod tokens;
 mod users;
 
 pub use admin::{
-    AbortedProducer, AclRule, Admin, ConfigChange, ConfigEntry, ConfigResource, DelegationToken,
-    Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult, Partitions, Principal,
-    QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp, Reassignments,
-    ResourcePattern, ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription, TopicDescription,
-    TransactionFilter,
+    AbortedProducer, AclRule, Admin, ClusterHealth, ConfigChange, ConfigEntry, ConfigResource,
+    DelegationToken, Deliveries, FeatureChange, GroupOffset, LogDirs, NewTopic, OffsetResult,
+    Partitions, Principal, QueueStats, Quorum, QuotaEntity, QuotaEntry, QuotaMatch, QuotaOp,
+    Reassignments, ResourcePattern, ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription,
+    TopicDescription, TransactionFilter,
 };
 pub use cluster::{ClientConfig, Cluster, node_of_member};
 pub use connection::{Connection, Dialing};

@@ -101,6 +101,10 @@ pub(crate) fn producer(error: &ProducerError) -> ErrorCode {
         ProducerError::NotTransactional { .. } | ProducerError::NotInTransaction { .. } => {
             ErrorCode::InvalidTxnState
         }
+        // The handler closes the connection instead of responding.
+        ProducerError::SupersededConnection { .. } => ErrorCode::NetworkException,
+        // librdkafka would not retry a batch after THROTTLING_QUOTA_EXCEEDED.
+        ProducerError::TooManyProducers { .. } => ErrorCode::NotEnoughReplicas,
         ProducerError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
     }
 }

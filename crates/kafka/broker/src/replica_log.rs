@@ -28,8 +28,14 @@ impl ReplicaLog {
     }
 
     fn read_in_background(&self, ask: ReadAsk) -> Wait<Result<Bytes, LogError>> {
-        let partition = Arc::clone(&self.partition);
-        Box::pin(self.env.blocking(move || read(&partition, &ask)))
+        let (env, partition) = (self.env.clone(), Arc::clone(&self.partition));
+        Box::pin(async move {
+            // The coordinator keeps loading until the replica has fetched what it lacks.
+            while partition.is_incomplete() {
+                env.sleep(Duration::from_millis(100)).await;
+            }
+            env.blocking(move || read(&partition, &ask)).await
+        })
     }
 }
 
@@ -154,7 +160,9 @@ fn producer_error(error: &ProducerError) -> LogError {
         ProducerError::NotInTransaction { .. } | ProducerError::NotTransactional { .. } => {
             LogError::InvalidTxnState
         }
-        ProducerError::OutOfOrderSequence { .. } => LogError::Invalid(error.to_string()),
+        ProducerError::OutOfOrderSequence { .. }
+        | ProducerError::SupersededConnection { .. }
+        | ProducerError::TooManyProducers { .. } => LogError::Invalid(error.to_string()),
     }
 }
 

@@ -34,7 +34,7 @@ use crate::share::{self, Shares};
 use crate::streams_topics::StreamsTopics;
 use crate::telemetry::{Receiver, Telemetry};
 use crate::tenants::TenantStorage;
-use crate::transactions;
+use crate::transactions::{self, rejections::RejectionLog};
 use crate::view::View;
 use crate::writers::Writers;
 
@@ -108,6 +108,7 @@ pub struct Broker {
     pub(crate) fetch_sessions: FetchSessions,
     pub(crate) groups: Coordinator<group::Shard>,
     pub(crate) transactions: Coordinator<txn::Shard>,
+    pub(crate) txn_rejections: Mutex<RejectionLog>,
     pub(crate) share_states: Coordinator<::share::coordinator::Shard>,
     /// Whether coordinators may write to the partitions that this broker leads.
     pub(crate) may_coordinate: AtomicBool,
@@ -181,6 +182,7 @@ impl Broker {
             heartbeat_due: Notify::new(),
             codecs: CodecPool::default(),
             known_times: Mutex::default(),
+            txn_rejections: Mutex::default(),
             waiting_fetches: Level::default(),
             waiting_produces: Level::default(),
             failures: Failures::default(),

@@ -36,6 +36,7 @@ pub use compaction::{
     StreamCleaning, Survey,
 };
 pub use dir::LogDir;
+pub use dir::space::Writer;
 pub use dirs::branch::{BranchPoint, StagedBranch};
 pub use dirs::identity::check_identity;
 pub use dirs::locked::LockedLog;
@@ -51,9 +52,11 @@ pub use log::Log;
 pub use log::append::AppendInfo;
 pub use log::export::SegmentExport;
 pub use log::flush::FlushJob;
+pub use log::missing::MissingRange;
 pub use log::offset_for_time::TimestampOffset;
 pub use log::producer_snapshot;
 pub use log::read::{LogReader, ReadRequest, ReadResult};
+pub use log::refill::{Refill, Refilled};
 pub use log::repair::{RepairJob, Repaired};
 pub use log::retention::Expired;
 pub use log::scrub::{Scrubbed, Scrubbing};

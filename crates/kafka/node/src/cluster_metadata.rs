@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use config::ServerConfig;
 use controller::{BrokerWatch, ControllerHandler, Liveness, Metadata, MetadataError};
 use env::{Env, Executor, Task};
+use log::{LogDir, Writer};
 use net::{BoundServer, Server};
 use peers::{Peers, QuorumPeers, ToActiveController};
 use quorum_node::{QuorumNode, Status};
@@ -18,6 +19,7 @@ use crate::error::StartError;
 use crate::failures::Reporter;
 use crate::progress::Progress;
 use crate::resources::Resources;
+use crate::symptoms::Symptoms;
 use crate::{bootstrap, member, preflight, settings};
 
 /// How long a request to the active controller may take with all its tries, as in Apache Kafka.
@@ -39,6 +41,8 @@ pub(crate) struct ClusterMetadata {
     pub(crate) controller: Arc<dyn ToController>,
     /// The listeners of controllers.
     pub(crate) server: Option<Arc<Server>>,
+    /// The directory of the metadata log.
+    dir: LogDir,
     /// True if the directory was copied or restored.
     is_copy: bool,
     /// Ends with the quorum node.
@@ -57,7 +61,8 @@ impl ClusterMetadata {
         thread: &Executor,
         failures: Reporter,
     ) -> Result<Self, StartError> {
-        let node = start_quorum(env, &config.load(), resources, thread).await?;
+        let dir = metadata_dir(&config.load(), resources)?;
+        let node = start_quorum(env, &config.load(), resources, &dir, thread).await?;
         let (quorum, is_copy) = (node.handle().clone(), node.is_copy());
         let (metadata, publisher) = controller::follow(env, quorum.subscribe());
         let stopped = env.spawn("quorum end", report_quorum_end(node, failures.clone()));
@@ -86,7 +91,8 @@ impl ClusterMetadata {
         });
         let (server, tasks) = (None, vec![ending, pinging, checking]);
         let mut this =
-            Self { quorum, metadata, liveness, controller, server, is_copy, stopped, tasks };
+            Self { quorum, metadata, liveness, controller, server, dir, is_copy, stopped, tasks };
+        this.watch_symptoms(env, &config.load(), resources)?;
         let Some((local, listeners)) = local.zip(resources.controller_server.take()) else {
             return Ok(this);
         };
@@ -96,6 +102,7 @@ impl ClusterMetadata {
         server.accept();
         this.server = Some(server);
         let watch = BrokerWatch { env: env.clone(), peers, controller: local, active, liveness };
+        this.keep(env.spawn("watch health", watch.clone().watch_health()));
         this.keep(env.spawn("watch brokers", watch.run()));
         let identity = IdentityWatch {
             env: env.clone(),
@@ -110,6 +117,26 @@ impl ClusterMetadata {
         Ok(this)
     }
 
+    fn watch_symptoms(
+        &mut self,
+        env: &Env,
+        config: &ServerConfig,
+        resources: &Resources,
+    ) -> Result<(), StartError> {
+        if config.node.process_roles.broker {
+            let symptoms = Symptoms {
+                node_id: config.node.node_id,
+                dirs: Arc::clone(&resources.dirs),
+                metadata: self.metadata.clone(),
+                liveness: self.liveness.clone(),
+                listener: config.listeners.inter_broker.clone(),
+                security: settings::to_brokers(config)?,
+            };
+            self.keep(env.spawn("symptoms", symptoms.watch(env.clone())));
+        }
+        Ok(())
+    }
+
     /// Waits until the image here has all that was committed when this node first heard from the
     /// quorum's leader. With less, a broker would take the logs of topics for strays. If the metadata
     /// log fails, this does not return, and the failure is reported.
@@ -120,10 +147,12 @@ impl ClusterMetadata {
     ) -> impl Future<Output = ()> + use<> {
         let (mut status, mut reached) = (self.quorum.status(), self.metadata.reached());
         let (env, progress, is_copy) = (env.clone(), progress.clone(), self.is_copy);
+        let full = self.dir.admit_for(Writer::Internal, 0).err();
+        let full = full.map(|error| format!("The disk of the metadata log is full: {error}."));
         async move {
             progress.wait_for("a leader of the metadata quorum");
             let has_leader = |status: &Status| {
-                progress.explain(why_no_leader(status));
+                progress.explain(full.clone().unwrap_or_else(|| why_no_leader(status)));
                 status.leader_high_watermark.is_some()
             };
             let heard = status.wait_for(has_leader).await;
@@ -299,20 +328,22 @@ pub(crate) async fn listen(
     Ok(Arc::new(server.listen(limits, handler).await?))
 }
 
+fn metadata_dir(config: &ServerConfig, resources: &Resources) -> Result<LogDir, StartError> {
+    let (dirs, path) = (resources.dirs.dirs(), settings::metadata_dir(config));
+    let dir = dirs.iter().find(|dir| dir.path() == path).or_else(|| dirs.first());
+    dir.cloned().ok_or_else(|| StartError::Unsupported("log.dirs is empty".to_owned()))
+}
+
 async fn start_quorum(
     env: &Env,
     config: &ServerConfig,
     resources: &Resources,
+    dir: &LogDir,
     thread: &Executor,
 ) -> Result<QuorumNode, StartError> {
     let dirs = &resources.dirs;
     let (cluster_id, directory_id) = (dirs.cluster_id(), resources.directory_id);
     let settings = settings::quorum(config, cluster_id, directory_id, &resources.controllers);
-    let metadata_dir = settings::metadata_dir(config);
-    let dir = dirs.dirs().iter().find(|dir| dir.path() == metadata_dir);
-    let Some(dir) = dir.or_else(|| dirs.dirs().first()) else {
-        return Err(StartError::Unsupported("log.dirs is empty".to_owned()));
-    };
     let timeout = Duration::from_millis(settings.timeouts.request);
     let security = settings::to_controllers(config)?;
     let peers = Peers::new(env, config.node.node_id, security, Some(thread.clone()), timeout);

@@ -9,6 +9,9 @@ pub enum StartError {
     /// The configuration is not acceptable.
     #[error(transparent)]
     Config(#[from] config::Error),
+    /// The configuration relies on Java classes, and Ottla has not run on these directories.
+    #[error("{}", lines(.0))]
+    JavaClasses(Vec<config::UnenforcedClass>),
     /// The configuration file cannot be read.
     #[error("cannot read {path}: {source}")]
     File {
@@ -108,4 +111,8 @@ pub enum StartError {
     /// The node ran and cannot go on.
     #[error("{0}; stopping")]
     Failed(String),
+}
+
+fn lines(classes: &[config::UnenforcedClass]) -> String {
+    classes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
 }

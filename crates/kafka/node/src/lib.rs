@@ -30,6 +30,7 @@ mod resources;
 mod running_broker;
 pub mod schema_checks;
 pub mod settings;
+mod symptoms;
 pub mod tiered;
 
 pub use broker::Loggers;
@@ -38,4 +39,5 @@ pub use error::StartError;
 pub use join::join;
 pub use monitoring::{Life, MetricsPort, VisibleNames};
 pub use node::{HandlerFactory, Node, NodeOptions};
+pub use preflight::check_java_classes;
 pub use progress::Progress;

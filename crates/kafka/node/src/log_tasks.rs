@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use config::ServerConfig;
-use env::Env;
+use controller::Liveness;
+use env::{Env, Task};
 use replication::{Cleaner, Replicas, Scrubber, ToLeaders};
 
 use crate::settings;
 
-/// Compaction, and the search for bit rot.
+/// Compaction, the search for bit rot, and the refill of missing ranges.
 #[derive(Debug, Clone)]
 pub(crate) struct LogTasks {
     env: Env,
     pub(crate) cleaner: Arc<Cleaner>,
     pub(crate) scrubber: Arc<Scrubber>,
+    refill: Arc<Task<()>>,
 }
 
 impl LogTasks {
@@ -22,12 +24,17 @@ impl LogTasks {
         env: &Env,
         replicas: &Arc<Replicas>,
         others: Arc<dyn ToLeaders>,
+        liveness: &Liveness,
         config: &ServerConfig,
     ) -> Self {
+        let liveness = liveness.clone();
+        replicas.expire_by(Box::new(move || liveness.health().expiry_ms()));
         let cleaner = Cleaner::start(env, Arc::clone(replicas), settings::cleaner(env, config));
+        let refill = Arc::clone(replicas).refill(Arc::clone(&others), Arc::clone(&cleaner));
+        let refill = Arc::new(env.spawn("refill", refill));
         let pace = settings::scrubber(config);
         let scrubber = Scrubber::start(env, Arc::clone(replicas), others, pace);
-        Self { env: env.clone(), cleaner, scrubber }
+        Self { env: env.clone(), cleaner, scrubber, refill }
     }
 
     /// Puts settings in force that were changed.
@@ -39,5 +46,6 @@ impl LogTasks {
     pub(crate) fn stop(&self) {
         self.cleaner.stop();
         self.scrubber.stop();
+        self.refill.abort();
     }
 }

@@ -171,7 +171,7 @@ impl Node {
             None
         };
         let growth =
-            broker.as_ref().and_then(|_| growth::start(env, &config.load(), &resources, &cluster));
+            broker.as_ref().and_then(|_| growth::start(env, &config, &resources, &cluster));
         let write = |queue| AuditTopic::start(env, &config.load(), cluster.metadata.cell(), queue);
         Ok(Self {
             audit_topic: audit_queue.map(write).transpose()?,

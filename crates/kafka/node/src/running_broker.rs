@@ -39,7 +39,7 @@ use crate::resources::Resources;
 use crate::tiered::{self, RemoteStorage};
 use crate::{schema_checks, settings};
 
-/// Leaderships are given away before a stop for at most this long.
+/// Leaderships are given away before a stop for at most this long, and a millisecond per replica.
 const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// It may take so long to connect to another broker.
@@ -96,7 +96,7 @@ impl RunningBroker {
             put_broker_together(env, config, &resources.dirs, &metadata, outside).await;
         let replicas = Arc::clone(broker.replicas());
         let tiering = remote.map(|remote| remote.enable(config, &broker));
-        let care = LogTasks::start(env, &replicas, others, &config.load());
+        let care = LogTasks::start(env, &replicas, others, &cluster.liveness, &config.load());
         let reconfigured = Arc::new(Notify::new());
         let follower = MetadataListener {
             env: env.clone(),
@@ -140,10 +140,11 @@ impl RunningBroker {
     pub(crate) async fn leave(&self, env: &Env, watch: &Monitoring) {
         watch.enter(State::PendingControlledShutdown);
         let leaving = self.shutdown.give_away_leaderships();
+        let for_replicas = Duration::from_millis(self.replicas.online().len() as u64);
         tokio::select! {
             biased;
             () = leaving => {}
-            () = env.sleep(CONTROLLED_SHUTDOWN_TIMEOUT) => {
+            () = env.sleep(CONTROLLED_SHUTDOWN_TIMEOUT + for_replicas) => {
                 tracing::warn!("controlled shutdown timed out; stopping anyway");
             }
         }
@@ -361,9 +362,15 @@ async fn load_logs(
     settings_of: &Arc<replication::TopicSettingsOf>,
     metadata: &Metadata,
 ) -> log::Loaded {
-    let image = metadata.image();
-    let settings_of = Arc::clone(settings_of);
-    dirs.load(Arc::new(move |name| Arc::clone(&settings_of(&image, &name.topic).log))).await
+    let (image, settings_of) = (metadata.image(), Arc::clone(settings_of));
+    let topics = image.topics.clone();
+    let loading = dirs.load_replicas(
+        Arc::new(move |name| Arc::clone(&settings_of(&image, &name.topic).log)),
+        Arc::new(move |name| {
+            topics.partition(&name.topic, name.partition).is_some_and(|it| it.replicas.len() > 1)
+        }),
+    );
+    loading.await
 }
 
 fn introduce(incarnation_id: Uuid, config: &ServerConfig, advertised: &[Endpoint]) -> Introduction {

@@ -1,9 +1,11 @@
-//! `auto.replication.factor.enable` while one of three brokers is missing.
+//! `auto.replication.factor.enable` while one of three brokers is missing, and lost voters.
 
 use std::time::Duration;
 
 use client_core::{Admin, ClientConfig, Cluster, NewTopic, StateTopic};
+use config::ServerConfig;
 use env::{Env, Sim, SimNode};
+use metadata::ResourceType;
 use node::{Loggers, Node, NodeOptions};
 use wire::Str;
 
@@ -30,6 +32,10 @@ async fn start_node(host: &SimNode, id: usize) -> Node {
         ("offsets.topic.num.partitions", "2"),
         ("connect.offset.storage.topic", "positions"),
     ]);
+    launch(env, config).await
+}
+
+async fn launch(env: Env, config: ServerConfig) -> Node {
     let cluster_id = Some("cluster".to_owned());
     let options = NodeOptions { config, cluster_id, data_threads: 1, loggers: Loggers::none() };
     let start =
@@ -120,5 +126,96 @@ fn a_later_start_repairs_an_internal_topic_across_racks() {
         let all: Vec<_> = metadata.topics[0].partitions.iter().map(|it| &it.isr_nodes).collect();
         let spread = all.iter().filter(|it| it.len() == 3 && it.contains(&4) && it.contains(&5));
         assert_eq!(spread.count(), 10, "{all:?}");
+    });
+}
+
+/// Node 1 forms a dynamic quorum, and the others join it.
+async fn start_member(host: &SimNode, id: usize, more: &[(&str, &str)]) -> Node {
+    let node_id = id.to_string();
+    let listeners = format!("PLAINTEXT://n{id}:9092,CONTROLLER://n{id}:9093");
+    let mut settings = vec![
+        ("node.id", &*node_id),
+        ("advertised.listeners", &*listeners),
+        ("controller.quorum.bootstrap.servers", "n1:9093"),
+        ("auto.replication.factor.enable", "true"),
+        ("balancer.heal.broker.failure.threshold.ms", "40000"),
+    ];
+    settings.extend(more);
+    launch(host.start(), configuration(&settings)).await
+}
+
+fn client_of_fourth(env: &Env) -> Cluster {
+    Cluster::new(env, ClientConfig::new("n4:9092", "test").expect("an address"))
+}
+
+async fn voters_after(env: &Env, wait: Duration) -> Vec<i32> {
+    env.sleep(wait).await;
+    let admin = Admin::new(&client_of_fourth(env));
+    let quorum = admin.describe_quorum().await.expect("a quorum");
+    quorum.state.current_voters.iter().map(|it| it.replica_id).collect()
+}
+
+#[test]
+fn with_self_balancing_an_observer_replaces_a_lost_voter() {
+    let sim = Sim::new(4);
+    let (hosts, user) = (["n1", "n2", "n3", "n4"].map(|name| sim.node(name)), sim.node("user"));
+    sim.block_on(async {
+        let (env, mut nodes) = (user.start(), Vec::new());
+        for (host, id) in hosts.iter().zip(1..) {
+            nodes.push(start_member(host, id, &[]).await);
+        }
+        assert_eq!(voters_after(&env, SETTLE).await, [1, 2, 3]);
+        set_for_all_brokers(&client_of_fourth(&env), "min.insync.replicas", "3").await;
+        hosts[0].kill();
+        assert_eq!(voters_after(&env, SETTLE * 3).await, [1, 2, 3], "self-balancing is off");
+        set_for_all_brokers(&client_of_fourth(&env), "balancer.enable", "true").await;
+        assert_eq!(voters_after(&env, SETTLE * 3).await, [2, 3, 4]);
+        let image = nodes[3].broker_view().expect("a broker").image().expect("metadata");
+        let minimum = image.configs.value(ResourceType::Broker, "", "min.insync.replicas");
+        assert_eq!(minimum.map(|it| it.as_str()), Some("3"));
+
+        nodes[0] = start_member(&hosts[0], 1, &[]).await;
+        hosts[1].kill();
+        assert_eq!(voters_after(&env, SETTLE).await, [2, 3, 4], "node 2 is not lost yet");
+        assert_eq!(voters_after(&env, SETTLE * 3).await, [1, 3, 4]);
+    });
+}
+
+#[test]
+fn a_replaced_voter_gives_no_rack_the_majority() {
+    let sim = Sim::new(5);
+    let (hosts, user) =
+        (["n1", "n2", "n3", "n4", "n5"].map(|name| sim.node(name)), sim.node("user"));
+    sim.block_on(async {
+        let (env, mut nodes) = (user.start(), Vec::new());
+        for (at, rack) in ["a", "b", "c", "a", "c"].into_iter().enumerate() {
+            let settings = [("broker.rack", rack), ("balancer.enable", "true")];
+            nodes.push(start_member(&hosts[at], at + 1, &settings).await);
+        }
+        assert_eq!(voters_after(&env, SETTLE).await, [1, 2, 3]);
+        hosts[2].kill();
+        assert_eq!(voters_after(&env, SETTLE * 4).await, [1, 2, 5]);
+        hosts[4].kill();
+        assert_eq!(voters_after(&env, SETTLE * 4).await, [1, 2, 5]);
+    });
+}
+
+#[test]
+fn auto_join_gives_five_voters() {
+    let sim = Sim::new(6);
+    let (hosts, user) =
+        (["n1", "n2", "n3", "n4", "n5"].map(|name| sim.node(name)), sim.node("user"));
+    sim.block_on(async {
+        let (env, mut nodes) = (user.start(), Vec::new());
+        for (host, id) in hosts.iter().zip(1..) {
+            if id == 4 {
+                env.sleep(SETTLE).await;
+            }
+            let joins = if id > 3 { "true" } else { "false" };
+            nodes.push(
+                start_member(host, id, &[("controller.quorum.auto.join.enable", joins)]).await,
+            );
+        }
+        assert_eq!(voters_after(&env, SETTLE).await, [1, 2, 3, 4, 5]);
     });
 }

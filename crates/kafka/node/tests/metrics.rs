@@ -146,9 +146,10 @@ fn everything_in_the_table_is_told() {
         produce_at(&cluster, &[env.clock().wall_ms()]).await;
         commit(&user, &cluster, "g", 0).await;
         let (_, page) = get(&env, "/metrics").await;
-        // Only nodes of a cluster lag and ping; the tests `replication` and `silent_host` look at them.
+        // Only nodes of a cluster lag, ping and degrade; see `replication`, `silent_host` and `damage`.
         let elsewhere = |name: &str| {
-            [FOLLOWERS_LAG, "ottla_quorum_ping_gap_max_seconds"].contains(&name)
+            [FOLLOWERS_LAG, "ottla_quorum_ping_gap_max_seconds", "ottla_broker_degraded"]
+                .contains(&name)
                 || OF_OPTIONAL_FEATURES.iter().any(|it| name.starts_with(it))
                 || [
                     "_connect_",

@@ -1,17 +1,23 @@
 //! What a broker remembers of producers, and for how long, on the simulated environment.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use client_core::{
     Admin, ClientConfig, Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord,
 };
 use config::{Origin, ServerConfig, StaticConfig};
-use env::{Env, Sim};
+use env::{Env, Sim, SimNode};
+use log::producer_snapshot;
 use node::{Loggers, Node, NodeOptions};
+use records::BatchBuilder;
 use wire::messages::describe_producers_request::TopicRequest;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use wire::messages::{DescribeProducersRequest, IncrementalAlterConfigsRequest};
-use wire::{Bytes, Str};
+use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use wire::messages::{DescribeProducersRequest, IncrementalAlterConfigsRequest, ProduceRequest};
+use wire::{Bytes, ErrorCode, Records, Str};
+
+use crate::support::{self, LIMIT, PRODUCE, client, create_topic, on_a_node};
 
 const TOPIC: Str = Str::from_static("t");
 /// A resource of this type and without a name is all brokers.
@@ -107,5 +113,86 @@ fn a_silent_producer_is_forgotten_after_the_time_that_is_set() {
         produce(&producer).await;
         assert_eq!(known(&cluster).await, 1, "it goes on as if nothing had been");
         producer.close().await;
+    });
+}
+
+/// Sends the first batch of each producer ID, and returns how many were not throttled.
+async fn admitted(env: &Env, client_id: &'static str, ids: Range<i64>) -> usize {
+    let batches = ids.map(|id| {
+        let producer = records::Producer { id, epoch: 0, base_sequence: 0 };
+        let mut batch = BatchBuilder::new(0).producer(producer);
+        batch.push_key_value(env.clock().wall_ms(), None, None);
+        PartitionProduceData { records: Some(Records::Bytes(batch.build())), ..Default::default() }
+    });
+    let topic =
+        TopicProduceData { name: TOPIC, partition_data: batches.collect(), ..Default::default() };
+    let request = ProduceRequest {
+        acks: -1,
+        timeout_ms: 10_000,
+        topic_data: vec![topic],
+        ..Default::default()
+    };
+    let config = ClientConfig::new("broker:9092", client_id).expect("an address");
+    let cluster = Cluster::new(env, config);
+    let connection = cluster.any().await.expect("a connection");
+    let response = connection.call_version(&request, PRODUCE, LIMIT).await.expect("a response");
+    let results = &response.responses[0].partition_responses;
+    let count = |code: ErrorCode| results.iter().filter(|it| it.error_code == code.code()).count();
+    assert_eq!(count(ErrorCode::None) + count(ErrorCode::NotEnoughReplicas), results.len());
+    count(ErrorCode::None)
+}
+
+/// Leaves a stopped node with batches of `written` producer IDs, and a snapshot of `kept` IDs.
+async fn prepare_log(broker: &SimNode, env: &Env, written: i64, kept: i32) {
+    let node = support::start(&broker.start()).await;
+    create_topic(&client(env), "9223372036854775807").await;
+    admitted(env, "setup", 0..written).await;
+    node.stop().await;
+    broker.kill();
+    let (files, path) = (broker.disk().files(), format!("/data/t-0/{written:020}.snapshot"));
+    let bytes = files.read(&path).expect("a snapshot");
+    let mut entry = producer_snapshot::decode(&bytes).expect("a valid snapshot")[0];
+    let entries = (0..kept).map(|id| {
+        entry.producer_id = i64::from(id);
+        entry
+    });
+    files.write_atomically(&path, &producer_snapshot::encode(entries)).expect("written");
+}
+
+/// A simulated node has 1 GiB of memory, and so a limit of 2^20 IDs.
+#[test]
+fn a_full_budget_throttles_new_ids_until_idle_ones_are_evicted() {
+    const NEW: i64 = 1 << 20;
+    on_a_node(1, async |broker, user| {
+        let env = user.start();
+        prepare_log(broker, &env, 1, 1 << 20).await;
+        std::mem::forget(support::start(&broker.start()).await);
+        assert_eq!(admitted(&env, "leaky", NEW..NEW + 4100).await, 4096);
+        assert_eq!(admitted(&env, "leaky", 0..1).await, 1, "a known producer");
+        assert_eq!(admitted(&env, "shop", 2 * NEW..2 * NEW + 1).await, 1, "another client");
+
+        // A new ID starts the eviction before the next periodic check.
+        env.sleep(Duration::from_secs(16 * 60)).await;
+        assert_eq!(admitted(&env, "leaky", 3 * NEW..3 * NEW + 1).await, 1);
+        env.sleep(Duration::from_secs(5)).await;
+        assert_eq!(known(&client(&env)).await, 4098);
+        broker.kill();
+        let _node = support::start(&broker.start()).await;
+        assert!(known(&client(&env)).await < 4200);
+    });
+}
+
+#[test]
+fn crash_recovery_does_not_restore_evicted_ids() {
+    on_a_node(1, async |broker, user| {
+        let env = user.start();
+        prepare_log(broker, &env, 2000, 10).await;
+        for _ in 0..3 {
+            std::mem::forget(support::start(&broker.start()).await);
+            // Recovery replays the batches from the last index entry on.
+            let count = known(&client(&env)).await;
+            assert!((10..200).contains(&count), "{count} producers");
+            broker.kill();
+        }
     });
 }

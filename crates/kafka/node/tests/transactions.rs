@@ -83,13 +83,36 @@ impl<'a> Producer<'a> {
 
     /// Sends a record once; the error code of the answer.
     async fn try_to_send(&self, topic: Str, value: &str) -> Result<i16, Lost> {
+        self.try_batch(topic, &[value], 1, PRODUCE_ADDING).await
+    }
+
+    /// Sends a batch once, as a client without KIP-890 does. `None` if the connection is closed.
+    async fn send_without_bump(
+        &self,
+        sequence: i32,
+        values: &[&str],
+        timestamp: i64,
+    ) -> Option<i16> {
+        let producer = Self { sequence, ..*self };
+        producer.try_batch(TOPIC, values, timestamp, PRODUCE).await.ok()
+    }
+
+    async fn try_batch(
+        &self,
+        topic: Str,
+        values: &[&str],
+        timestamp: i64,
+        version: i16,
+    ) -> Result<i16, Lost> {
         let producer = records::Producer {
             id: self.producer_id,
             epoch: self.epoch,
             base_sequence: self.sequence,
         };
         let mut batch = BatchBuilder::new(0).transactional().producer(producer);
-        batch.push_key_value(1, None, Some(value.as_bytes()));
+        for value in values {
+            batch.push_key_value(timestamp, None, Some(value.as_bytes()));
+        }
         let data = PartitionProduceData {
             records: Some(Records::Bytes(batch.build())),
             ..PartitionProduceData::default()
@@ -107,7 +130,7 @@ impl<'a> Producer<'a> {
             ..ProduceRequest::default()
         };
         let connection = self.cluster.any().await.map_err(|_| Lost)?;
-        let answer = connection.call_version(&request, PRODUCE_ADDING, LIMIT).await;
+        let answer = connection.call_version(&request, version, LIMIT).await;
         let answer = answer.map_err(|_| Lost)?;
         Ok(answer.responses[0].partition_responses[0].error_code)
     }
@@ -342,9 +365,44 @@ fn requests_of_one_transaction_do_not_pass_for_those_of_the_next() {
         producer.sequence -= 1;
         assert!(producer.add_without_bump().await.is_ok());
         let code = producer.try_to_send(TOPIC, "c").await.ok();
-        assert_eq!(code, Some(ErrorCode::OutOfOrderSequenceNumber.code()));
+        assert_eq!(code, Some(ErrorCode::UnknownProducerId.code()));
         assert_eq!(committed_values(&new).await, ["a"]);
     });
+}
+
+#[test]
+fn a_delayed_batch_of_an_aborted_transaction_is_not_committed_with_the_next() {
+    let must_abort = Some(ErrorCode::UnknownProducerId.code());
+    for is_delayed_first in [true, false] {
+        on_a_node(1, async |broker, user| {
+            std::mem::forget(start_with(&broker.start(), SETTINGS).await);
+            let env = user.start();
+            let (old, new) = (client(&env), client(&env));
+            create_topic(&old, "9223372036854775807").await;
+            let delayed = Producer::begin(&old, &env).await.ok().expect("a producer");
+            let producer = Producer { cluster: &new, ..delayed };
+            assert!(delayed.add_without_bump().await.is_ok());
+            assert!(producer.end_without_bump(false).await.is_ok());
+            assert!(producer.add_without_bump().await.is_ok());
+            if is_delayed_first {
+                assert_eq!(delayed.send_without_bump(0, &["aborted"], 1).await, Some(0));
+                assert_eq!(producer.send_without_bump(0, &["a"], 1).await, must_abort);
+                assert_eq!(producer.send_without_bump(0, &["a", "b"], 1).await, must_abort);
+                return;
+            }
+            assert_eq!(producer.send_without_bump(0, &["a", "b"], 1).await, Some(0));
+            assert_eq!(delayed.send_without_bump(0, &["aborted"], 1).await, must_abort);
+            assert_eq!(delayed.send_without_bump(2, &["aborted"], 1).await, None);
+            assert_eq!(producer.send_without_bump(0, &["a", "b"], 2).await, Some(0), "a retry");
+            // The members of a pool continue once they have reconnected.
+            env.sleep(Duration::from_secs(2)).await;
+            assert_eq!(delayed.send_without_bump(2, &["c"], 1).await, Some(0));
+            assert_eq!(producer.send_without_bump(3, &["d"], 1).await, Some(0));
+            assert!(producer.end_without_bump(true).await.is_ok());
+            env.sleep(Duration::from_secs(1)).await;
+            assert_eq!(committed_values(&new).await, ["a", "b", "c", "d"]);
+        });
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Executes the state machine's commands.
 
+use std::io::ErrorKind::{QuotaExceeded, StorageFull};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -102,9 +103,18 @@ impl Node {
     ) -> Result<(), Error> {
         let path = self.log.path().join(QUORUM_STATE_FILE);
         let bytes = quorum_state::encode(&election, kraft_version, &voters);
-        let files = self.env.files().clone();
-        let write = move || files.write_atomically(&path, &bytes).map_err(Error::io(&path));
-        self.env.blocking(write).await
+        let mut retry = DiskFullRetry::default();
+        loop {
+            let (files, file, bytes) = (self.env.files().clone(), path.clone(), bytes.clone());
+            match self.env.blocking(move || files.write_atomically(&file, &bytes)).await {
+                Err(error) if matches!(error.kind(), StorageFull | QuotaExceeded) => {
+                    let dir = self.log.dir();
+                    self.env.blocking(move || dir.check_space()).await;
+                    retry.wait(&self.env, &log::Error::NoSpace { path: path.clone() }).await;
+                }
+                written => return written.map_err(Error::io(&path)),
+            }
+        }
     }
 
     async fn append_control(

@@ -31,6 +31,8 @@ pub struct BrokerStatus {
     pub epoch: i64,
     pub is_fenced: bool,
     pub is_shutting_down: bool,
+    /// Whether the broker is degraded, so that commits should not wait for it.
+    pub is_degraded: bool,
     /// The time since the broker last fetched any partition from this one; 0 if it never did.
     pub silent_ms: i64,
 }

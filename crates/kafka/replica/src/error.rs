@@ -64,6 +64,17 @@ pub enum ProducerError {
     /// `INVALID_TXN_STATE` (kafka-semantics 142, 143).
     #[error("record of producer {producer_id} was not part of an ongoing transaction")]
     NotInTransaction { producer_id: i64 },
+    /// The batch may be a delayed one of an aborted transaction. A new connection can retry it.
+    #[error(
+        "producer {producer_id} has moved to a newer connection since it aborted a transaction"
+    )]
+    SupersededConnection { producer_id: i64 },
+    /// The producer is new to the partition, and the broker's budget for producer state is used up.
+    #[error(
+        "the broker has reached its limit of {limit} producer IDs and throttles new ones; reuse \
+         producers instead of creating one per request"
+    )]
+    TooManyProducers { limit: usize },
     /// A newer coordinator has replaced the one that sent this marker:
     /// `TRANSACTION_COORDINATOR_FENCED`.
     #[error(

@@ -191,7 +191,8 @@ impl Leader {
             let counts = || {
                 self.isr.is_in_maximal(remote.broker_id)
                     || (remote.is_caught_up(log.log_end_offset, rules, context)
-                        && remote.is_eligible(context))
+                        && remote.is_eligible(context)
+                        && !remote.is_on_probation(context))
             };
             if remote.log_end_offset < limit && counts() {
                 limit = remote.log_end_offset;
@@ -217,6 +218,7 @@ impl Leader {
         let remote = self.remotes.iter_mut().find(|remote| remote.broker_id == replica_id);
         let remote = remote.ok_or(Refusal::NotLeaderOrFollower)?;
         let end_before = remote.log_end_offset;
+        remote.check_hold_up(log_end_offset, context);
         remote.on_fetch(fetch, log_end_offset, context.now_ms);
         Ok(remote.log_end_offset != end_before)
     }
@@ -228,6 +230,7 @@ impl Leader {
         &mut self,
         replica_id: i32,
         high_watermark: i64,
+        rules: &ReplicationRules,
         context: &Context<'_>,
     ) -> Option<IsrProposal> {
         if self.isr.is_pending() || self.isr.committed().contains(&replica_id) {
@@ -236,7 +239,8 @@ impl Leader {
         let remote = self.remotes.iter().find(|remote| remote.broker_id == replica_id)?;
         let is_in_sync = remote.log_end_offset >= high_watermark
             && remote.log_end_offset >= self.epoch_start_offset;
-        if !is_in_sync || !remote.is_eligible(context) {
+        let must_wait = remote.is_on_probation(context) && !self.is_under_min_isr(rules);
+        if !is_in_sync || must_wait || !remote.is_eligible(context) {
             return None;
         }
         let mut isr = self.isr.committed().to_vec();
@@ -245,7 +249,8 @@ impl Leader {
         Some(self.isr.begin(Some(replica_id), proposal))
     }
 
-    /// Proposes to remove lagging followers from the ISR (kafka-semantics 47).
+    /// Proposes to remove lagging followers from the ISR (kafka-semantics 47). Those on degraded
+    /// brokers leave sooner, as far as `min.insync.replicas` allows.
     pub(crate) fn maybe_shrink(
         &mut self,
         log_end_offset: i64,
@@ -262,7 +267,13 @@ impl Leader {
                         && remote.is_caught_up(log_end_offset, rules, context)
                 })
         };
-        let isr: Vec<i32> = self.isr.committed().iter().copied().filter(is_in_sync).collect();
+        let mut isr: Vec<i32> = self.isr.committed().iter().copied().filter(is_in_sync).collect();
+        let min_isr = self.effective_min_isr(rules);
+        for remote in &mut self.remotes {
+            if remote.check_hold_up(log_end_offset, context) && isr.len() > min_isr {
+                isr.retain(|id| *id != remote.broker_id);
+            }
+        }
         if isr.len() == self.isr.committed().len() {
             return None;
         }

@@ -33,6 +33,6 @@ pub use producers::{
     ProducerCheck, ProducerSnapshotEntry, ProducerStates, TransactionEnd, VerificationGuard,
     Verifications, Verified,
 };
-pub use remote::{FollowerFetch, RemoteReplica};
+pub use remote::{DEGRADED_LAG_MAX_MS, FollowerFetch, RemoteReplica};
 pub use state::{Assignment, LogOffsets, ReplicaState, ReplicationRules, Transition};
 pub use truncation::TruncationStep;

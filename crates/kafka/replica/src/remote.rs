@@ -2,6 +2,11 @@
 
 use crate::{BrokerStatus, Context, ReplicationRules};
 
+/// A follower on a degraded broker holds up its ISR once it lags for longer than this.
+pub const DEGRADED_LAG_MAX_MS: i64 = 500;
+/// Such a follower rejoins the ISR after it has kept up for this long.
+const PROBATION_MS: i64 = 30_000;
+
 /// The part of a follower's fetch request that shows how far the follower has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FollowerFetch {
@@ -29,6 +34,8 @@ pub struct RemoteReplica {
     /// The time of the last fetch, and the leader's log end at that time.
     last_fetch_ms: Option<i64>,
     last_fetch_leader_end_offset: i64,
+    /// Until when the follower stays out of the ISR, as long as its broker is degraded.
+    probation_end_ms: i64,
     /// True while a reassignment adds this replica, until it is in sync for the first time.
     pub(crate) is_copying: bool,
 }
@@ -44,6 +51,7 @@ impl RemoteReplica {
             last_caught_up_ms: None,
             last_fetch_ms: None,
             last_fetch_leader_end_offset: -1,
+            probation_end_ms: i64::MIN,
             is_copying: false,
         }
     }
@@ -95,6 +103,26 @@ impl RemoteReplica {
         let lag_ms = context.now_ms.saturating_sub(last);
         let silent_ms = context.brokers.status(self.broker_id).map_or(0, |it| it.silent_ms);
         lag_ms <= rules.replica_lag_time_max_ms && lag_ms.min(silent_ms) <= rules.silence_max_ms
+    }
+
+    /// Returns whether the follower lags on a degraded broker, and if so restarts its probation.
+    pub(crate) fn check_hold_up(&mut self, leader_end_offset: i64, context: &Context<'_>) -> bool {
+        let lags = |last: i64| context.now_ms.saturating_sub(last) > DEGRADED_LAG_MAX_MS;
+        let holds_up = self.log_end_offset < leader_end_offset
+            && self.last_caught_up_ms.is_none_or(lags)
+            && self.is_degraded(context);
+        if holds_up {
+            self.probation_end_ms = context.now_ms.saturating_add(PROBATION_MS);
+        }
+        holds_up
+    }
+
+    pub(crate) fn is_on_probation(&self, context: &Context<'_>) -> bool {
+        context.now_ms < self.probation_end_ms && self.is_degraded(context)
+    }
+
+    fn is_degraded(&self, context: &Context<'_>) -> bool {
+        context.brokers.status(self.broker_id).is_some_and(|status| status.is_degraded)
     }
 
     /// Whether the follower's broker may be in an ISR (kafka-semantics 48).

@@ -186,7 +186,7 @@ impl ReplicaState {
         let high_watermark = self.high_watermark;
         let leader = self.leading.as_deref_mut().ok_or(Refusal::NotLeaderOrFollower)?;
         let moved = leader.on_follower_fetch(fetch, log.log_end_offset, context)?;
-        let proposal = leader.maybe_expand(fetch.replica_id, high_watermark, context);
+        let proposal = leader.maybe_expand(fetch.replica_id, high_watermark, &self.rules, context);
         let high_watermark_advanced = moved && self.advance_high_watermark(log, context);
         Ok(Outcome { high_watermark_advanced, proposal })
     }

@@ -52,8 +52,13 @@ impl<'t> Words<'t> {
 
 impl World {
     fn new() -> Self {
-        let status =
-            BrokerStatus { epoch: 10, is_fenced: false, is_shutting_down: false, silent_ms: 0 };
+        let status = BrokerStatus {
+            epoch: 10,
+            is_fenced: false,
+            is_shutting_down: false,
+            is_degraded: false,
+            silent_ms: 0,
+        };
         let log = LogOffsets { log_start_offset: 0, log_end_offset: 0, committable_offset: 0 };
         let rules = ReplicationRules {
             min_insync_replicas: 1,
@@ -146,7 +151,9 @@ impl World {
         let is_fenced = words.has("fenced");
         let is_shutting_down = words.has("shutting-down");
         let silent_ms = words.number("silent").unwrap_or(0);
-        self.brokers.insert(id, BrokerStatus { epoch, is_fenced, is_shutting_down, silent_ms });
+        let is_degraded = words.has("degraded");
+        let status = BrokerStatus { epoch, is_fenced, is_shutting_down, is_degraded, silent_ms };
+        self.brokers.insert(id, status);
         String::new()
     }
 

@@ -18,6 +18,10 @@ use crate::flush::Flusher;
 use crate::isolation::Isolation;
 use crate::isr_changes::{IsrChanges, Proposed};
 use crate::partition::{Following, Partition};
+use crate::producer_expiry::ProducerLimit;
+use crate::refill::Refills;
+use crate::retention::ExpiryClock;
+use crate::scrubber::Suspects;
 use crate::throttles::Throttles;
 use crate::tiered::Tiering;
 
@@ -56,6 +60,7 @@ pub(crate) struct BrokerContext {
     queues: Queues,
     pub(crate) flusher: Flusher,
     pub(crate) isr_changes: IsrChanges,
+    pub(crate) producers: ProducerLimit,
     pub(crate) throttles: Throttles,
     pub(crate) behind: Behind,
     pub(crate) isolation: Isolation,
@@ -66,6 +71,9 @@ pub(crate) struct BrokerContext {
     /// Partitions with new logs that may not be flushed yet.
     new_logs: Mutex<Vec<Weak<Partition>>>,
     pub(crate) tiering: OnceLock<Arc<Tiering>>,
+    pub(crate) expiry_clock: OnceLock<ExpiryClock>,
+    pub(crate) refills: Refills,
+    pub(crate) suspects: Suspects,
 }
 
 impl BrokerContext {
@@ -76,6 +84,7 @@ impl BrokerContext {
         throttles: Throttles,
     ) -> Self {
         let (began, flusher) = (env.now(), Flusher::new(env.clone()));
+        let producers = ProducerLimit::new(env.memory());
         let broker_epoch = AtomicI64::new(-1);
         let isr_changes = IsrChanges::default();
         let (behind, isolation, watched, new_logs) = Default::default();
@@ -88,6 +97,7 @@ impl BrokerContext {
             queues,
             flusher,
             isr_changes,
+            producers,
             throttles,
             behind,
             isolation,
@@ -95,6 +105,9 @@ impl BrokerContext {
             brokers_changed,
             new_logs,
             tiering: OnceLock::new(),
+            expiry_clock: OnceLock::new(),
+            refills: Refills::default(),
+            suspects: Suspects::default(),
         }
     }
 
@@ -134,6 +147,11 @@ impl BrokerContext {
 
     pub(crate) fn wall_ms(&self) -> i64 {
         self.env.clock().wall_ms()
+    }
+
+    /// The wall time by which data expires. It does not follow a clock that has jumped ahead.
+    pub(crate) fn expiry_ms(&self) -> i64 {
+        self.expiry_clock.get().map_or_else(|| self.wall_ms(), |clock| (clock.0)())
     }
 
     pub(crate) fn broker_epoch(&self) -> i64 {
@@ -183,6 +201,7 @@ impl Brokers for BrokerContext {
             epoch: broker.epoch,
             is_fenced: broker.fenced,
             is_shutting_down: broker.in_controlled_shutdown,
+            is_degraded: image.cluster.is_avoided(broker_id),
             silent_ms: self.isolation.silent_ms(broker_id, self.elapsed_ms()),
         })
     }

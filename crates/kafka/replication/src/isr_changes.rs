@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use metrics::Counter;
-use replica::{AlterPartitionAnswer, IsrProposal};
+use replica::{AlterPartitionAnswer, DEGRADED_LAG_MAX_MS, IsrProposal};
 use wire::Uuid;
 
 use crate::partition::Partition;
@@ -76,6 +76,8 @@ impl Replicas {
         let mut looked_at = self.context.elapsed_ms();
         loop {
             let began = self.context.elapsed_ms();
+            let is_any_degraded = self.is_any_avoided();
+            let pause = if is_any_degraded { pause.min(DEGRADED_LAG_MAX_MS) } else { pause };
             let have_brokers_changed = tokio::select! {
                 biased;
                 () = self.context.brokers_changed.notified() => true,
@@ -86,7 +88,7 @@ impl Replicas {
                 isolation.excuse_followers(now);
             }
             // Two ticks can be slightly less than a pause apart.
-            let is_due = now - looked_at + pause / 2 >= all_every;
+            let is_due = is_any_degraded || now - looked_at + pause / 2 >= all_every;
             if !have_brokers_changed
                 && !is_due
                 && !isolation.is_any_silent(now, silence_max, lag_max)
@@ -101,6 +103,11 @@ impl Replicas {
                 tokio::task::yield_now().await;
             }
         }
+    }
+
+    fn is_any_avoided(&self) -> bool {
+        let cluster = &self.context.image().cluster;
+        cluster.degraded.keys().any(|id| cluster.is_avoided(*id))
     }
 
     /// Call after publishing an image in which brokers have changed.

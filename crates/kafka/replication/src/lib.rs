@@ -5,13 +5,15 @@
 //! `isolation` detects network isolation. `flush` syncs logs to disk, `checkpoints` persists their
 //! offsets, `moves` moves them between log directories, and `tiered` is tiered storage.
 //! `delete_records`, `retention` and the [`Cleaner`] remove records. The [`Scrubber`] finds corrupt
-//! batches, which `repair` replaces. `upkeep` runs periodic tasks, and `closing` handles shutdown.
+//! batches, which `repair` replaces, and `refill` fetches lost segments. `upkeep` runs periodic tasks,
+//! and `closing` handles shutdown.
 
 mod broker_context;
 mod checkpoints;
 mod cleaner;
 mod closing;
 mod delete_records;
+mod digest;
 mod error;
 mod fetcher;
 mod flush;
@@ -20,7 +22,9 @@ mod isr_changes;
 mod metrics_view;
 mod moves;
 mod partition;
+mod producer_budget;
 mod producer_expiry;
+mod refill;
 mod repair;
 mod replicas;
 mod retention;
@@ -48,6 +52,7 @@ pub use partition::{
     ReadOutcome, RemoteState, ReplicaFetch, Subscription, TrafficCounts, TrafficSums,
     TransactionalBatch, Visibility,
 };
+pub use refill::DEBUGGING_CONSUMER;
 pub use replicas::{
     DirectorySettingsOf, KeyFigures, Replicas, ReplicasOptions, Staged, TopicSettingsOf,
 };

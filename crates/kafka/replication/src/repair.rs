@@ -15,11 +15,11 @@ use crate::fetcher::{FetcherId, ToLeaders};
 use crate::partition::Partition;
 
 /// The timeout of a fetch from another replica.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 /// The session epoch of a fetch without a session.
 const NO_SESSION: i32 = -1;
 /// A separate connection, so that repairs do not queue behind the replica fetchers.
-const CONNECTION: u32 = u32::MAX;
+pub(crate) const CONNECTION: u32 = u32::MAX;
 
 /// Repairs a corrupt batch from the leader or another in-sync replica. If none can provide it, the
 /// next scrub of the segment retries.
@@ -74,7 +74,7 @@ async fn fetch(
 }
 
 /// Builds a consumer fetch. In a follower fetch, the leader would take `offset` as the log end.
-fn request(partition: &Partition, offset: i64, bytes_max: i32) -> FetchRequest {
+pub(crate) fn request(partition: &Partition, offset: i64, bytes_max: i32) -> FetchRequest {
     let wanted = FetchPartition {
         partition: partition.index(),
         fetch_offset: offset,

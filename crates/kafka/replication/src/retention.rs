@@ -17,7 +17,33 @@ pub struct ExpiryIntervals {
     pub every: Duration,
 }
 
+/// Returns a wall time that the other nodes agree with.
+pub(crate) struct ExpiryClock(pub(crate) Box<dyn Fn() -> i64 + Send + Sync>);
+
+impl std::fmt::Debug for ExpiryClock {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ExpiryClock")
+    }
+}
+
 impl Replicas {
+    /// Sets the wall time for retention, compaction and producer expiry. The first call counts.
+    pub fn expire_by(&self, clock: Box<dyn Fn() -> i64 + Send + Sync>) {
+        _ = self.context.expiry_clock.set(ExpiryClock(clock));
+    }
+
+    /// Applies retention in directories that are low on space, and removes their deleted files without
+    /// the usual delay. Blocks on disk I/O.
+    pub(crate) fn free_space(&self) {
+        let mut partitions = self.online();
+        partitions.retain(|partition| !partition.is_compacted() && partition.dir().is_low());
+        self.delete_old_segments(&partitions);
+        for dir in self.dirs().dirs().iter().filter(|dir| dir.is_low()) {
+            dir.remove_deleted(i64::MAX);
+            dir.check_space();
+        }
+    }
+
     /// Deletes expired segments until the task is dropped. Compacted logs are left to the
     /// [`Cleaner`](crate::Cleaner).
     pub async fn expire(self: Arc<Self>, intervals: ExpiryIntervals) {
@@ -54,7 +80,7 @@ impl Replicas {
     /// Deletes the expired segments of these logs. Blocks on disk I/O.
     pub(crate) fn delete_old_segments(&self, partitions: &[Arc<Partition>]) {
         for partition in partitions {
-            let now_ms = self.env().clock().wall_ms();
+            let now_ms = self.context.expiry_ms();
             let deleted = if partition.is_tiered() {
                 self.delete_below_log_start(partition, now_ms)
             } else {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use log::{OffsetCheckpoint, RepairJob};
+use log::{LogDir, OffsetCheckpoint, RepairJob};
 
 use crate::flush::UNFLUSHED_BYTES_MAX;
 use crate::partition::Partition;
@@ -24,6 +24,8 @@ pub struct UpkeepIntervals {
 const SWEEP: Duration = Duration::from_secs(30);
 /// The interval at which deleted files that are due are removed.
 const REMOVAL: Duration = Duration::from_secs(1);
+/// The interval of retention checks while a disk is low on space.
+const LOW_SPACE: Duration = Duration::from_secs(5);
 
 impl Replicas {
     /// Does the upkeep until the task is dropped.
@@ -36,6 +38,7 @@ impl Replicas {
         ]
         .map(|(checkpoint, every)| (checkpoint, every, after(every)));
         let (mut sweep, mut removal) = (after(SWEEP), after(REMOVAL));
+        let mut freeing = removal;
         loop {
             let next = due.iter().map(|(_, _, at)| *at).min().unwrap_or(sweep);
             let next = next.min(sweep).min(removal);
@@ -49,7 +52,15 @@ impl Replicas {
             }
             if sweep <= now {
                 sweep = after(SWEEP);
-                self.in_background(|replicas| replicas.dirs().close_unused_files()).await;
+                self.in_background(|replicas| {
+                    replicas.dirs().close_unused_files();
+                    replicas.dirs().dirs().iter().for_each(LogDir::check_space);
+                })
+                .await;
+            }
+            if freeing <= now && self.dirs().dirs().iter().any(LogDir::is_low) {
+                freeing = after(LOW_SPACE);
+                self.in_background(Self::free_space).await;
             }
             if removal <= now {
                 removal = after(REMOVAL);

@@ -11,10 +11,8 @@ use crate::transaction::{ProducerIdAndEpoch, Status, TopicPartition, Transaction
 impl State {
     pub(crate) fn add(&mut self, request: AddPartitions, ctx: &mut Context<'_>) {
         let added = self.added(&request, ctx.now_ms);
-        if added.is_ok()
-            && let Some(newest) = self.connections(&request.transactional_id)
-        {
-            newest.add = newest.add.max(request.connection);
+        if let Some(newest) = self.connections(&request.transactional_id) {
+            newest.on_add(&request, added.is_ok());
         }
         match added {
             Err(error) => ctx.out.answer(Response::AddPartitions(Err(error))),

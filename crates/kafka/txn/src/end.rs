@@ -10,7 +10,7 @@ use crate::version::TransactionVersion;
 enum End {
     /// Ends the transaction.
     Prepared(Transaction),
-    /// The transaction has ended: the request was repeated.
+    /// The transaction has ended: the request was repeated, or there is nothing to abort.
     Repeated,
 }
 
@@ -33,7 +33,7 @@ impl State {
         if end.is_ok()
             && let Some(newest) = self.connections(&request.transactional_id)
         {
-            newest.end = newest.end.max(request.connection);
+            newest.on_end(request.connection, request.commits);
         }
         // Older clients keep their epoch.
         let told = |producer| if bumps_epoch { producer } else { ProducerIdAndEpoch::NONE };
@@ -64,12 +64,15 @@ fn end_without_bump(entry: &Entry, request: &EndTxn, now_ms: i64) -> Result<End,
     let connections = entry.connections.as_ref();
     let is_delayed =
         connections.is_some_and(|it| it.is_superseded(request.producer, request.connection));
+    let is_for_next = connections.is_some_and(|it| it.has_attempted_next(request.producer));
     match (current.status, request.commits) {
         (Status::Ongoing, _) if is_delayed => Err(Error::SupersededConnection),
         (Status::Ongoing, commits) => {
             Ok(End::Prepared(current.prepare(commits, TransactionVersion::V0, None, now_ms)))
         }
         (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => Ok(End::Repeated),
+        // The next transaction has no partitions, because adding them failed.
+        (Status::CompleteCommit, false) if is_for_next => Ok(End::Repeated),
         (Status::PrepareCommit | Status::PrepareAbort, _) => Err(Error::ConcurrentTransactions),
         (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, _) => {
             Err(Error::InvalidTxnState)

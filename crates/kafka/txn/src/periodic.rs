@@ -12,6 +12,9 @@ use crate::transaction::{Status, Transaction};
 impl State {
     /// Continues transactions that were not finished when the shard was loaded.
     pub(crate) fn loaded(&mut self, ctx: &mut Context<'_>) {
+        for connections in self.transactions.values_mut().filter_map(|it| it.connections.as_mut()) {
+            connections.forget_commit();
+        }
         for transactional_id in self.ids(|transaction| transaction.status.is_prepared()) {
             self.begin_ending(&transactional_id, ctx);
         }

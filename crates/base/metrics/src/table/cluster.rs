@@ -20,6 +20,8 @@ metrics! {
     ACTIVE_BROKERS: Gauge "kafka_controller_kafkacontroller_activebrokercount" in "brokers" [];
     /// Fenced brokers, reported by the active controller.
     FENCED_BROKERS: Gauge "kafka_controller_kafkacontroller_fencedbrokercount" in "brokers" [];
+    /// 1 for each degraded broker, with the reason. Every broker reports all of them.
+    DEGRADED: Gauge "ottla_broker_degraded" in "brokers" ["broker", "reason"];
     /// Unclean leader elections seen by this node. They can lose records.
     UNCLEAN_ELECTIONS: Counter "kafka_controller_controllerstats_uncleanleaderelections_total"
         in "elections" [];

@@ -46,6 +46,8 @@ metrics! {
     /// Bytes of the logs that cannot be compacted.
     UNCLEANABLE_BYTES: Gauge "kafka_log_logcleanermanager_uncleanable_bytes" in "bytes"
         ["logDirectory"];
+    /// Replicas that lack segments, and are fetching them from other brokers.
+    INCOMPLETE: Gauge "ottla_log_incomplete_replicas" in "replicas" [];
     /// Bytes verified by the scrubber (`log.scrub.bytes.per.second`).
     SCRUBBED_BYTES: Counter "ottla_log_scrubber_bytes_read_total" in "bytes" [];
     /// Corrupt batches found by the scrubber.

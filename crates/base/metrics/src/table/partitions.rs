@@ -32,6 +32,10 @@ metrics! {
         ["topic", "partition"];
     /// Producer IDs tracked by the logs on this broker.
     PRODUCER_ID_COUNT: Gauge "kafka_server_replicamanager_produceridcount" in "producers" [];
+    /// The number of producer IDs from which this broker throttles new ones.
+    PRODUCER_ID_LIMIT: Gauge "ottla_producer_id_limit" in "producers" [];
+    /// Batches of new producer IDs that were rejected because the broker tracks too many.
+    PRODUCER_ID_THROTTLED: Counter "ottla_producer_id_throttled_total" in "batches" [];
     /// Delayed operations: `Produce` waits for replicas or the disk, `Fetch` for data.
     PURGATORY_SIZE: Gauge "kafka_server_delayedoperationpurgatory_purgatorysize" in "operations"
         ["delayedOperation"];

@@ -9,13 +9,15 @@ mod import;
 mod reports;
 mod tier;
 mod truncate;
+mod verify;
 
 use requests::{Operation, Resource};
 use wire::extension::{Extension, ExtensionRequest};
 use wire::extensions::{
     ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
-    ExportCredentialsRequest, ExportCredentialsResponse, HoldRequest, HoldResponse, ImportRequest,
-    ImportResponse, StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
+    DigestRequest, DigestResponse, ExportCredentialsRequest, ExportCredentialsResponse,
+    HoldRequest, HoldResponse, ImportRequest, ImportResponse, RefetchRequest, RefetchResponse,
+    StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
 };
 use wire::{ErrorCode, Str, TaggedFields};
 
@@ -66,6 +68,8 @@ pub(crate) async fn answer(request: &Request, tags: &TaggedFields) -> TaggedFiel
         TruncateRequest => TruncateResponse, truncate::handle, [Alter];
         ArrivalsRequest => ArrivalsResponse, arrivals::handle, [Alter];
         CheckRemoteLogRequest => CheckRemoteLogResponse, tier::handle, [DescribeConfigs];
+        DigestRequest => DigestResponse, verify::digest, [DescribeConfigs];
+        RefetchRequest => RefetchResponse, verify::refetch, [Alter];
         // Reading credentials from the metadata log needs ClusterAction too.
         ExportCredentialsRequest => ExportCredentialsResponse, export::handle, [Alter, ClusterAction];
     }

@@ -4,7 +4,7 @@
 use metadata::ResourceType;
 use requests::{Operation, Resource};
 use wire::Str;
-use wire::extension::report;
+use wire::extension::{DEGRADED_PREFIX, DEMOTED_PREFIX, report};
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use crate::request::Request;
@@ -72,6 +72,12 @@ const REPORTS: &[Report] = &[
         entries: |_, _, _| Some(Entries::new()),
     },
     Report {
+        key: report::HEALTH,
+        resource: ResourceType::Broker,
+        is_open_to_tenants: false,
+        entries: |request, _, _| Some(health(request)),
+    },
+    Report {
         key: report::PUSH,
         resource: ResourceType::Group,
         // Subscriptions are the operator's, and their errors have stored names.
@@ -107,6 +113,21 @@ pub(crate) fn report(request: &Request, resource: &DescribeConfigsResource) -> O
         entries.retain(|(name, _)| name.split_once('@').is_none_or(is_visible));
     }
     Some(entries)
+}
+
+fn health(request: &Request) -> Entries {
+    let (cluster, offset) =
+        (&request.image.cluster, request.image.provenance.last_contained_offset);
+    let mut entries = vec![(report::METADATA_OFFSET.to_owned(), offset.to_string())];
+    for (prefix, reasons) in
+        [(DEMOTED_PREFIX, &cluster.demoted), (DEGRADED_PREFIX, &cluster.degraded)]
+    {
+        entries.extend(reasons.iter().map(|(id, it)| (format!("{prefix}{id}"), it.to_string())));
+    }
+    for id in cluster.brokers.keys().filter(|id| cluster.is_demoted(**id)) {
+        entries.push((format!("{}{id}", report::IN_EFFECT_PREFIX), String::new()));
+    }
+    entries
 }
 
 fn visible<'a>(request: &Request, topic: &'a str) -> Option<&'a str> {

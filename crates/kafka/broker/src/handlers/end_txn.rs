@@ -7,6 +7,7 @@ use wire::messages::{EndTxnRequest, EndTxnResponse};
 
 use crate::error_map;
 use crate::request::Request;
+use crate::transactions::rejections;
 
 /// The first version whose clients understand PRODUCER_FENCED (kafka-apis 44).
 const PRODUCER_FENCED_FROM: i16 = 2;
@@ -14,17 +15,20 @@ const PRODUCER_FENCED_FROM: i16 = 2;
 const EPOCH_BUMP_FROM: i16 = 5;
 
 pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> Reply<EndTxnResponse> {
+    let producer_id = message.producer_id;
     let (code, producer) = match end(&request, message).await {
-        Ok(producer) => (ErrorCode::None, producer),
-        Err(ErrorCode::ProducerFenced) if request.version < PRODUCER_FENCED_FROM => {
+        Ok(Ok(producer)) => (ErrorCode::None, producer),
+        Ok(Err(txn::Error::ProducerFenced)) if request.version < PRODUCER_FENCED_FROM => {
             (ErrorCode::InvalidProducerEpoch, ProducerIdAndEpoch::NONE)
         }
         // An error code would make a client that is still there retry on the same connection.
-        Err(ErrorCode::NetworkException) => {
+        Ok(Err(error @ txn::Error::SupersededConnection)) => {
+            rejections::log(&request, &format!("an EndTxn of producer {producer_id}"), &error);
             return Reply::Close(
                 "an EndTxn arrived after its producer had moved to a newer connection",
             );
         }
+        Ok(Err(error)) => (error_map::txn(&error), ProducerIdAndEpoch::NONE),
         Err(code) => (code, ProducerIdAndEpoch::NONE),
     };
     Reply::Send(EndTxnResponse {
@@ -35,8 +39,12 @@ pub(crate) async fn handle(request: Request, message: EndTxnRequest) -> Reply<En
     })
 }
 
-/// Tries first without a new producer ID, which is needed only once in 32,766 epochs.
-async fn end(request: &Request, message: EndTxnRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
+/// Returns the coordinator's decision. Tries first without a new producer ID, which is needed only
+/// once in 32,766 epochs.
+async fn end(
+    request: &Request,
+    message: EndTxnRequest,
+) -> Result<Result<ProducerIdAndEpoch, txn::Error>, ErrorCode> {
     let broker = &request.broker;
     if message.committed {
         broker.holds.commits_allowed(&broker.env).await;
@@ -58,11 +66,10 @@ async fn end(request: &Request, message: EndTxnRequest) -> Result<ProducerIdAndE
     loop {
         let answer = broker.transactions.call(&ask.transactional_id, ask.clone()).await;
         match answer.map_err(error_map::coordination)? {
-            Ok(producer) => return Ok(producer),
             Err(txn::Error::ProducerIdNeeded) if ask.new_producer_id.is_none() => {
                 ask.new_producer_id = Some(broker.next_producer_id().await?);
             }
-            Err(error) => return Err(error_map::txn(&error)),
+            decision => return Ok(decision),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use records::{ProducedBatch, Rejection};
+use replica::ProducerError;
 use replication::{AppendError, Appended, Partition};
 use requests::{Handled, Operation, Reply, Resource};
 use wire::messages::{
@@ -22,7 +23,9 @@ use crate::leader_hint::LeaderHints;
 use crate::request::Request;
 use crate::schemas::SchemaViolations;
 use crate::topic_name;
+use crate::transactions::membership::Support;
 use crate::transactions::producing::{self, BatchError, BatchPosition, Verification};
+use crate::transactions::rejections;
 
 /// `acks` of a client that wants no response.
 const NONE: i16 = 0;
@@ -140,7 +143,12 @@ fn append(
     let topics = message.topic_data.into_iter().enumerate();
     let responses = topics.map(|(position, topic)| produce.topic(position, topic));
     let responses: Vec<_> = responses.collect();
-    let Produce { waiting, hints, .. } = produce;
+    let Produce { waiting, hints, is_superseded, .. } = produce;
+    if is_superseded {
+        // An error code would make a client that is still there retry on the same connection.
+        let reason = "a produce request arrived after its producer had moved to a newer connection";
+        return Handled::Done(Reply::Close(reason));
+    }
     if acks == NONE {
         // The client learns of an error by the closed connection (kafka-apis 13).
         let is_refused = |topic: &TopicProduceResponse| {
@@ -263,6 +271,8 @@ struct Produce<'a> {
     hints: LeaderHints,
     now_ms: i64,
     violations: SchemaViolations,
+    /// The request may be a delayed one of an aborted transaction.
+    is_superseded: bool,
 }
 
 impl<'a> Produce<'a> {
@@ -280,6 +290,7 @@ impl<'a> Produce<'a> {
             hints: LeaderHints::default(),
             now_ms: request.broker.env.clock().wall_ms(),
             violations,
+            is_superseded: false,
         }
     }
 
@@ -353,14 +364,15 @@ impl<'a> Produce<'a> {
     }
 
     fn append(
-        &self,
+        &mut self,
         target: &Target<'_>,
         record_data: &Bytes,
     ) -> Result<(Arc<Partition>, Appended), NotAppended> {
         let batch = ProducedBatch::new(record_data, self.request.version >= ZSTD)
             .map_err(|rejection| NotAppended::Invalid(rejection, None))?;
         let verified = self.verification.of(target.position).map_err(NotAppended::Other)?;
-        let broker = &self.request.broker;
+        let request = self.request;
+        let (broker, client) = (&request.broker, &request.client_id);
         let replica = broker.replicas.get(target.topic, target.index).map_err(|error| {
             broker.failures.produce.add(1);
             NotAppended::from(AppendError::from(error))
@@ -369,18 +381,22 @@ impl<'a> Produce<'a> {
             // The topic was recreated after its ID was resolved.
             return Err(NotAppended::Other(ErrorCode::UnknownTopicId.into()));
         }
+        let keeps_epoch = batch.header().is_transactional()
+            && !Support::of_produce(request.version).bumps_epoch();
+        let connection = keeps_epoch.then(|| request.connection.id());
         let rules = replica.produce_rules();
         let valid = broker.codecs.with(|codecs| batch.validate(&rules, self.now_ms, codecs));
         let appended = match valid {
             Ok(valid) => replica
-                .append_produced(valid, self.acks, verified, self.now_ms)
-                .map_err(NotAppended::from),
+                .append_from_client(valid, self.acks, verified, client, connection, self.now_ms)
+                .map_err(
+                    |error| if keeps_epoch { self.reject(target, error) } else { error.into() },
+                ),
             Err(rejection) => Err(NotAppended::after_validation(rejection, &replica)),
         };
         match appended {
             Ok(appended) => {
                 let records = appended.awaits.end_offset - appended.base_offset;
-                let client = &self.request.client_id;
                 broker.writers.count(client, target.topic, records, self.now_ms);
                 Ok((replica, appended))
             }
@@ -389,6 +405,22 @@ impl<'a> Produce<'a> {
                 Err(error)
             }
         }
+    }
+
+    /// Handles the errors that keep a batch out of the wrong transaction.
+    fn reject(&mut self, target: &Target<'_>, error: AppendError) -> NotAppended {
+        let AppendError::Producer(cause) = &error else { return error.into() };
+        match *cause {
+            ProducerError::SupersededConnection { .. } => self.is_superseded = true,
+            ProducerError::OutOfOrderSequence { base_sequence, last_sequence, .. }
+                if base_sequence <= last_sequence => {}
+            _ => return error.into(),
+        }
+        let what = format!("a batch for {}-{}", target.topic, target.index);
+        rejections::log(self.request, &what, cause);
+        // The client then aborts and gets a new epoch (KIP-360). OUT_OF_ORDER_SEQUENCE_NUMBER would be
+        // fatal to librdkafka.
+        NotAppended::Other(ErrorCode::UnknownProducerId.into())
     }
 
     fn invalid_batch(
@@ -485,7 +517,13 @@ impl NotAppended {
 
 impl From<AppendError> for NotAppended {
     fn from(error: AppendError) -> Self {
-        let message = error.answered_message().map(Str::from);
+        let message = match &error {
+            AppendError::Producer(ProducerError::TooManyProducers { .. }) => {
+                Some(error.to_string())
+            }
+            _ => error.answered_message(),
+        };
+        let message = message.map(Str::from);
         Self::Other(BatchError { code: error_map::append(&error), message })
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod markers;
 pub(crate) mod membership;
 pub(crate) mod membership_request;
 pub(crate) mod producing;
+pub(crate) mod rejections;
 
 use std::sync::{Arc, Weak};
 

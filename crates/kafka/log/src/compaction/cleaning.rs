@@ -38,6 +38,8 @@ pub struct CleaningOptions {
     pub buffer_bytes: usize,
     /// `delete.retention.ms` of the topic.
     pub delete_retention_ms: i64,
+    /// How long tombstones and transaction markers stay past their delete horizon.
+    pub horizon_delay_ms: i64,
     /// The time, ms since the epoch.
     pub now_ms: i64,
     /// The random hash key, which producers cannot predict.
@@ -143,7 +145,7 @@ impl Cleaning {
         last_stable_offset: i64,
         options: CleaningOptions,
     ) -> Option<Self> {
-        if cleanable.first_uncleanable_offset > last_stable_offset {
+        if cleanable.first_uncleanable_offset > last_stable_offset || log.is_incomplete() {
             return None;
         }
         let segments = log.shared.segments.load_full();
@@ -288,7 +290,8 @@ impl Cleaning {
         let first_dirty_offset = self.cleanable.first_dirty_offset;
         let mut clean = self.segments[..count].iter();
         if let Some(last) = clean.rfind(|segment| segment.base_offset < first_dirty_offset) {
-            let retention_ms = self.options.delete_retention_ms;
+            let CleaningOptions { delete_retention_ms, horizon_delay_ms, .. } = self.options;
+            let retention_ms = delete_retention_ms.saturating_add(horizon_delay_ms);
             self.legacy_horizon_ms = modified_ms(last)?.saturating_sub(retention_ms);
         }
         self.phase = Phase::Copying { groups, copy: None };
@@ -341,6 +344,7 @@ impl Cleaning {
         let rules = Rules {
             now_ms: self.options.now_ms,
             delete_retention_ms: self.options.delete_retention_ms,
+            horizon_delay_ms: self.options.horizon_delay_ms,
             upper_bound_offset: self.cleanable.first_uncleanable_offset,
         };
         let before = copy.output.size();

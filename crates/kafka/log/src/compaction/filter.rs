@@ -34,6 +34,8 @@ pub(crate) struct Rules {
     pub(crate) now_ms: i64,
     /// `delete.retention.ms`.
     pub(crate) delete_retention_ms: i64,
+    /// How long tombstones and markers stay past their delete horizon.
+    pub(crate) horizon_delay_ms: i64,
     /// Where the cleaning ends: the batch that ends there keeps its header, so that the last
     /// offset is not lost.
     pub(crate) upper_bound_offset: i64,
@@ -76,8 +78,8 @@ impl Filter {
         rules: &Rules,
     ) -> Result<Kept, Error> {
         let is_obsolete = self.transactions.observe(batch)?;
-        let is_past_horizon =
-            batch.delete_horizon_ms().is_some_and(|horizon| horizon <= rules.now_ms);
+        let passed_ms = rules.now_ms.saturating_sub(rules.horizon_delay_ms);
+        let is_past_horizon = batch.delete_horizon_ms().is_some_and(|it| it <= passed_ms);
         // A marker is retained as long as a tombstone.
         let drops_all = is_obsolete && (!batch.is_control() || is_past_horizon);
         let keeps_header =
@@ -164,7 +166,12 @@ mod tests {
 
     use super::*;
 
-    const RULES: Rules = Rules { now_ms: 1000, delete_retention_ms: 50, upper_bound_offset: 100 };
+    const RULES: Rules = Rules {
+        now_ms: 1000,
+        delete_retention_ms: 50,
+        horizon_delay_ms: 0,
+        upper_bound_offset: 100,
+    };
 
     fn batch(records: &[(i64, Option<&str>, Option<&str>)], producer: Option<i64>) -> Bytes {
         let mut builder = BatchBuilder::new(records[0].0);
@@ -235,6 +242,9 @@ mod tests {
         let at = |now_ms| Rules { now_ms, ..RULES };
         assert_eq!(kept(&mut filter, &stamped, &map, &at(1049)), Kept::Whole);
         assert_eq!(offsets(&kept(&mut filter, &stamped, &map, &at(1050))), [1]);
+        let delayed = |now_ms| Rules { horizon_delay_ms: 7, ..at(now_ms) };
+        assert_eq!(kept(&mut filter, &stamped, &map, &delayed(1056)), Kept::Whole);
+        assert_eq!(offsets(&kept(&mut filter, &stamped, &map, &delayed(1057))), [1]);
     }
 
     #[test]

@@ -27,7 +27,7 @@ mod chunk;
 mod cleaning;
 mod filter;
 mod offset_map;
-mod output;
+pub(crate) mod output;
 mod pace;
 mod plan;
 mod progress;

@@ -1,4 +1,4 @@
-//! The segment that a cleaning writes.
+//! The segment that a cleaning or a refill writes.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::log::listing;
 use crate::segment::Segment;
 use crate::segment::active::Active;
 use crate::segment::txn_index;
-use crate::{Error, SegmentFile};
+use crate::{Error, SegmentFile, Writer};
 
 /// Writeback starts after this many bytes, so that the final sync does not stall request handling.
 const WRITEBACK_BYTES: u32 = 4 << 20;
@@ -86,6 +86,7 @@ impl Output {
     }
 
     fn write(&mut self) -> Result<(), Error> {
+        self.segment.home.dir.admit_for(Writer::Internal, self.buf.len())?;
         let position = self.segment.size();
         self.segment.log().write_all_at(&self.buf, position.into())?;
         let end = position + self.buf.len() as u32;

@@ -70,8 +70,13 @@ impl StreamCleaning {
         aborted: Vec<AbortedTransaction>,
         segment_end: i64,
     ) -> Result<(Vec<u8>, Vec<AbortedTransaction>), Error> {
-        let CleaningOptions { now_ms, delete_retention_ms, .. } = self.options;
-        let rules = Rules { now_ms, delete_retention_ms, upper_bound_offset: segment_end };
+        let CleaningOptions { now_ms, delete_retention_ms, horizon_delay_ms, .. } = self.options;
+        let rules = Rules {
+            now_ms,
+            delete_retention_ms,
+            horizon_delay_ms,
+            upper_bound_offset: segment_end,
+        };
         self.filter.transactions.expect(aborted);
         let mut kept = Vec::new();
         for batch in batches(bytes) {

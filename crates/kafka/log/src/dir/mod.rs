@@ -1,9 +1,11 @@
 //! One entry of `log.dirs`.
 
+pub(crate) mod ballast;
 pub(crate) mod encryption;
 pub(crate) mod home;
 pub(crate) mod open_files;
 pub(crate) mod space;
+pub(crate) mod stalls;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -20,6 +22,7 @@ use wire::Uuid;
 use crate::dir::encryption::Encryption;
 use crate::dir::open_files::OpenFiles;
 use crate::dir::space::Room;
+use crate::dir::stalls::Writes;
 use crate::format::checkpoint::{OffsetCheckpoint, decode_offsets, encode_offsets};
 use crate::format::clean_shutdown::{self, CLEAN_SHUTDOWN_FILE};
 use crate::format::running::{self, RUNNING_FILE};
@@ -52,6 +55,7 @@ struct State {
     /// Why the directory is offline, if it is.
     offline: OnceLock<Arc<str>>,
     room: Room,
+    writes: Writes,
     replicas: AtomicUsize,
     removals: Mutex<Vec<Removal>>,
     /// The truncation offsets of logs truncated since the recovery points were written. The lock is
@@ -110,6 +114,7 @@ impl LogDir {
             open_files,
             offline,
             room: Room::new(min_free_bytes, total),
+            writes: Writes::default(),
             replicas: AtomicUsize::new(0),
             removals: Mutex::default(),
             cut: Mutex::default(),
@@ -199,14 +204,6 @@ impl LogDir {
         &self.0.open_files
     }
 
-    /// Checks that `bytes` more leave enough free disk space (`log.dirs.min.free.bytes`).
-    ///
-    /// # Errors
-    /// [`Error::LowSpace`]. It clears when space is freed.
-    pub fn admit(&self, bytes: usize) -> Result<(), Error> {
-        self.0.room.admit(self.files(), self.path(), bytes)
-    }
-
     /// Checks that the directory is online.
     ///
     /// # Errors
@@ -241,7 +238,11 @@ impl LogDir {
     /// directory offline.
     pub(crate) fn written<T>(&self, path: &Path, result: io::Result<T>) -> Result<T, Error> {
         match result {
-            Err(error) if is_full(&error) => Err(Error::NoSpace { path: path.to_owned() }),
+            Err(error) if is_full(&error) => {
+                self.0.room.check_next_append();
+                ballast::release(self.files(), self.path());
+                Err(Error::NoSpace { path: path.to_owned() })
+            }
             result => self.checked(path, result),
         }
     }

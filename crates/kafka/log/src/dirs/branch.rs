@@ -61,7 +61,8 @@ impl Log {
         let following = segments.starting_at(log_start_offset);
         let count = following.partition_point(|segment| segment.base_offset <= end_offset);
         let is_here = (log_start_offset..=log_end_offset).contains(&end_offset)
-            && segments.first().base_offset <= log_start_offset;
+            && segments.first().base_offset <= log_start_offset
+            && !self.is_incomplete();
         let (last, closed) =
             following[..count].split_last().filter(|_| is_here).ok_or(out_of_range)?;
         let is_flushed = |pair: &&[Arc<Segment>]| {
@@ -120,6 +121,7 @@ impl LogDirs {
                 log_start_offset: point.log_start_offset,
                 cleaned_up_to: point.cleaned_up_to.map(|it| it.min(point.last.base_offset)),
                 clean: false,
+                is_replicated: false,
                 now_ms: self.now_ms(),
             };
             let log = load::load(home, known)?;

@@ -57,6 +57,7 @@ impl LockedLog {
             log_start_offset: log.log_start_offset(),
             cleaned_up_to: log.cleaned_up_to(),
             clean,
+            is_replicated: log.is_incomplete(),
             now_ms,
         };
         let kind = ReplicaDirName::parse(&name).map_or(ReplicaKind::Current, |name| name.kind);

@@ -19,7 +19,7 @@ use wire::Uuid;
 use crate::dir::encryption::Encryption;
 use crate::dir::home::Home;
 use crate::dir::open_files::OpenFiles;
-use crate::dir::{LogDir, Stop};
+use crate::dir::{LogDir, Stop, ballast};
 use crate::dirs::identity::Identity;
 use crate::dirs::locked::LockedLog;
 use crate::dirs::stray::Stray;
@@ -62,6 +62,9 @@ pub struct LogDirs {
 
 /// Returns the settings of a topic's logs.
 pub type SettingsOf = dyn Fn(&TopicPartition) -> Arc<LogSettings> + Send + Sync;
+
+/// Tells whether a partition has replicas on other brokers.
+type IsReplicated = dyn Fn(&TopicPartition) -> bool + Send + Sync;
 
 /// What was found in the log directories.
 #[derive(Debug, Default)]
@@ -118,6 +121,7 @@ impl LogDirs {
         keyring: Keyring,
     ) -> Result<Self, Error> {
         let open_files = Arc::new(OpenFiles::new(options.open_files_max));
+        options.dirs.iter().for_each(|dir| ballast::release_if_full(env.files(), dir));
         let Identity { cluster_id, is_new, dirs } = identity::establish(env, &options)?;
         let mut previous_broker_epoch = None;
         let dirs = dirs.into_iter().map(|mut found| {
@@ -199,9 +203,18 @@ impl LogDirs {
     ///
     /// A directory that fails meanwhile is offline, and its replicas are in [`Loaded::failed`].
     pub async fn load(&self, settings_of: Arc<SettingsOf>) -> Loaded {
+        self.load_replicas(settings_of, Arc::new(|_| false)).await
+    }
+
+    /// As [`load`](Self::load), and finds what is [missing](Log::missing) in replicated logs.
+    pub async fn load_replicas(
+        &self,
+        settings_of: Arc<SettingsOf>,
+        is_replicated: Arc<IsReplicated>,
+    ) -> Loaded {
         let mut workers = Vec::new();
         for dir in &self.dirs {
-            let work = match self.plan(dir, &settings_of) {
+            let work = match self.plan(dir, &settings_of, &is_replicated) {
                 Ok(work) => Arc::new(Mutex::new(work)),
                 // The directory is offline by now, and the error was logged.
                 Err(_) => continue,
@@ -222,7 +235,12 @@ impl LogDirs {
         loaded
     }
 
-    fn plan(&self, dir: &LogDir, settings_of: &Arc<SettingsOf>) -> Result<Work, Error> {
+    fn plan(
+        &self,
+        dir: &LogDir,
+        settings_of: &Arc<SettingsOf>,
+        is_replicated: &Arc<IsReplicated>,
+    ) -> Result<Work, Error> {
         let entries = dir.checked(dir.path(), dir.files().read_dir(dir.path()))?;
         // Partitions of a topic follow each other, and share its name.
         let mut topic: Arc<str> = Arc::default();
@@ -251,6 +269,7 @@ impl LogDirs {
             high_watermarks: dir.read_offsets(OffsetCheckpoint::HighWatermark)?,
             cleaned_up_to: dir.read_offsets(OffsetCheckpoint::CleanerOffset)?,
             settings_of: settings_of.clone(),
+            is_replicated: is_replicated.clone(),
             now_ms: self.now_ms(),
         })
     }
@@ -293,6 +312,7 @@ impl LogDirs {
             log_start_offset: of(OffsetCheckpoint::LogStartOffset)?,
             cleaned_up_to: None,
             clean: false,
+            is_replicated: false,
             now_ms: self.now_ms(),
         };
         load::load(Arc::new(Home::new(dir.clone(), name)), known)
@@ -387,6 +407,7 @@ impl LogDirs {
             log_start_offset: 0,
             cleaned_up_to: None,
             clean: true,
+            is_replicated: false,
             now_ms: self.now_ms(),
         };
         let mut log = load::load(Arc::new(Home::new(dir.clone(), name)), known)?;
@@ -453,6 +474,7 @@ struct Work {
     high_watermarks: HashMap<TopicPartition, i64>,
     cleaned_up_to: HashMap<TopicPartition, i64>,
     settings_of: Arc<SettingsOf>,
+    is_replicated: Arc<IsReplicated>,
     now_ms: i64,
 }
 
@@ -475,6 +497,7 @@ impl Work {
         let known = Known {
             settings: (self.settings_of)(&topic_partition),
             cleaned_up_to: of(&self.cleaned_up_to).filter(|_| is_current),
+            is_replicated: is_current && (self.is_replicated)(&topic_partition),
             topic_partition,
             recovery_point,
             log_start_offset,

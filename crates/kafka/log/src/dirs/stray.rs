@@ -84,6 +84,7 @@ impl LogDirs {
             log_start_offset: 0,
             cleaned_up_to: None,
             clean: false,
+            is_replicated: false,
             now_ms: self.now_ms(),
         };
         load::load(Arc::new(Home::new(stray.dir.clone(), stray.name.clone())), known)

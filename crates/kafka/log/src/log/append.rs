@@ -6,6 +6,7 @@ use bytes::Bytes;
 use records::{BatchHeader, BatchView, EndTxnMarker, StampedBatch, batches};
 
 use crate::Error;
+use crate::dir::stalls::RunningWrite;
 use crate::log::Log;
 use crate::log::jumps::JUMP_MIN;
 use crate::log::roll::Incoming;
@@ -50,6 +51,7 @@ impl Log {
             None
         };
         let incoming = Incoming::of(&header);
+        let _running = RunningWrite::begin(self.home());
         let rolled = self.prepare(&incoming, now_ms)?;
         let segment = self.active_segment();
         let position = segment.size();
@@ -132,6 +134,7 @@ impl Log {
         group: &Group,
         now_ms: i64,
     ) -> Result<AppendInfo, Error> {
+        let _running = RunningWrite::begin(self.home());
         let rolled = self.prepare(&group.incoming, now_ms)?;
         let segment = self.active_segment();
         let position = segment.size();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use env::OpenOptions;
 
 use crate::dir::home::Home;
+use crate::dir::stalls::RunningWrite;
 use crate::format::checkpoint::{LEADER_EPOCH_CHECKPOINT, encode_leader_epochs};
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
 use crate::log::Log;
@@ -33,6 +34,8 @@ pub struct FlushJob {
     extent: Extent,
     /// The reference count shows the log that this job is still in flight.
     _unended: Arc<()>,
+    /// Other flushes than those that producers wait for take seconds on a healthy disk under load.
+    _awaited: Option<RunningWrite>,
 }
 
 /// How much of a log a flush makes durable.
@@ -247,6 +250,7 @@ impl Log {
         extent: Extent,
     ) -> FlushJob {
         let jobs = Arc::clone(self.jobs.get_or_insert_default());
+        let is_awaited = extent == Extent::Records && self.settings.sync_appends;
         FlushJob {
             home: self.home().clone(),
             segments,
@@ -262,6 +266,7 @@ impl Log {
             truncations: self.home().written().truncations,
             extent,
             _unended: jobs,
+            _awaited: is_awaited.then(|| RunningWrite::begin(self.home())),
         }
     }
 
@@ -286,11 +291,12 @@ impl Log {
             }
             self.flushed_ms = self.flushed_ms.max(job.began_ms);
         }
-        if job.directory_changed {
-            self.first_on_disk = self.first_on_disk.max(job.first_base_offset);
-        }
         if job.extent == Extent::Records {
             return;
+        }
+        // Only now do the leader epochs begin there too; before, a load would find the start missing.
+        if job.directory_changed {
+            self.first_on_disk = self.first_on_disk.max(job.first_base_offset);
         }
         for segment in &job.segments {
             segment.offsets.release();

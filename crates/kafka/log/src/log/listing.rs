@@ -22,6 +22,10 @@ pub(crate) struct Listing {
     pub(crate) has_leader_epochs: bool,
     /// Whether there is a `partition.metadata`.
     pub(crate) has_metadata: bool,
+    /// The base offsets of the segments that were marked for deletion.
+    pub(crate) deleted: Vec<i64>,
+    /// The base offsets of other segments of which only index files were left.
+    pub(crate) orphans: Vec<i64>,
 }
 
 impl Listing {
@@ -39,6 +43,8 @@ impl Listing {
                 name => names.extend(SegmentFileName::parse(name)),
             }
         }
+        let deleted = names.iter().filter(|name| name.stage == SegmentFileStage::Deleted);
+        listing.deleted = deleted.map(|name| name.base_offset).collect();
         for file in finish_cleaning(home, names)? {
             match file.file {
                 SegmentFile::ProducerSnapshot => listing.snapshots.push(file.base_offset),
@@ -53,6 +59,7 @@ impl Listing {
     fn remove_orphans(&mut self, home: &Home) -> Result<(), Error> {
         let orphans = self.segments.extract_if(.., |_, files| !files.contains(&SegmentFile::Log));
         for (base_offset, files) in orphans {
+            self.orphans.extend(Some(base_offset).filter(|it| !self.deleted.contains(it)));
             for file in files {
                 let name = file.name(base_offset);
                 tracing::warn!(

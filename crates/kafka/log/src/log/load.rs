@@ -14,7 +14,7 @@ use crate::log::listing::{self, Listing};
 use crate::log::producer_snapshot::Snapshots;
 use crate::log::recovery::{End, Known, Recovery};
 use crate::log::repair::rebuild_indexes;
-use crate::log::{Log, Parts, key};
+use crate::log::{Log, Parts, aborted, key, missing};
 use crate::segment::Segment;
 use crate::segment::scan::{LOOKUP_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
@@ -30,31 +30,28 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     } else {
         LeaderEpochs::default()
     };
+    let epochs_start = epochs.earliest().map(|entry| entry.start_offset);
     let mut recovery = Recovery::new(&home, &known, epochs, listing.snapshots);
     let end = find_end(&home, &known, &mut recovery, &mut segments)?;
-    let (active, end_offset) = match end {
-        Some(end) => end,
-        None => {
-            let base_offset = known.log_start_offset;
-            let segment = Arc::new(Segment::new(home.clone(), base_offset));
-            if base_offset > 0 {
-                // Only the segment's file name records where an empty log starts.
-                segment.create_files()?;
-            }
-            segments.push(segment);
-            (known.new_active(base_offset), base_offset)
-        }
-    };
+    let (active, end_offset) = end.map_or_else(|| begin_empty(&home, &known, &mut segments), Ok)?;
     // A closed segment is the last one again if its successor was never written.
     segments.last().map_or(Ok(()), |last| last.unshare())?;
     let first = segments.first().map_or(0, |segment| segment.base_offset);
-    let log_start_offset = if known.settings.tiered {
-        known.log_start_offset
-    } else {
-        known.log_start_offset.max(first)
+    // Retention deletes segments before the leader epochs are written. Those that compaction has
+    // marked for deletion were replaced, and explain no loss.
+    let expired = || listing.deleted.iter().filter(|_| !known.settings.compact);
+    let is_lost = |start: &i64| !expired().any(|base| (*start..first).contains(base));
+    let lost_start = epochs_start.filter(|it| known.is_replicated && *it < first).filter(is_lost);
+    let local_start = match lost_start.filter(|_| !known.settings.tiered) {
+        Some(start) => known.log_start_offset.max(start),
+        None => known.log_start_offset.max(first),
     };
+    let log_start_offset = if known.settings.tiered { known.log_start_offset } else { local_start };
+    let is_compacted = known.settings.compact || known.cleaned_up_to.is_some();
+    let find_missing = || missing::find(&segments, local_start, is_compacted, &listing.orphans);
+    let missing = known.is_replicated.then(find_missing).transpose()?.flatten();
     let whole = known.clean && !recovery.damaged;
-    if recovery.damaged {
+    if recovery.damaged || (known.is_replicated && end_offset < known.recovery_point) {
         home.dir.records_are_lost();
     }
     let recovery_point = if whole { end_offset } else { known.recovery_point.min(end_offset) };
@@ -80,10 +77,27 @@ pub(crate) fn load(home: Arc<Home>, known: Known) -> Result<Log, Error> {
     log.producers = state.producers;
     log.snapshots = Snapshots::new(state.snapshots, state.pending_snapshots);
     log.rolled = state.rolled;
+    log.missing = missing;
     // Writes from before a crash may not be durable yet.
     log.metadata_changed = !known.clean && topic_id.is_some();
     log.doubt_directory(!whole);
     Ok(log)
+}
+
+/// Adds the first segment to a log that has none.
+fn begin_empty(
+    home: &Arc<Home>,
+    known: &Known,
+    segments: &mut Vec<Arc<Segment>>,
+) -> Result<End, Error> {
+    let base_offset = known.log_start_offset;
+    let segment = Arc::new(Segment::new(home.clone(), base_offset));
+    if base_offset > 0 {
+        // Only the segment's file name records where an empty log starts.
+        segment.create_files()?;
+    }
+    segments.push(segment);
+    Ok((known.new_active(base_offset), base_offset))
 }
 
 /// Finds where the log ends; `None` if nothing is left of it.
@@ -135,6 +149,7 @@ fn open_segments(
     known: &Known,
 ) -> Result<Vec<Arc<Segment>>, Error> {
     let mut segments = Vec::with_capacity(listing.segments.len());
+    let mut unindexed = Vec::new();
     let bases: Vec<i64> = listing.segments.keys().copied().collect();
     let recovered = if known.clean {
         i64::MAX
@@ -158,7 +173,7 @@ fn open_segments(
             segments.push(Arc::new(Segment::new(home.clone(), base_offset)));
             continue;
         }
-        let mut segment = Arc::new(Segment::loaded(home.clone(), base_offset, size, files));
+        let segment = Arc::new(Segment::loaded(home.clone(), base_offset, size, files));
         let has_indexes =
             [SegmentFile::OffsetIndex, SegmentFile::TimeIndex].iter().all(|f| files.contains(f));
         if base_offset < recovered && !has_indexes {
@@ -166,9 +181,14 @@ fn open_segments(
                 path = %path.display(),
                 "rebuilding the missing index files of a segment"
             );
-            segment = rebuild_indexes(&segment, &known.settings)?;
+            unindexed.push(segments.len());
         }
         segments.push(segment);
+    }
+    // First, since only the absence of the other indexes shows that a transaction index may be lost.
+    aborted::rebuild(&segments, &unindexed)?;
+    for nth in unindexed {
+        segments[nth] = rebuild_indexes(&segments[nth], &known.settings)?;
     }
     Ok(segments)
 }

@@ -1,5 +1,6 @@
 //! A partition's log.
 
+mod aborted;
 pub(crate) mod append;
 pub(crate) mod cleaned_up_to;
 pub(crate) mod export;
@@ -9,10 +10,12 @@ pub(crate) mod key;
 pub(crate) mod listing;
 pub(crate) mod load;
 mod mend;
+pub(crate) mod missing;
 pub(crate) mod offset_for_time;
 pub mod producer_snapshot;
 pub(crate) mod read;
 pub(crate) mod recovery;
+pub(crate) mod refill;
 mod reframe;
 pub(crate) mod repair;
 pub(crate) mod replay;
@@ -38,6 +41,7 @@ use crate::dir::home::Home;
 use crate::format::partition_metadata;
 use crate::format::partition_metadata::PARTITION_METADATA_FILE;
 use crate::log::cleaned_up_to::CleanedUpTo;
+use crate::log::missing::Missing;
 use crate::log::producer_snapshot::Snapshots;
 use crate::log::read::LogReader;
 use crate::segment::Segment;
@@ -95,6 +99,7 @@ pub struct Log {
     /// checkpoint holds.
     pub(crate) cleaned_up_to: CleanedUpTo,
     pub(crate) snapshots: Snapshots,
+    pub(crate) missing: Option<Box<Missing>>,
 }
 
 /// The parts of a log, as loaded from its files.
@@ -127,7 +132,7 @@ impl Log {
             let unflushed = segments.starting_at(parts.recovery_point).iter();
             unflushed_bytes = unflushed.map(|segment| u64::from(segment.size())).sum();
         }
-        let first_on_disk = shared.segments.load().first().base_offset;
+        let first_on_disk = shared.segments.load().first().base_offset.min(parts.log_start_offset);
         Self {
             shared: Arc::new(shared),
             topic_partition: parts.topic_partition,
@@ -150,6 +155,7 @@ impl Log {
             producers: ProducerStates::new(parts.log_end_offset),
             cleaned_up_to: CleanedUpTo::default(),
             snapshots: Snapshots::default(),
+            missing: None,
         }
     }
 

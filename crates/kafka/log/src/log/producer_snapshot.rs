@@ -1,6 +1,8 @@
 //! Producer snapshots: the producer state at an offset (kafka-storage 3.5).
 
+use std::collections::HashSet;
 use std::io;
+use std::ops::Range;
 
 use records::crc32c;
 use replica::{ProducerSnapshotEntry, ProducerStates};
@@ -8,12 +10,18 @@ use wire::stored::storage::producer_snapshot::{ProducerEntry, ProducerSnapshot};
 use wire::{Bytes, Reader, Writer};
 
 use crate::dir::home::Home;
-use crate::log::Log;
+use crate::log::{Log, replay};
+use crate::segment::list::Segments;
 use crate::{Error, SegmentFile};
 
 const VERSION: i16 = 1;
 /// Version and checksum; the checksum covers what follows.
 const UNCHECKED: usize = 2 + 4;
+/// A replay may restore this many evicted producers of a log.
+const RESTORED_MAX: usize = 1_000;
+/// A replay drops evicted producers after this many offsets, but at most [`REPLAY_STEPS_MAX`] times.
+const REPLAY_STEP_MIN: i64 = 1 << 16;
+const REPLAY_STEPS_MAX: i64 = 256;
 
 /// Writes a snapshot file's bytes.
 pub fn encode(producers: impl ExactSizeIterator<Item = ProducerSnapshotEntry>) -> Vec<u8> {
@@ -121,6 +129,57 @@ pub(crate) fn load_newest(
     Ok(ProducerStates::new(log_start_offset))
 }
 
+/// The producer IDs in a snapshot that a recovery or truncation discards. All others were evicted or
+/// had expired, and an older snapshot and the batches after it must not bring them back.
+pub(crate) struct Survivors(Option<HashSet<i64>>);
+
+impl Survivors {
+    /// Reads the newest snapshot, if it is above `offset` and valid.
+    pub(crate) fn above(home: &Home, snapshots: &[i64], offset: i64) -> Self {
+        Self(snapshots.last().filter(|newest| **newest > offset).and_then(|newest| {
+            let path = home.segment_file(SegmentFile::ProducerSnapshot, *newest);
+            let entries = decode(&home.dir.files().read(&path).ok()?).ok()?;
+            Some(entries.iter().map(|entry| entry.producer_id).collect())
+        }))
+    }
+
+    /// Replays the batches at `offsets` into `producers`. If that drops producers, a new snapshot
+    /// records it for the next recovery.
+    pub(crate) fn replay(
+        self,
+        home: &Home,
+        snapshots: &mut Vec<i64>,
+        producers: &mut ProducerStates,
+        segments: &Segments,
+        offsets: Range<i64>,
+    ) -> Result<(), Error> {
+        let Range { start, end } = offsets;
+        let Some(ids) = self.0 else { return replay::producers(producers, segments, start, end) };
+        let (mut to, mut has_dropped) = (start.max(producers.end_offset()), false);
+        let step = (end.saturating_sub(to) / REPLAY_STEPS_MAX).max(REPLAY_STEP_MIN);
+        loop {
+            to = to.saturating_add(step).min(end);
+            replay::producers(producers, segments, start, to)?;
+            if producers.len() > ids.len() + RESTORED_MAX {
+                producers.retain(|id| ids.contains(&id));
+                has_dropped = true;
+            }
+            if to == end {
+                break;
+            }
+        }
+        if has_dropped {
+            match write(home, end, &encode(producers.snapshot())) {
+                Ok(()) if snapshots.last() != Some(&end) => snapshots.push(end),
+                // A log must also load on a full disk.
+                Ok(()) | Err(Error::NoSpace { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+}
+
 /// The producer snapshots of a log.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
@@ -134,12 +193,39 @@ struct Lists {
     offsets: Vec<i64>,
     /// The snapshots that the next flush writes.
     pending: Vec<(i64, Vec<u8>)>,
+    /// Each snapshot below this offset was at the base of a segment, when `checked_segments` began
+    /// below it.
+    checked_offset: i64,
+    checked_segments: usize,
+}
+
+impl Lists {
+    /// Forgets and returns the snapshots for [`remove_old`]. It runs after every flush, so it checks
+    /// a snapshot again only if segments were removed.
+    fn take_old<S>(&mut self, segments: &[S], base_offset: impl Fn(&S) -> i64) -> Vec<i64> {
+        let pending = self.pending.first().map_or(i64::MAX, |(offset, _)| *offset);
+        let written = self.offsets.partition_point(|offset| *offset < pending);
+        let Some(newest) = written.checked_sub(1) else { return Vec::new() };
+        let below = |offset: i64| segments.partition_point(|it| base_offset(it) < offset);
+        let first = if below(self.checked_offset) == self.checked_segments {
+            self.offsets[..newest].partition_point(|offset| *offset < self.checked_offset)
+        } else {
+            0
+        };
+        self.checked_offset = self.offsets[newest];
+        self.checked_segments = below(self.checked_offset);
+        let is_old =
+            |at: &mut i64| segments.get(below(*at)).is_none_or(|it| base_offset(it) != *at);
+        self.offsets.extract_if(first..newest, is_old).collect()
+    }
 }
 
 impl Snapshots {
     pub(crate) fn new(offsets: Vec<i64>, pending: Vec<(i64, Vec<u8>)>) -> Self {
         let is_empty = offsets.is_empty() && pending.is_empty();
-        Self { lists: (!is_empty).then(|| Box::new(Lists { offsets, pending })) }
+        Self {
+            lists: (!is_empty).then(|| Box::new(Lists { offsets, pending, ..Lists::default() })),
+        }
     }
 
     pub(crate) fn offsets_mut(&mut self) -> &mut Vec<i64> {
@@ -169,6 +255,7 @@ impl Snapshots {
     pub(crate) fn split_off(&mut self, offset: i64) -> Vec<i64> {
         let Some(lists) = &mut self.lists else { return Vec::new() };
         let kept = lists.offsets.partition_point(|at| *at < offset);
+        (lists.checked_offset, lists.checked_segments) = (0, 0);
         lists.offsets.split_off(kept)
     }
 }
@@ -185,23 +272,26 @@ pub(crate) fn take(log: &mut Log) {
     lists.offsets.push(offset);
 }
 
+/// Takes a snapshot after an eviction, in place of any at the log end. The next flush writes it.
+pub fn retake(log: &mut Log) {
+    let offset = log.log_end_offset();
+    if let Some(lists) = &mut log.snapshots.lists {
+        lists.offsets.pop_if(|newest| *newest == offset);
+        lists.pending.retain(|(at, _)| *at != offset);
+    }
+    take(log);
+}
+
 /// Removes snapshots that no start-up would read: of those on the disk the newest and those at the
 /// base of a segment stay. One that cannot be removed is left to the next start.
 pub(crate) fn remove_old(log: &mut Log) {
     let Some(lists) = &mut log.snapshots.lists else { return };
     let segments = log.shared.segments.load();
-    let bases = segments.all();
-    let pending = lists.pending.first().map_or(i64::MAX, |(offset, _)| *offset);
-    let newest = lists.offsets.iter().copied().rfind(|offset| *offset < pending);
-    let home = log.shared.home.clone();
-    lists.offsets.retain(|&offset| {
-        let is_base = bases.binary_search_by_key(&offset, |s| s.base_offset).is_ok();
-        let stays = is_base || Some(offset) == newest || offset >= pending;
-        if !stays && let Err(error) = remove(&home, offset) {
+    for offset in lists.take_old(segments.all(), |segment| segment.base_offset) {
+        if let Err(error) = remove(&log.shared.home, offset) {
             tracing::warn!("cannot remove an old producer snapshot: {error}");
         }
-        stays
-    });
+    }
 }
 
 #[cfg(test)]
@@ -219,6 +309,27 @@ mod tests {
             coordinator_epoch: -1,
             current_txn_first_offset: -1,
         }
+    }
+
+    #[test]
+    fn a_flush_checks_only_new_snapshots() {
+        let mut bases: Vec<i64> = (0..10_000).map(|index| index * 10).collect();
+        let mut lists = Lists { offsets: bases.clone(), ..Lists::default() };
+        lists.offsets.push(99_995);
+        assert!(lists.take_old(&bases, |base| *base).is_empty());
+
+        bases.push(100_000);
+        lists.offsets.push(100_000);
+        let lookups = std::cell::Cell::new(0);
+        let old = lists.take_old(&bases, |base| {
+            lookups.set(lookups.get() + 1);
+            *base
+        });
+        assert_eq!(old, [99_995]);
+        assert!(lookups.get() < 100, "{lookups:?}");
+
+        bases.retain(|base| ![0, 500].contains(base));
+        assert_eq!(lists.take_old(&bases, |base| *base), [0, 500]);
     }
 
     #[test]

@@ -39,6 +39,8 @@ pub(crate) struct Known {
     pub(crate) cleaned_up_to: Option<i64>,
     /// Whether the log directory was shut down cleanly.
     pub(crate) clean: bool,
+    /// Whether other replicas may have what this one has lost, so that a search for it pays.
+    pub(crate) is_replicated: bool,
     pub(crate) now_ms: i64,
 }
 
@@ -270,6 +272,7 @@ impl<'a> Recovery<'a> {
         }
         // Later epochs are rebuilt from the batches, since the checkpoint may be stale.
         self.epochs_changed |= self.epochs.truncate_from_end(start);
+        let survivors = producer_snapshot::Survivors::above(self.home, &self.snapshots, start);
         // A snapshot above was taken of records that were not flushed.
         let kept = self.snapshots.partition_point(|offset| *offset <= start);
         for offset in self.snapshots.split_off(kept) {
@@ -282,7 +285,7 @@ impl<'a> Recovery<'a> {
             Some(before) => before.with(segment.clone()),
             None => Segments::new(vec![segment.clone()]),
         };
-        replay::producers(&mut producers, &log, from, start)?;
+        survivors.replay(self.home, &mut self.snapshots, &mut producers, &log, from..start)?;
         self.producers = Some(producers);
         Ok(())
     }

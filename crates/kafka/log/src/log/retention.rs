@@ -169,7 +169,8 @@ impl Log {
             })?;
             self.delete_first(large, Rule::Size, &mut expired, now_ms)?;
         }
-        if cleanup.retention_ms >= 0 {
+        // The age of a segment says nothing about missing records after it.
+        if cleanup.retention_ms >= 0 && !self.is_incomplete() {
             let segments = self.shared.segments.load_full();
             let old = deletable(facts(&segments, end), high_watermark, |index, _| {
                 Ok(age_ms(&segments.all()[index], now_ms)? > cleanup.retention_ms)

@@ -109,7 +109,7 @@ impl Log {
         self.active.give_back(closed)?;
         producer_snapshot::take(self);
         self.rolled.push(closed.clone());
-        self.shared.segments.store(Arc::new(segments.with(next)));
+        self.shared.segments.store(Arc::new(segments.rolled(next)));
         self.active = Active::new(now_ms, self.jitter_ms(base_offset));
         Ok(())
     }

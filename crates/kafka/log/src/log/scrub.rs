@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::log::read::LogReader;
 use crate::segment::Segment;
-use crate::segment::rot::{RottenBatch, note};
+use crate::segment::rot::{RottenBatch, is_good, note};
 use crate::segment::scan::{SCAN_CHUNK, Scanner};
 use crate::{Error, SegmentFile};
 
@@ -25,6 +25,8 @@ pub struct Scrubbing {
     nth: usize,
     position: u32,
     next_offset: i64,
+    /// The base offset of the segment after the last one, if it is known.
+    end_offset: i64,
 }
 
 /// What a step of a [`Scrubbing`] did.
@@ -44,6 +46,32 @@ impl LogReader {
         let segments = self.segments.load();
         let closed = segments.all().split_last().map_or(&[][..], |(_, closed)| closed);
         Scrubbing::of(closed.to_vec())
+    }
+
+    /// Starts to scrub the segment with `offset`, if it is closed. Also returns where it ends.
+    pub fn scrub_segment(&self, offset: i64) -> Option<(Scrubbing, i64)> {
+        let segments = self.segments.load();
+        let [segment, next, ..] = segments.starting_at(offset) else { return None };
+        let end_offset = next.base_offset;
+        Some((Scrubbing { end_offset, ..Scrubbing::of(vec![segment.clone()]) }, end_offset))
+    }
+
+    /// As [`scrub_segment`](Self::scrub_segment), but begins shortly before `offset`.
+    ///
+    /// # Errors
+    /// The index or the log cannot be read.
+    pub fn scrub_at(&self, offset: i64) -> Result<Scrubbing, Error> {
+        let Some((scrubbing, _)) = self.scrub_segment(offset) else {
+            return Ok(Scrubbing::of(Vec::new()));
+        };
+        let segment = &scrubbing.segments[0];
+        // A repair takes its first offset from the intact batch before the corrupt one.
+        let position = match segment.locate(offset - 1, segment.size()) {
+            Ok(Some(batch)) if is_good(segment, batch.position)? => batch.position,
+            Ok(_) | Err(Error::Corrupt { .. }) => 0,
+            Err(error) => return Err(error),
+        };
+        Ok(Scrubbing { position, ..scrubbing })
     }
 
     /// Returns where to resume after a read from `offset` failed with [`Error::Corrupt`]: the first
@@ -80,7 +108,12 @@ impl LogReader {
 
 impl Scrubbing {
     pub(crate) fn of(segments: Vec<Arc<Segment>>) -> Self {
-        Self { segments, nth: 0, position: 0, next_offset: i64::MIN }
+        Self { segments, nth: 0, position: 0, next_offset: i64::MIN, end_offset: i64::MAX }
+    }
+
+    /// The offset after the last intact batch that was read in the current segment.
+    pub fn next_offset(&self) -> i64 {
+        self.next_offset
     }
 
     /// Scrubs the next chunk; `None` at the end.
@@ -157,7 +190,7 @@ impl Scrubbing {
         let belongs = base_offset >= self.next_offset
             && last_offset >= base_offset
             && segment.can_hold(last_offset)
-            && next_segment.is_none_or(|next| last_offset < next.base_offset);
+            && last_offset < next_segment.map_or(self.end_offset, |next| next.base_offset);
         if belongs {
             Ok(())
         } else {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::log::Log;
 use crate::log::producer_snapshot;
-use crate::log::replay;
 use crate::segment::Segment;
 use crate::segment::active::Active;
 use crate::segment::index::IndexEntry;
@@ -32,6 +31,9 @@ impl Log {
             self.epochs_changed |= self.epochs.truncate_from_end(offset);
             return Ok(());
         }
+        // The log must not end inside a gap, which nothing would fill.
+        let around = self.missing().find(|it| it.source.is_none() && it.offsets.contains(&offset));
+        let offset = around.map_or(offset, |range| range.offsets.start);
         let segments = self.shared.segments.load_full();
         if offset < segments.first().base_offset {
             // A tiered log must not forget the records below `offset`: it fetches them again, or
@@ -51,6 +53,7 @@ impl Log {
         let home = self.home().clone();
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;
         self.home().written().truncations += 1;
+        self.truncate_missing(offset);
         last.unshare()?;
         let cut = self.shortened(last, offset, position)?;
         self.active = Active::new(now_ms, self.jitter_ms(cut.base_offset));
@@ -132,6 +135,7 @@ impl Log {
         self.cleaned_up_to.lower(offset, &home.dir, &self.topic_partition)?;
         self.home().written().truncations += 1;
         let segments = self.shared.segments.load_full();
+        self.missing = None;
         let first = Arc::new(Segment::new(self.home().clone(), offset));
         self.shared.segments.store(Arc::new(Segments::new(vec![first.clone()])));
         segments.all().iter().try_for_each(|segment| self.discard(segment, now_ms))?;
@@ -282,6 +286,8 @@ impl Log {
                 producer_snapshot::write(self.home(), at, &snapshot)?;
             }
         }
+        let survivors =
+            producer_snapshot::Survivors::above(self.home(), self.snapshots.offsets(), offset);
         for at in self.snapshots.split_off(offset + 1) {
             producer_snapshot::remove(self.home(), at)?;
         }
@@ -290,7 +296,8 @@ impl Log {
         let snapshots = self.snapshots.offsets_mut();
         let mut producers = producer_snapshot::load_newest(&home, snapshots, log_start_offset)?;
         producers.remove_expired(now_ms, self.settings.producer_id_expiration_ms);
-        replay::producers(&mut producers, &self.shared.segments.load(), log_start_offset, offset)?;
+        let segments = self.shared.segments.load_full();
+        survivors.replay(&home, snapshots, &mut producers, &segments, log_start_offset..offset)?;
         self.producers = producers;
         Ok(())
     }

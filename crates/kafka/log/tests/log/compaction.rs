@@ -36,6 +36,7 @@ pub(crate) fn cleanup() -> CleanupSettings {
 
 pub(crate) fn options(now_ms: i64) -> CleaningOptions {
     CleaningOptions {
+        horizon_delay_ms: 0,
         map_bytes: 64 << 10,
         load_factor: 0.9,
         buffer_bytes: 4096,

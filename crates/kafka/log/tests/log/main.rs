@@ -14,6 +14,7 @@ mod encrypted;
 mod identity;
 mod idle;
 mod jumps;
+mod missing;
 mod model;
 mod moves;
 mod old_formats;

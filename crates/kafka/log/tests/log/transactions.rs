@@ -270,7 +270,7 @@ fn kafka_semantics_35_producers_are_known_after_a_restart() {
         let check = log.producers().check(&header, origin, &verifications, verified).unwrap();
         match check {
             ProducerCheck::Duplicate(appended) => Some(appended.base_offset()),
-            ProducerCheck::Append => None,
+            ProducerCheck::Append | ProducerCheck::AppendFirst => None,
         }
     };
     everywhere(|world| {

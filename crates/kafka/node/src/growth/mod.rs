@@ -2,10 +2,14 @@
 //! internal topics get three replicas, a record needs two of them, and nodes that joined become voters.
 
 mod internal_topics;
+mod lost_voter;
 mod voter;
 
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
 use client_core::{Admin, ConfigChange, Error};
-use config::ServerConfig;
+use config::{Origin, ServerConfig};
 use controller::Metadata;
 use env::{Env, Task};
 use metadata::Image;
@@ -20,6 +24,7 @@ use crate::settings;
 
 struct Growth {
     env: Env,
+    config: Arc<ArcSwap<ServerConfig>>,
     metadata: Metadata,
     brokers: InterBroker,
     topics: InternalTopics,
@@ -28,21 +33,27 @@ struct Growth {
 /// Starts the task of a broker, unless the setting is off.
 pub(crate) fn start(
     env: &Env,
-    config: &ServerConfig,
+    live_config: &Arc<ArcSwap<ServerConfig>>,
     resources: &Resources,
     cluster: &ClusterMetadata,
 ) -> Option<Task<()>> {
+    let config = live_config.load_full();
     if !config.node.auto_replication_factor_enable {
         return None;
     }
     let growth = Growth {
         env: env.clone(),
+        config: Arc::clone(live_config),
         metadata: cluster.metadata.clone(),
         // The broker has started, so these settings are valid.
-        brokers: InterBroker::of(config).ok()?,
-        topics: InternalTopics::of(config),
+        brokers: InterBroker::of(&config).ok()?,
+        topics: InternalTopics::of(&config),
     };
-    let may_vote = config.quorum.voters.is_empty() && config.node.process_roles.controller;
+    // The node that formed the cluster lists itself as a voter, also after it was replaced.
+    let is_first =
+        config.static_config().origin("controller.quorum.voters") == Some(&Origin::BuiltIn);
+    let may_vote =
+        (is_first || config.quorum.voters.is_empty()) && config.node.process_roles.controller;
     let newcomer = may_vote.then(|| Newcomer {
         quorum: cluster.quorum.status(),
         node_id: config.node.node_id,
@@ -52,7 +63,7 @@ pub(crate) fn start(
     Some(env.spawn("cluster growth", async move {
         let vote = async {
             if let Some(newcomer) = newcomer {
-                newcomer.become_voter(&growth).await;
+                newcomer.run(&growth).await;
             }
         };
         tokio::join!(vote, internal_topics::replicate(&growth));

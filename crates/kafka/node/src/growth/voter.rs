@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use client_core::Error;
 use env::watch;
-use metadata::Image;
+use metadata::{Image, ResourceType};
 use quorum_node::{Endpoint, Status};
 use wire::{Str, Uuid};
 
+use super::lost_voter::LostVoters;
 use super::{Growth, internal_topics, require_two_replicas};
 
 /// Voters of a cluster that grows by itself.
-const VOTERS: usize = 3;
+pub(super) const VOTERS: usize = 3;
 /// Pause before the next look at a cluster that lacks voters.
-const PAUSE: Duration = Duration::from_secs(1);
+pub(super) const PAUSE: Duration = Duration::from_secs(1);
 /// The resource type of brokers in requests about configurations.
 const BROKER_RESOURCE: i8 = 4;
 
@@ -32,8 +33,24 @@ pub(super) struct Newcomer {
 }
 
 impl Newcomer {
+    /// Fills a vacancy once, and again whenever this node has removed a lost voter.
+    pub(super) async fn run(self, growth: &Growth) {
+        let (mut lost, mut is_running) = (LostVoters::default(), true);
+        while is_running {
+            let vote = async {
+                self.become_voter(growth).await;
+                std::future::pending::<bool>().await
+            };
+            is_running = tokio::select! {
+                biased;
+                goes_on = lost.remove_next(growth, self.node_id) => goes_on,
+                never = vote => never,
+            };
+        }
+    }
+
     /// Returns once this node is a voter.
-    pub(super) async fn become_voter(self, growth: &Growth) {
+    async fn become_voter(&self, growth: &Growth) {
         let mut quorum = self.quorum.clone();
         while growth.wait_for(|image| image.cluster.unfenced().count() >= VOTERS).await {
             // A voter may be removed some day.
@@ -61,7 +78,10 @@ impl Newcomer {
         if !is_next(&growth.metadata.image(), &voters, self.node_id) {
             return Ok(false);
         }
-        require_two_replicas(&admin, BROKER_RESOURCE, &Str::new()).await?;
+        // With two voters, the cluster has grown before, and an operator may have changed the value.
+        if voters.len() == 1 || !has_min_isr(&growth.metadata.image()) {
+            require_two_replicas(&admin, BROKER_RESOURCE, &Str::new()).await?;
+        }
         internal_topics::add_replicas(growth).await?;
         let endpoint = |e: &Endpoint| (e.name.clone(), e.host.clone(), e.port);
         let endpoints: Vec<_> = self.controllers.iter().map(endpoint).collect();
@@ -71,12 +91,27 @@ impl Newcomer {
     }
 }
 
+fn has_min_isr(image: &Image) -> bool {
+    image.configs.value(ResourceType::Broker, "", "min.insync.replicas").is_some()
+}
+
 /// Tells whether a node is to become a voter: there are enough nodes for three voters, and it is
-/// among those with the lowest ids.
-fn is_next(image: &Image, voters: &BTreeSet<i32>, node_id: i32) -> bool {
-    let lacking = VOTERS.saturating_sub(voters.len());
-    let controllers = image.cluster.controllers.keys();
-    let may_vote = |id: &&i32| image.cluster.is_active(**id) && !voters.contains(*id);
-    let next: Vec<i32> = controllers.filter(may_vote).take(lacking).copied().collect();
-    next.len() == lacking && next.contains(&node_id)
+/// among the best. Those that are not being drained come first, then unused racks, then low ids.
+pub(super) fn is_next(image: &Image, voters: &BTreeSet<i32>, node_id: i32) -> bool {
+    let is_cordoned =
+        |id: i32| image.cluster.broker(id).is_some_and(|it| !it.has_uncordoned_directory());
+    let mut chosen = voters.clone();
+    while chosen.len() < VOTERS {
+        let controllers = image.cluster.controllers.keys().copied();
+        let others = controllers.filter(|id| image.cluster.is_active(*id) && !chosen.contains(id));
+        let next = others.min_by_key(|id| (is_cordoned(*id), shares_rack(image, &chosen, *id)));
+        let Some(next) = next else { return false };
+        chosen.insert(next);
+    }
+    chosen.contains(&node_id) && !voters.contains(&node_id)
+}
+
+pub(super) fn shares_rack(image: &Image, voters: &BTreeSet<i32>, node_id: i32) -> bool {
+    let rack = |id: i32| image.cluster.broker(id).and_then(|broker| broker.rack.as_ref());
+    rack(node_id).is_some() && voters.iter().any(|id| rack(*id) == rack(node_id))
 }

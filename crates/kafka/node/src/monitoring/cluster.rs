@@ -24,6 +24,10 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page) {
     page.text.one(&table::METADATA_OFFSET, [], provenance.last_contained_offset);
     page.text.one(&table::METADATA_TIMESTAMP, [], provenance.last_contained_log_time_ms);
     page.text.one(&table::METADATA_LAG, [], if is_alone { 0 } else { age.max(0) });
+    let mut family = page.text.family(&table::DEGRADED);
+    for (id, reason) in &image.cluster.degraded {
+        family.sample([&id.to_string(), reason.as_str()], 1);
+    }
     if is_active {
         write_controller(&image, page).await;
     }

@@ -39,6 +39,7 @@ pub(crate) async fn write(sources: &Sources, text: &mut Text) {
     text.one(&table::LOADED, [], logs);
 
     write_compaction(sources, &dirs, text);
+    text.one(&table::INCOMPLETE, [], replicas.incomplete());
     let scrubbed = parts.care.scrubber.figures();
     text.one(&table::SCRUBBED_BYTES, [], scrubbed.bytes_read);
     text.one(&table::ROTTEN_BATCHES, [], scrubbed.rotten_batches);

@@ -113,6 +113,8 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut Lef
         tokio::task::yield_now().await;
     }
     write_sums(&replicas, offline, &mut page.text);
+    page.text.one(&table::PRODUCER_ID_LIMIT, [], broker.replicas().producer_id_limit());
+    page.text.one(&table::PRODUCER_ID_THROTTLED, [], broker.replicas().producer_id_throttles());
     let changes = broker.replicas().isr_changes();
     page.text.one(&table::ISR_SHRINKS, [], changes.shrinks.get());
     page.text.one(&table::ISR_EXPANDS, [], changes.expands.get());

@@ -24,6 +24,8 @@ pub enum AppendOrigin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProducerCheck {
     Append,
+    /// As `Append`, for a producer that has no state in this partition yet.
+    AppendFirst,
     /// The log has this batch already: the client gets a success with the old offset
     /// (kafka-semantics 24, 27). It also gets the old timestamp as log append time, whatever
     /// timestamps the topic uses.
@@ -73,7 +75,7 @@ pub(super) fn check_data(
     let Some(known) = known else {
         // A producer without state may begin with any sequence number: its state expired or was
         // truncated (kafka-semantics 32).
-        return Ok(ProducerCheck::Append);
+        return Ok(ProducerCheck::AppendFirst);
     };
     if origin == AppendOrigin::Client {
         check_sequence(known, batch)?;

@@ -2,6 +2,8 @@
 
 use records::{BatchHeader, NO_PRODUCER_EPOCH, NO_SEQUENCE, NO_TIMESTAMP, decrement_sequence};
 
+use super::aborts::Aborts;
+
 /// The number of batches kept per producer to recognise duplicates (kafka-semantics 27). Clients
 /// have at most this many requests in flight.
 const BATCHES_MAX: usize = 5;
@@ -63,6 +65,11 @@ pub(super) struct Producer {
     /// The timestamp of the last append or marker, in ms since the Unix epoch.
     pub(super) last_timestamp: i64,
     pub(super) current_txn_first_offset: Option<i64>,
+    /// When a sweep first saw the last write, in seconds of the broker's uptime.
+    pub(super) idle_since_s: Option<u32>,
+    pub(super) aborts: Aborts,
+    /// Batches of `epoch` on older connections may belong to an aborted transaction.
+    pub(super) oldest_connection: u64,
     /// The newest batches of `epoch`, oldest first. `batches()` returns the part in use.
     batches: [Appended; BATCHES_MAX],
     batch_count: u8,
@@ -80,6 +87,9 @@ impl Producer {
             coordinator_epoch: -1,
             last_timestamp: NO_TIMESTAMP,
             current_txn_first_offset: None,
+            idle_since_s: None,
+            aborts: Aborts::None,
+            oldest_connection: 0,
             batches: Default::default(),
             batch_count: 0,
             leader_epoch: -1,
@@ -94,6 +104,8 @@ impl Producer {
             last_timestamp: entry.timestamp,
             current_txn_first_offset: (entry.current_txn_first_offset >= 0)
                 .then_some(entry.current_txn_first_offset),
+            // A snapshot shows that there was a marker, but not its type.
+            aborts: if entry.coordinator_epoch >= 0 { Aborts::Recent } else { Aborts::None },
             ..Self::unknown()
         };
         if entry.last_offset >= 0 {
@@ -168,6 +180,7 @@ impl Producer {
     pub(super) fn append(&mut self, batch: &BatchHeader<'_>) {
         self.enter_epoch(batch.producer_epoch());
         self.last_timestamp = batch.max_timestamp();
+        self.idle_since_s = None;
         self.enter_leader_epoch(batch.partition_leader_epoch());
         self.remember(Appended {
             last_sequence: batch.last_sequence(),
@@ -182,6 +195,8 @@ impl Producer {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.batch_count = 0;
+            self.aborts = Aborts::None;
+            self.oldest_connection = 0;
             self.inherited = Box::default();
         }
     }

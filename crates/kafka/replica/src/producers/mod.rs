@@ -1,5 +1,6 @@
 //! The idempotent and transactional producers of one partition (kafka-semantics B).
 
+mod aborts;
 mod check;
 mod entry;
 mod states;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use records::{BatchHeader, EndTxnMarker};
 
+use super::aborts::Aborts;
 use super::check::{self, AppendOrigin, ProducerCheck, TransactionEnd};
 use super::entry::{Producer, ProducerSnapshotEntry};
 use super::verification::{Verifications, Verified};
@@ -138,6 +139,30 @@ impl ProducerStates {
         check::check_data(self.get(batch.producer_id()), batch, origin, verifications, verified)
     }
 
+    /// Checks the connection of a transactional batch that has passed [`check`](Self::check), for a
+    /// client without KIP-890. Newer connections have higher numbers. Returns whether the epoch may
+    /// have had an abort: then equal sequence numbers do not prove that a batch is a duplicate.
+    ///
+    /// # Errors
+    /// [`ProducerError::SupersededConnection`].
+    pub fn check_connection(
+        &mut self,
+        batch: &BatchHeader<'_>,
+        connection: u64,
+        is_retry: bool,
+    ) -> Result<bool, ProducerError> {
+        let producer_id = batch.producer_id();
+        let Some(known) = self.producers.get_mut(&producer_id) else { return Ok(false) };
+        if known.epoch != batch.producer_epoch() || known.aborts == Aborts::None {
+            return Ok(false);
+        }
+        if known.aborts.accept(&mut known.oldest_connection, connection, is_retry) {
+            Ok(true)
+        } else {
+            Err(ProducerError::SupersededConnection { producer_id })
+        }
+    }
+
     /// Checks whether a leader may append a transaction marker.
     ///
     /// # Errors
@@ -211,6 +236,10 @@ impl ProducerStates {
         producer.coordinator_epoch = marker.coordinator_epoch;
         producer.last_timestamp = batch.max_timestamp();
         producer.current_txn_first_offset = None;
+        producer.idle_since_s = None;
+        if !marker.committed {
+            producer.aborts = Aborts::Recent;
+        }
         if let Some(CompletedTransaction { first_offset, last_offset, .. }) = completed {
             let transactions = self.transactions_mut();
             transactions.ongoing.remove(&first_offset);
@@ -264,6 +293,29 @@ impl ProducerStates {
             producer.current_txn_first_offset.is_some()
                 || now_ms.saturating_sub(producer.last_timestamp) < expiration_ms
         });
+    }
+
+    /// Dates all writes since the previous call to `now_s`, since clients choose the timestamps of
+    /// their batches. Counts the producers without an open transaction in `idle`, by that date.
+    pub fn mark_idle(&mut self, now_s: u32, idle: &mut BTreeMap<u32, usize>) {
+        for producer in self.producers.values_mut() {
+            if producer.current_txn_first_offset.is_none() {
+                *idle.entry(*producer.idle_since_s.get_or_insert(now_s)).or_default() += 1;
+            }
+        }
+    }
+
+    /// Forgets the producers that have been [idle](Self::mark_idle) since `since_s` or longer, and
+    /// returns their number.
+    pub fn evict_idle(&mut self, since_s: u32) -> usize {
+        let before = self.len();
+        self.producers.retain(|_, producer| producer.idle_since_s.is_none_or(|at| at > since_s));
+        before - self.len()
+    }
+
+    /// Keeps only the producers whose ID is selected, and those with an open transaction.
+    pub fn retain(&mut self, selects: impl Fn(i64) -> bool) {
+        self.producers.retain(|id, it| it.current_txn_first_offset.is_some() || selects(*id));
     }
 
     /// Returns the producers, ordered by id.

@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use records::{BatchBuilder, BatchView, EndTxnMarker, StampedBatch};
 
@@ -53,7 +55,7 @@ fn produce(states: &mut ProducerStates, batch: Batch) -> Result<i64, ProducerErr
     let unverified = (&Verifications::default(), Verified::default());
     match states.check(&view, AppendOrigin::Client, unverified.0, unverified.1)? {
         ProducerCheck::Duplicate(appended) => Ok(appended.base_offset()),
-        ProducerCheck::Append => {
+        ProducerCheck::Append | ProducerCheck::AppendFirst => {
             states.append(&view);
             Ok(view.base_offset())
         }
@@ -395,4 +397,52 @@ fn the_last_batches_of_a_former_leader_stay_known_until_sequences_could_wrap() {
     }
     append(&mut states, 8, 1 << 31, 2);
     assert_eq!(produce(&mut states, batch(0, 9, 1)), Ok((1 << 31) + 1));
+}
+
+#[test]
+fn connections_are_superseded_only_after_an_abort() {
+    let check = |states: &mut ProducerStates, epoch, connection, is_retry| {
+        let bytes = transactional(epoch, 0, 1).bytes();
+        let view = BatchView::first(&bytes).unwrap().unwrap();
+        states.check_connection(&view, connection, is_retry).ok()
+    };
+    let mut states = ProducerStates::new(0);
+    end(&mut states, 0, EndTxnMarker { committed: true, coordinator_epoch: 0 }).unwrap();
+    assert_eq!([2, 1].map(|it| check(&mut states, 0, it, false)), [Some(false); 2]);
+
+    end(&mut states, 0, EndTxnMarker { committed: false, coordinator_epoch: 0 }).unwrap();
+    assert_eq!([2, 3, 2].map(|it| check(&mut states, 0, it, false)), [Some(true); 3], "a pool");
+    assert_eq!(check(&mut states, 0, 1, false), None);
+    assert_eq!(check(&mut states, 0, 3, true), Some(true));
+    assert_eq!(check(&mut states, 0, 2, false), None, "older than a retry");
+
+    let mut loaded = ProducerStates::from_snapshot(states.snapshot(), states.end_offset());
+    assert_eq!(check(&mut loaded, 0, 1, true), Some(true));
+    assert_eq!(check(&mut states, 1, 1, false), Some(false), "a new epoch");
+}
+
+#[test]
+fn only_idle_producers_are_evicted_whatever_their_timestamps() {
+    for timestamp in [1, i64::MAX] {
+        let (mut states, mut idle) = (ProducerStates::new(0), BTreeMap::new());
+        produce(&mut states, Batch { timestamp, ..batch(0, 0, 1) }).unwrap();
+        states.mark_idle(10, &mut idle);
+        produce(&mut states, Batch { timestamp, ..batch(0, 1, 1) }).unwrap();
+        assert_eq!(states.evict_idle(u32::MAX), 0, "it has written since");
+        states.mark_idle(20, &mut idle);
+        states.mark_idle(30, &mut idle);
+        assert_eq!([19, 20].map(|since_s| states.evict_idle(since_s)), [0, 1]);
+
+        produce(&mut states, transactional(0, 2, 1)).unwrap();
+        states.mark_idle(40, &mut idle);
+        states.retain(|_| false);
+        assert_eq!((states.evict_idle(u32::MAX), states.len()), (0, 1), "an open transaction");
+    }
+}
+
+/// The broker's budget counts 256 bytes for a producer and its share of the map.
+#[test]
+fn a_producer_is_small() {
+    let size = size_of::<entry::Producer>();
+    assert!(size <= 192, "{size} bytes");
 }

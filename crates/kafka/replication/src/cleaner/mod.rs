@@ -136,6 +136,10 @@ impl Cleaner {
         drop(threads);
     }
 
+    pub(crate) fn is_cleaning(&self, partition: &Partition) -> bool {
+        self.state().in_progress.contains(&key(partition))
+    }
+
     pub fn figures(&self) -> CleanerFigures {
         let (threads, wanted) = {
             let state = self.state();
@@ -162,7 +166,7 @@ impl Cleaner {
 
     /// Compacts one log if any is due. Returns whether it did.
     async fn clean_filthiest(&self) -> bool {
-        let now_ms = self.env.clock().wall_ms();
+        let now_ms = self.replicas.context.expiry_ms();
         let Some((claim, cleanable)) = self.claim_filthiest(now_ms) else { return false };
         let (partition, began) = (&claim.partition, self.env.now());
         match self.clean(partition, cleanable, now_ms).await {
@@ -195,7 +199,7 @@ impl Cleaner {
         let (mut due, mut dirtiest, mut overdue_ms) = (Vec::new(), 0.0_f64, 0);
         for partition in self.replicas.compacted() {
             let cleanup = partition.settings().cleanup;
-            if !cleanup.compact || partition.uncleanable().is_some() {
+            if !cleanup.compact || partition.uncleanable().is_some() || partition.is_incomplete() {
                 continue;
             }
             let survey = Survey::of(&partition.lock().log, partition.last_stable_offset());
@@ -270,6 +274,7 @@ impl Cleaner {
             load_factor: settings.load_factor,
             buffer_bytes: settings.io_buffer_bytes / threads / 2,
             delete_retention_ms: partition.settings().cleanup.delete_retention_ms,
+            horizon_delay_ms: partition.horizon_delay_ms(),
             now_ms,
             hash_key: self.env.random().uuid(),
         }

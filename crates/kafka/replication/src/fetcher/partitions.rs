@@ -52,7 +52,8 @@ pub(super) struct Partitions {
 pub(super) struct Named {
     pub(super) topics: Vec<FetchTopic>,
     pub(super) forgotten: Vec<ForgottenTopic>,
-    /// Partitions omitted because a truncation for an earlier leader is still running.
+    /// Partitions omitted because a truncation for an earlier leader is still running, or their
+    /// logs lack a range.
     pub(super) busy: Vec<Key>,
 }
 
@@ -241,7 +242,8 @@ impl Named {
             fetch_offset: position.offset,
             last_fetched_epoch: position.last_fetched_epoch,
             log_start_offset: position.log_start_offset,
-            partition_max_bytes,
+            // The first partition with records still gets a batch, and so a new position.
+            partition_max_bytes: if position.has_room { partition_max_bytes } else { 1 },
             ..FetchPartition::default()
         };
         match self.topics.last_mut().filter(|topic| topic.topic_id == topic_id) {

@@ -35,6 +35,10 @@ impl Replicas {
         let mut answer: Option<oneshot::Receiver<()>> = None;
         let mut has_room = true;
         loop {
+            // The copy would have the gap inside a segment, where no check finds it.
+            while a.partition.is_incomplete() {
+                self.env().sleep(ROOM_PAUSE).await;
+            }
             let copied = match self.copy_some(a).await {
                 Err(error) if error.is_for_want_of_space() => {
                     if std::mem::replace(&mut has_room, false) {

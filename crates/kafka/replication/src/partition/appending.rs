@@ -9,11 +9,13 @@ use super::{ALL, Appended, Partition, State, TransactionalBatch, Visibility, tra
 use crate::error::AppendError;
 
 /// The origin of an append and its requirements.
-struct Appender {
+struct Appender<'a> {
     origin: AppendOrigin,
     acks: i16,
     leader_epoch: Option<i32>,
     verified: Verified,
+    client_id: &'a str,
+    connection: Option<u64>,
 }
 
 impl Partition {
@@ -26,7 +28,22 @@ impl Partition {
         verified: Verified,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
-        let by = Appender { origin: AppendOrigin::Client, acks, leader_epoch: None, verified };
+        self.append_from_client(batch, acks, verified, "", None, now_ms)
+    }
+
+    /// As [`append_produced`](Self::append_produced), for a Produce request. `connection` is the
+    /// number of its connection, if the client keeps its producer epoch across transactions.
+    pub fn append_from_client(
+        &self,
+        batch: ValidBatch,
+        acks: i16,
+        verified: Verified,
+        client_id: &str,
+        connection: Option<u64>,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
+        let origin = AppendOrigin::Client;
+        let by = Appender { origin, acks, leader_epoch: None, verified, client_id, connection };
         self.append(batch, &by, now_ms)
     }
 
@@ -40,7 +57,9 @@ impl Partition {
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let (origin, leader_epoch) = (AppendOrigin::Coordinator, Some(leader_epoch));
-        self.append(batch, &Appender { origin, acks: ALL, leader_epoch, verified }, now_ms)
+        let by =
+            Appender { origin, acks: ALL, leader_epoch, verified, client_id: "", connection: None };
+        self.append(batch, &by, now_ms)
     }
 
     /// Appends the marker that ends a transaction as leader, in `leader_epoch` if one is given. It
@@ -63,6 +82,7 @@ impl Partition {
             return Ok(state.appended((end, end - 1), ALL, -1, false));
         }
         state.log.producers().check_end(end)?;
+        state.log.dir().admit_for(log::Writer::Internal, batch.header().size())?;
         state.verifications.on_end(end.producer_id, end.producer_epoch);
         self.write(state, batch, ALL, -1, now_ms)
     }
@@ -83,7 +103,7 @@ impl Partition {
     fn append(
         &self,
         valid: ValidBatch,
-        by: &Appender,
+        by: &Appender<'_>,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let ValidBatch { batch, log_append_time } = valid;
@@ -97,20 +117,39 @@ impl Partition {
             return Err(Refusal::NotLeaderOrFollower.into());
         }
         let header = batch.header();
+        let mut is_new_producer = false;
         if header.has_producer_id() {
             let State { log, verifications, .. } = &mut *state;
             let check = log.producers().check(&header, by.origin, verifications, by.verified)?;
+            is_new_producer = matches!(check, ProducerCheck::AppendFirst);
+            let follows_abort = match by.connection {
+                Some(connection) if header.is_transactional() => {
+                    let is_retry = matches!(check, ProducerCheck::Duplicate(_));
+                    log.producers_mut().check_connection(&header, connection, is_retry)?
+                }
+                _ => false,
+            };
             if let ProducerCheck::Duplicate(earlier) = check {
                 let disk = log.is_flush_due() && earlier.last_offset >= log.synced_offset();
                 let offsets = (earlier.base_offset(), earlier.last_offset);
                 // Apache Kafka returns the batch's timestamp here, for either timestamp type.
-                return Ok(state.appended(offsets, by.acks, earlier.timestamp, disk));
+                let appended = state.appended(offsets, by.acks, earlier.timestamp, disk);
+                if follows_abort {
+                    let max_bytes = self.produce_rules().max_decompressed_bytes;
+                    transactions::check_duplicate(state, &batch, earlier.last_offset, max_bytes)?;
+                }
+                return Ok(appended);
             }
         }
         // A full disk is freed by uploads, which must be able to record their progress.
         if is_of_client && (self.context.tiering.get().is_none() || &*self.topic != METADATA_TOPIC)
         {
             state.log.dir().admit(header.size())?;
+        } else {
+            state.log.dir().admit_for(log::Writer::Internal, header.size())?;
+        }
+        if is_new_producer && is_of_client {
+            self.context.producers.admit(self, &header, by.client_id)?;
         }
         self.write(state, batch, by.acks, log_append_time, now_ms)
     }

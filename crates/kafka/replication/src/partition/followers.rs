@@ -11,6 +11,9 @@ use super::log_view::{ReadAsk, ReadOutcome};
 use super::state::State;
 use crate::error::ReadError;
 
+/// How long tombstones and transaction markers wait for a replica that is out of sync: 7 days.
+const HORIZON_DELAY_MAX_MS: i64 = 7 * 24 * 3_600_000;
+
 impl Partition {
     /// Records a follower's fetch offset, and returns whether it is in the ISR. `offsets` are from
     /// before the read, so that concurrent appends do not make the follower appear to lag.
@@ -116,6 +119,15 @@ impl Partition {
         let (image, own) = (self.context.image(), self.context.throttles.node_id());
         let topic = image.topics.by_id(self.topic_id());
         topic.and_then(|topic| topic.partition(self.index)).is_some_and(|it| it.isr.contains(&own))
+    }
+
+    /// How long compaction keeps tombstones and markers past their delete horizon. A replica that is
+    /// out of sync may have the records that they delete or abort, and must get them too.
+    pub(crate) fn horizon_delay_ms(&self) -> i64 {
+        let image = self.context.image();
+        let placed = image.topics.by_id(self.topic_id()).and_then(|it| it.partition(self.index));
+        let is_any_behind = placed.is_some_and(|it| it.replicas.len() > it.isr.len().max(1));
+        if is_any_behind { HORIZON_DELAY_MAX_MS } else { 0 }
     }
 
     /// The other brokers in the ISR, with the leader first.

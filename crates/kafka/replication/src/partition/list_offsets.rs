@@ -66,6 +66,10 @@ pub(super) fn find(partition: &Partition, ask: &ListAsk) -> Result<Listed, ReadE
     let leader_epoch = {
         let state = partition.lock_to_serve()?;
         state.replica.fence(ask.current_leader_epoch, ask.leader_only)?;
+        let is_search = matches!(ask.spec, OffsetSpec::Timestamp(_) | OffsetSpec::MaxTimestamp);
+        if is_search && state.log.is_incomplete() {
+            return Err(replica::Refusal::OffsetNotAvailable.into());
+        }
         state.replica.leader_epoch()
     };
     let view = &partition.view;

@@ -14,8 +14,25 @@ use crate::tiered::{RemoteError, RemoteRead};
 impl Partition {
     /// Reads from an offset on, up to what the reader may see.
     pub fn read(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
+        self.read_as(ask, false)
+    }
+
+    /// As [`read`](Self::read), but skips missing ranges instead of failing. So replicas that have lost
+    /// the same records can tell each other.
+    pub fn read_present(&self, ask: &ReadAsk) -> Result<ReadOutcome, ReadError> {
+        let mut outcome = self.read_as(ask, true);
+        for range in self.missing_offsets().iter().filter(|range| range.end > ask.offset) {
+            // A shortened segment ends inside a batch.
+            if matches!(outcome, Err(ReadError::Log(log::Error::Corrupt { .. }))) {
+                outcome = self.read_as(&ReadAsk { offset: range.end, ..*ask }, true);
+            }
+        }
+        outcome
+    }
+
+    fn read_as(&self, ask: &ReadAsk, skips_missing: bool) -> Result<ReadOutcome, ReadError> {
         let events = self.waiters.events();
-        let (diverging_epoch, offsets) = self.admit_read(ask)?;
+        let (diverging_epoch, offsets) = self.admit_read(ask, skips_missing)?;
         if diverging_epoch.is_some() {
             return Ok(ReadOutcome { diverging_epoch, ..self.view.nothing(ask.visibility) });
         }
@@ -78,10 +95,30 @@ impl Partition {
     }
 
     /// Runs the checks that need the lock: whether the fetch is allowed, and log divergence.
-    fn admit_read(&self, ask: &ReadAsk) -> Result<(Option<EpochEndOffset>, LogOffsets), ReadError> {
+    fn admit_read(
+        &self,
+        ask: &ReadAsk,
+        skips_missing: bool,
+    ) -> Result<(Option<EpochEndOffset>, LogOffsets), ReadError> {
         let follower = ask.follower.map(|follower| follower.id);
-        let state = self.lock_to_serve()?;
+        let mut state = self.lock_to_serve()?;
         state.replica.admit_fetch(follower, ask.current_leader_epoch, !ask.from_any_replica)?;
+        // A read from further below could pass over a compacted gap, and then over the range.
+        let mut ahead = state.log.missing().filter(|range| ask.offset < range.offsets.end);
+        // A segment that a repair replaces stays until the in-sync followers have all of it.
+        let is_in_sync = || follower.is_some_and(|id| state.replica.isr().contains(&id));
+        let is_blocked = !skips_missing && ahead.any(|it| it.source.is_none() || !is_in_sync());
+        drop(ahead);
+        if is_blocked {
+            return Err(Refusal::OffsetNotAvailable.into());
+        }
+        // Readers at the log end fail the first comparison, which is the cheap one.
+        if ask.offset < state.log.recovery_point()
+            && ask.offset < state.log.active_segment_base_offset()
+            && state.reads.is_repeated(ask.offset)
+        {
+            self.context.suspects.add(self, ask.offset);
+        }
         let offsets = state.offsets();
         let Some(epoch) = ask.last_fetched_epoch.filter(|epoch| *epoch >= 0) else {
             return Ok((self.divergence_of_empty_log(&state, ask), offsets));

@@ -7,6 +7,7 @@ use super::ALL;
 use super::acknowledgement::{Appended, Awaited};
 use crate::error::AppendError;
 use crate::flush::{Flushing, Wanted};
+use crate::scrubber::Reads;
 
 /// The log and everything that has to agree with it.
 #[derive(Debug)]
@@ -16,6 +17,7 @@ pub(crate) struct State {
     pub(crate) flushing: Flushing,
     pub(crate) verifications: Verifications,
     pub(super) arrivals: Option<Box<Arrivals>>,
+    pub(super) reads: Reads,
     /// The log is empty and stands in for one in a missing directory. Its own directory is reported
     /// once a leader responds to a fetch.
     pub(crate) is_placeholder: bool,
@@ -33,7 +35,15 @@ pub(crate) struct Published {
 impl State {
     pub(crate) fn new(log: Log, replica: ReplicaState) -> Self {
         let (flushing, verifications) = (Flushing::default(), Verifications::default());
-        Self { log, replica, flushing, verifications, arrivals: None, is_placeholder: false }
+        Self {
+            log,
+            replica,
+            flushing,
+            verifications,
+            arrivals: None,
+            reads: Reads::default(),
+            is_placeholder: false,
+        }
     }
 
     /// Records the arrival of those `batches` that were appended when the log ended at `offset`.

@@ -1,7 +1,9 @@
 //! Transaction verification and markers in one partition (KIP-98, KIP-890).
 
-use records::StampedBatch;
-use replica::{Refusal, TransactionEnd, VerificationGuard};
+use log::ReadRequest;
+use parking_lot::MutexGuard;
+use records::{BatchView, StampedBatch};
+use replica::{ProducerError, Refusal, TransactionEnd, VerificationGuard};
 
 use super::state::State;
 use crate::error::AppendError;
@@ -42,4 +44,46 @@ pub(super) fn marker(end: &TransactionEnd, now_ms: i64) -> Result<StampedBatch, 
         log::Error::InvalidBatch(records::Error::Record("the transaction marker batch is empty"));
     let batch = StampedBatch::new(&bytes).map_err(log::Error::InvalidBatch)?;
     Ok(batch.ok_or(not_a_batch)?)
+}
+
+/// Rejects a batch unless it has the records of the stored batch with its sequence numbers, which
+/// ends at `offset`. The stored one may be a delayed batch of an aborted transaction.
+pub(super) fn check_duplicate(
+    state: MutexGuard<'_, State>,
+    batch: &StampedBatch,
+    offset: i64,
+    max_decompressed_bytes: usize,
+) -> Result<(), AppendError> {
+    // Compaction and tiered storage leave an open transaction alone, but deletion does not.
+    if offset < state.log.log_start_offset() {
+        return Ok(());
+    }
+    // The lock keeps a truncation from replacing the batch. It is recent, so it is in the page cache.
+    let request = ReadRequest { offset, bound: offset + 1, max_bytes: 1, at_least_one_batch: true };
+    let stored = state.log.reader().read(request)?.read_bytes();
+    let stored = stored.map_err(|source| log::Error::Io { path: state.log.path(), source })?;
+    drop(state);
+    let is_retry = have_same_records(&stored, &batch.to_bytes(), max_decompressed_bytes);
+    if is_retry.map_err(log::Error::InvalidBatch)? {
+        return Ok(());
+    }
+    let header = batch.header();
+    Err(AppendError::Producer(ProducerError::OutOfOrderSequence {
+        producer_id: header.producer_id(),
+        base_sequence: header.base_sequence(),
+        last_sequence: header.last_sequence(),
+    }))
+}
+
+/// Compares only keys and values: a client may set timestamps and tracing headers anew for a retry.
+fn have_same_records(a: &[u8], b: &[u8], max_bytes: usize) -> Result<bool, records::Error> {
+    let (Some(a), Some(b)) = (BatchView::first(a)?, BatchView::first(b)?) else { return Ok(false) };
+    let (of_a, of_b) = (a.records(max_bytes)?, b.records(max_bytes)?);
+    for (left, right) in of_a.iter().zip(&of_b) {
+        let (left, right) = (left?, right?);
+        if left.key != right.key || left.value != right.value {
+            return Ok(false);
+        }
+    }
+    Ok(a.record_count() == b.record_count())
 }

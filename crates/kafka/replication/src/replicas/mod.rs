@@ -329,6 +329,7 @@ impl Replicas {
         let name = topic.name.clone();
         let partition =
             Partition::new(name, topic.id, index, State::new(log, state), settings, context);
+        self.context.refills.add_if_incomplete(&partition);
         self.set(&topic.name, index, Slot::Online(partition));
     }
 

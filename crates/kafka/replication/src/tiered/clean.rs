@@ -110,7 +110,8 @@ impl Tiering {
             load_factor: config.log_manager.cleaner_io_buffer_load_factor,
             buffer_bytes: 0,
             delete_retention_ms: partition.settings().cleanup.delete_retention_ms,
-            now_ms: self.now_ms(),
+            horizon_delay_ms: partition.horizon_delay_ms(),
+            now_ms: partition.context.expiry_ms(),
             hash_key: self.env.random().uuid(),
         }
     }

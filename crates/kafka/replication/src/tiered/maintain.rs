@@ -92,6 +92,9 @@ impl Tiering {
         let id = id_of(partition);
         let expired = Arc::clone(partition);
         replicas.in_background(move |replicas| replicas.delete_old_segments(&[expired])).await;
+        if partition.is_incomplete() {
+            return Ok(false);
+        }
         if self.plan(partition, &self.metadata.segments(id), may_roll).await?.1 == Work::default() {
             return Ok(false);
         }
@@ -218,7 +221,8 @@ impl Tiering {
         let plan = move || {
             let term = Term::of(&partition, &partition.lock());
             let log = tiering.remote_log_of(&partition, &segments);
-            let mut work = decide(&partition, term, &segments, &log, tiering.now_ms())?;
+            let mut work =
+                decide(&partition, term, &segments, &log, partition.context.expiry_ms())?;
             work.local.roll &= may_roll;
             if work.gaps.is_empty() {
                 tiering.track(&partition, |it| it.gaps = None);

@@ -54,6 +54,8 @@ pub(crate) fn handle(
     let wait = Wait::new(&request, message.max_wait_ms, follower.is_some());
     let rack = plan::rack(&request, &message.rack_id);
     let explains = read_failure::from_tags(&message.unknown_tagged_fields).is_some();
+    let replica_ids = [message.replica_id, message.replica_state.replica_id];
+    let skips_missing = replica_ids.contains(&replication::DEBUGGING_CONSUMER);
     let ask = plan::ask(request.version, message, follower.is_some());
     let now_ms = request.broker.env.clock().wall_ms();
     let context = match request.broker.fetch_sessions.begin(ask, now_ms) {
@@ -71,7 +73,8 @@ pub(crate) fn handle(
         Some(_) => fetch.read_changes(visibility, follower),
         None => {
             let plan = Plan::new(&fetch.request, &fetch.context, visibility, follower);
-            let plan = plan.prefer(rack);
+            let mut plan = plan.prefer(rack);
+            plan.skips_missing = skips_missing;
             let outcomes = plan.read(fetch.limits.max_bytes);
             (plan, outcomes)
         }

@@ -38,6 +38,8 @@ pub(super) struct Plan {
     from_any_replica: bool,
     /// The consumer's rack, if a preferred read replica is to be selected.
     rack: Option<Str>,
+    /// Whether the reader gets what a replica has, although it lacks earlier records.
+    pub(super) skips_missing: bool,
 }
 
 #[derive(Debug)]
@@ -122,7 +124,14 @@ impl Plan {
         let interests = context.interests().into_iter();
         let entries = interests.map(|(key, interest)| Entry::resolve(&mut topics, key, interest));
         let from_any_replica = follower.is_none() && request.version >= RACKS;
-        Self { entries: entries.collect(), visibility, follower, from_any_replica, rack: None }
+        Self {
+            entries: entries.collect(),
+            visibility,
+            follower,
+            from_any_replica,
+            rack: None,
+            skips_missing: false,
+        }
     }
 
     /// Enables the selection of a preferred read replica for a consumer's [`rack`].
@@ -258,7 +267,8 @@ impl Plan {
                 Err(error) => return Outcome::Failed(error_map::read(&error)),
             }
         }
-        match replica.read(&ask) {
+        let read = if self.skips_missing { replica.read_present(&ask) } else { replica.read(&ask) };
+        match read {
             Ok(outcome) => Outcome::Read(outcome),
             Err(error) => Outcome::Failed(error_map::read(&error)),
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use log::TieredState;
+use log::{TieredState, Writer};
 use parking_lot::MutexGuard;
 use records::batches;
 use replica::{EpochEndOffset, LogOffsets, OutOfRange, Refusal};
@@ -34,6 +34,8 @@ pub(crate) struct FetchPosition {
     /// none.
     pub(crate) last_fetched_epoch: i32,
     pub(crate) log_start_offset: i64,
+    /// False while the disk is too full for records. A fetch then only learns the leader's log start.
+    pub(crate) has_room: bool,
 }
 
 /// A leader's fetch response for one partition.
@@ -86,15 +88,30 @@ impl Following {
     /// Where the next fetch begins.
     ///
     /// # Errors
-    /// [`AppendError::Fenced`]; the log directory failed; the log is being truncated.
+    /// [`AppendError::Fenced`]; the log directory failed; the log is being truncated, or
+    /// lacks a range.
     pub(crate) fn position(&self) -> Result<FetchPosition, AppendError> {
         let state = self.lock()?;
         state.log.check_online()?;
+        // The leader would take the fetch offset as proof of all records below it.
+        if state.log.missing().any(|range| range.source.is_none())
+            && !self.partition.context.refills.is_released(&self.partition)
+        {
+            return Err(Refusal::NotLeaderOrFollower.into());
+        }
         Ok(FetchPosition {
+            has_room: !state.log.dir().is_low() || self.admit(&state, 1).is_ok(),
             offset: state.log.log_end_offset(),
             last_fetched_epoch: state.log.leader_epochs().latest().map_or(-1, |entry| entry.epoch),
             log_start_offset: state.log.log_start_offset(),
         })
+    }
+
+    /// Checks that the disk has room for `bytes`.
+    fn admit(&self, state: &State, bytes: usize) -> Result<(), log::Error> {
+        let is_internal = self.partition.topic().starts_with("__");
+        let writer = if is_internal { Writer::Internal } else { Writer::Follower };
+        if bytes == 0 { Ok(()) } else { state.log.dir().admit_for(writer, bytes) }
     }
 
     /// Whether the log has no records.
@@ -118,7 +135,12 @@ impl Following {
     ) -> Result<u64, AppendError> {
         let state = &mut *guard;
         let end = state.log.log_end_offset();
-        let appended = state.log.append_follower(&fetched.records, self.leader_epoch, now_ms)?;
+        // Without room, the leader's log start is still adopted: that is how space is freed.
+        let admitted = self.admit(state, fetched.records.len());
+        let appended = match admitted {
+            Ok(()) => state.log.append_follower(&fetched.records, self.leader_epoch, now_ms)?,
+            Err(_) => None,
+        };
         if let Some(appended) = &appended {
             state.note_append(appended.rolled);
             // Only a follower that is caught up gets records when the leader appends them.
@@ -149,6 +171,7 @@ impl Following {
             self.partition.context.behind.logs_changed();
             self.partition.waiters.wake_all();
         }
+        admitted?;
         Ok(bytes)
     }
 

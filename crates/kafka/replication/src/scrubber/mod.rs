@@ -1,24 +1,35 @@
 //! Detects corruption by slowly rereading all closed segments on a dedicated thread. A corrupt
 //! batch is logged, and is not served until it is repaired from another replica.
 
+mod suspects;
+
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use env::{Env, Worker};
-use log::{Pace, RottenBatch};
+use log::{Pace, RottenBatch, Scrubbing};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::fetcher::ToLeaders;
+use crate::fetcher::{Key, ToLeaders};
 use crate::partition::Partition;
 use crate::repair::mend;
 use crate::replicas::Replicas;
+pub(crate) use suspects::{Reads, Suspects};
 
 /// The pause between passes, so that a broker with little data does not reread it constantly.
 const BETWEEN_PASSES: Duration = Duration::from_secs(10);
+/// The default rate, at which each segment is checked once in [`RECHECK`].
+const DEFAULT_BYTES_PER_SECOND: f64 = (4 << 20) as f64;
+const RECHECK: Duration = Duration::from_secs(7 * 24 * 3600);
+/// At the default rate: the pause before each search for new segments.
+const DEFAULT_PAUSE: Duration = Duration::from_secs(300);
+/// How much is checked after a suspected offset: what a fetch usually returns.
+const SUSPECT_BYTES: u64 = 1 << 20;
 
 /// Scans the closed segments of a broker's logs for corrupt batches.
 pub struct Scrubber {
@@ -50,7 +61,7 @@ pub struct ScrubFigures {
 }
 
 impl Scrubber {
-    /// Starts scrubbing at `log.scrub.bytes.per.second` (0 disables it), until
+    /// Starts scrubbing at `log.scrub.bytes.per.second` (0 disables it, -1 is the default), until
     /// [`stop`](Self::stop).
     pub fn start(
         env: &Env,
@@ -77,16 +88,21 @@ impl Scrubber {
     pub fn reconfigure(self: &Arc<Self>, bytes_per_second: f64) {
         let mut state = self.state();
         state.bytes_per_second = bytes_per_second;
-        state.pace.set(bytes_per_second);
-        if bytes_per_second > 0.0 && state.thread.is_none() {
+        state.pace.set(if bytes_per_second < 0.0 {
+            DEFAULT_BYTES_PER_SECOND
+        } else {
+            bytes_per_second
+        });
+        if bytes_per_second != 0.0 && state.thread.is_none() {
             match self.env.worker("scrubber") {
                 Ok(thread) => {
                     drop(thread.spawn("scrubber", Arc::clone(self).run()));
+                    drop(thread.spawn("suspects", Arc::clone(self).check_suspects()));
                     state.thread = Some(thread);
                 }
                 Err(error) => tracing::error!("cannot start the log scrubber thread: {error}"),
             }
-        } else if bytes_per_second <= 0.0 {
+        } else if bytes_per_second == 0.0 {
             state.thread = None;
         }
         drop(state);
@@ -105,37 +121,88 @@ impl Scrubber {
         }
     }
 
+    /// Whether an operator has set a rate, at which all segments are checked again and again.
+    fn is_continuous(&self) -> bool {
+        self.state().bytes_per_second > 0.0
+    }
+
     async fn run(self: Arc<Self>) {
+        // The offsets below which logs were checked in this round.
+        let (mut checked, mut round_began) = (HashMap::<Key, i64>::new(), self.env.now());
         loop {
-            for partition in self.replicas.online() {
-                self.scrub(&partition).await;
+            let changed = self.changed.notified();
+            if !self.is_continuous() {
+                tokio::select! {
+                    biased;
+                    () = changed => {}
+                    () = self.env.sleep(DEFAULT_PAUSE) => {}
+                }
+            }
+            if self.is_continuous() || self.env.now() >= round_began + RECHECK {
+                (checked, round_began) = (HashMap::new(), self.env.now());
+            }
+            // A pass may take days, and must not keep the files of deleted replicas open.
+            let partitions = Vec::from_iter(self.replicas.online().iter().map(Arc::downgrade));
+            for partition in partitions {
+                let Some(partition) = partition.upgrade() else { continue };
+                let key = (partition.topic_id(), partition.index());
+                let from = checked.get(&key).copied().unwrap_or(0);
+                let end = self.scrub_log(&partition, from).await;
+                if end > 0 {
+                    checked.insert(key, end);
+                }
             }
             self.env.sleep(BETWEEN_PASSES).await;
         }
     }
 
-    async fn scrub(&self, partition: &Partition) {
-        let Ok(mut scrubbing) = partition.view.with_reader(|reader| Ok(reader.scrub())) else {
-            return;
-        };
+    /// Scrubs the closed segments from `offset` on, and returns where they end. It holds one segment at
+    /// a time, since that keeps a deleted segment's space in use.
+    async fn scrub_log(&self, partition: &Partition, mut offset: i64) -> i64 {
+        let end = partition.log_end_offset();
+        while offset < end
+            && let Ok(Some((scrubbing, next))) =
+                partition.view.with_reader(|it| Ok(it.scrub_segment(offset)))
+        {
+            self.scrub(partition, scrubbing, i64::MAX).await;
+            offset = next;
+        }
+        offset
+    }
+
+    async fn check_suspects(self: Arc<Self>) {
         loop {
-            match scrubbing.step() {
-                Ok(Some(scrubbed)) => {
-                    scrubbed.found.iter().for_each(RottenBatch::report);
-                    let found = scrubbed.found.len() as u64;
-                    self.rotten_batches.fetch_add(found, Ordering::Relaxed);
-                    self.bytes_read.fetch_add(scrubbed.bytes, Ordering::Relaxed);
-                    for rotten in &scrubbed.rotten {
-                        mend(partition, rotten, &*self.others).await;
-                    }
-                    self.rest(scrubbed.bytes).await;
-                }
+            let (partition, offset) = self.replicas.context.suspects.next().await;
+            if let Some(partition) = partition.upgrade()
+                && let Ok(scrubbing) = partition.view.with_reader(|reader| reader.scrub_at(offset))
+            {
+                self.scrub(&partition, scrubbing, offset).await;
+            }
+            self.env.sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Scrubs until [`SUSPECT_BYTES`] past `offset`, and repairs what it finds.
+    async fn scrub(&self, partition: &Partition, mut scrubbing: Scrubbing, offset: i64) {
+        let mut past = 0;
+        while past < SUSPECT_BYTES {
+            let scrubbed = match scrubbing.step() {
+                Ok(Some(scrubbed)) => scrubbed,
                 Ok(None) => return,
                 // A directory failure is logged where the directory is taken offline.
                 Err(error) => {
-                    tracing::debug!("cannot finish scrubbing {partition:?}: {error}");
-                    return;
+                    return tracing::debug!("cannot finish scrubbing {partition:?}: {error}");
                 }
+            };
+            scrubbed.found.iter().for_each(RottenBatch::report);
+            self.rotten_batches.fetch_add(scrubbed.found.len() as u64, Ordering::Relaxed);
+            self.bytes_read.fetch_add(scrubbed.bytes, Ordering::Relaxed);
+            for rotten in &scrubbed.rotten {
+                mend(partition, rotten, &*self.others).await;
+            }
+            self.rest(scrubbed.bytes).await;
+            if scrubbing.next_offset() > offset {
+                past += scrubbed.bytes;
             }
         }
     }

@@ -1,0 +1,238 @@
+//! Fills a [missing range](Log::missing) with another replica's batches, one segment at a time.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use records::BatchView;
+use replica::{AbortedTransaction, LeaderEpochs};
+
+use crate::compaction::output::{Output, remove_files};
+use crate::dir::home::Home;
+use crate::log::Log;
+use crate::log::append::marker_of;
+use crate::log::jumps::JUMP_MIN;
+use crate::log::missing::MissingRange;
+use crate::segment::Segment;
+use crate::segment::list::Segments;
+use crate::segment::scan::SCAN_CHUNK;
+use crate::{Error, LogSettings, SegmentFileStage, Writer};
+
+/// A segment that is being written for the start of a missing range. Dropping it leaves the log as it
+/// is. Its methods block on disk I/O, and need no lock.
+#[derive(Debug)]
+pub struct Refill {
+    home: Arc<Home>,
+    settings: Arc<LogSettings>,
+    epochs: LeaderEpochs,
+    range: MissingRange,
+    /// Whether no segment precedes the range, so that the first batch may begin below it.
+    is_log_start: bool,
+    base_offset: i64,
+    next_offset: i64,
+    /// Created for the first batch.
+    output: Option<Output>,
+    is_full: bool,
+    /// Whether no replica has the rest of the range.
+    is_exhausted: bool,
+}
+
+/// The synced segment of a [`Refill`], and the offset up to which it covers the range.
+#[derive(Debug)]
+#[must_use]
+pub struct Refilled {
+    home: Arc<Home>,
+    range: MissingRange,
+    segment: Option<Arc<Segment>>,
+    end_offset: i64,
+    is_exhausted: bool,
+}
+
+impl Log {
+    /// Begins to fill the first missing range.
+    pub fn refill(&self) -> Option<Refill> {
+        let range = self.missing().next()?.clone();
+        let is_log_start = range.offsets.start < self.first_segment_base_offset();
+        let next_offset = range.offsets.start.max(self.log_start_offset());
+        Some(Refill {
+            home: self.home().clone(),
+            settings: self.settings.clone(),
+            epochs: self.epochs.clone(),
+            base_offset: if is_log_start { next_offset } else { range.offsets.start },
+            range,
+            is_log_start,
+            next_offset,
+            output: None,
+            is_full: false,
+            is_exhausted: false,
+        })
+    }
+}
+
+impl Refill {
+    pub fn range(&self) -> &MissingRange {
+        &self.range
+    }
+
+    /// The offsets to fetch next; `None` once the segment is complete.
+    pub fn wanted(&self) -> Option<Range<i64>> {
+        Some(self.next_offset..self.range.offsets.end).filter(|it| !it.is_empty() && !self.is_full)
+    }
+
+    /// Whether a batch belongs into the rest of the range.
+    pub fn fits(&self, batch: &BatchView<'_>) -> bool {
+        let lowest = match self.output {
+            Some(_) => self.next_offset,
+            None if self.is_log_start => 0,
+            None => self.base_offset,
+        };
+        // A batch of an earlier epoch is one that its replica is yet to truncate.
+        let epoch = self.epochs.epoch_for_offset(batch.base_offset()).unwrap_or(0);
+        !(0..epoch).contains(&batch.partition_leader_epoch())
+            && (lowest..=batch.last_offset()).contains(&batch.base_offset())
+            && (self.next_offset..self.range.offsets.end).contains(&batch.last_offset())
+    }
+
+    /// Appends the leading batches that fit and are intact. `aborted` has the producer ID and first
+    /// offset of each aborted transaction among them.
+    ///
+    /// # Errors
+    /// The segment cannot be written, or the disk is too full for a follower.
+    pub fn append(&mut self, batches: &[u8], aborted: &[(i64, i64)]) -> Result<(), Error> {
+        self.home.dir.admit_for(Writer::Follower, batches.len())?;
+        let mut aborted = aborted.to_vec();
+        for batch in records::batches(batches).map_while(Result::ok) {
+            if !self.fits(&batch) || batch.verify_crc().is_err() {
+                break;
+            }
+            self.base_offset = self.base_offset.min(batch.base_offset());
+            if self.needs_next_segment(&batch) {
+                self.skip_to(batch.base_offset());
+                break;
+            }
+            let output = self.output.take().map_or_else(|| self.create(), Ok)?;
+            let output = self.output.insert(output);
+            output.append(batch.bytes(), &batch)?;
+            output.append_aborted(aborted_by(&batch, &mut aborted)?.as_slice())?;
+            self.next_offset = batch.next_offset();
+        }
+        Ok(())
+    }
+
+    fn needs_next_segment(&self, batch: &BatchView<'_>) -> bool {
+        let size_max = u64::from(self.settings.segment_bytes);
+        self.output.as_ref().is_some_and(|it| it.size() + batch.size() as u64 > size_max)
+            || batch.base_offset() - self.next_offset >= JUMP_MIN
+            || batch.last_offset() - self.base_offset > i64::from(i32::MAX)
+    }
+
+    /// Completes the segment, because no replica has further records below `offset`.
+    pub fn skip_to(&mut self, offset: i64) {
+        (self.is_full, self.is_exhausted) = (true, offset >= self.range.offsets.end);
+        if self.output.is_none() {
+            self.next_offset = offset;
+        }
+    }
+
+    fn create(&self) -> Result<Output, Error> {
+        Output::create(&self.home, self.base_offset, self.settings.index_interval_bytes, SCAN_CHUNK)
+    }
+
+    /// Syncs the segment. One without batches spans the gap, and expires with the segment before it.
+    ///
+    /// # Errors
+    /// The segment cannot be written.
+    pub fn finish(mut self, now_ms: i64) -> Result<Refilled, Error> {
+        let segment = match self.output.take() {
+            Some(output) => Some(output.finish(now_ms)?),
+            None if self.is_log_start => None,
+            None => Some(self.create()?.finish(0)?),
+        };
+        let Self { home, range, next_offset: end_offset, is_exhausted, .. } = self;
+        Ok(Refilled { home, range, segment, end_offset, is_exhausted })
+    }
+}
+
+/// The entry for the transaction index, if the batch is the marker of one of `aborted`.
+fn aborted_by(
+    batch: &BatchView<'_>,
+    aborted: &mut Vec<(i64, i64)>,
+) -> Result<Option<AbortedTransaction>, Error> {
+    if marker_of(batch)?.is_none_or(|marker| marker.committed) {
+        return Ok(None);
+    }
+    let (producer_id, last_offset) = (batch.producer_id(), batch.last_offset());
+    let ended = aborted.extract_if(.., |it| it.0 == producer_id && it.1 <= last_offset);
+    Ok(ended.map(|(_, first_offset)| first_offset).max().map(|first_offset| AbortedTransaction {
+        producer_id,
+        first_offset,
+        last_offset,
+        // A fetch does not return this. A value that is too low only makes lookups read on.
+        last_stable_offset: 0,
+    }))
+}
+
+impl Refilled {
+    /// Bytes of records.
+    pub fn size(&self) -> u32 {
+        self.segment.as_ref().map_or(0, |segment| segment.size())
+    }
+
+    pub fn offsets(&self) -> Range<i64> {
+        self.range.offsets.start..self.end_offset
+    }
+
+    /// Adds the segment to the log, in place of one with its base offset. Returns `false` if the range
+    /// is not missing any more. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// A file cannot be renamed.
+    pub fn put_in_place(mut self, log: &mut Log, now_ms: i64) -> Result<bool, Error> {
+        log.home().check_open()?;
+        if !Arc::ptr_eq(&self.home, log.home()) || log.missing().next() != Some(&self.range) {
+            return Ok(false);
+        }
+        match self.segment.clone() {
+            Some(segment) => self.insert(&segment, log, now_ms)?,
+            None => _ = log.raise_log_start_offset(self.end_offset),
+        }
+        let ranges = &mut log.missing.get_or_insert_default().0;
+        ranges.retain(|range| range.offsets.end > self.end_offset);
+        match ranges.first_mut() {
+            Some(next) => next.offsets.start = next.offsets.start.max(self.end_offset),
+            None => log.missing = None,
+        }
+        Ok(true)
+    }
+
+    /// The renames are those of a cleaning, so the next start completes them after a crash.
+    fn insert(&mut self, new: &Arc<Segment>, log: &mut Log, now_ms: i64) -> Result<(), Error> {
+        let mut all = log.shared.segments.load().all().to_vec();
+        let place = all.partition_point(|it| it.base_offset < new.base_offset);
+        let old = all.get(place).filter(|it| it.base_offset == new.base_offset).cloned();
+        let is_smaller = old.as_ref().is_some_and(|old| new.size() < old.size());
+        let lacks_records = new.size() == 0 || (self.is_exhausted && !log.settings.compact);
+        if is_smaller && lacks_records && self.range.source.is_none() {
+            // What is left of the damaged segment is the best copy.
+            self.end_offset = self.range.offsets.end;
+            return Ok(());
+        }
+        // The other replica may have compacted less.
+        log.cleaned_up_to.lower(new.base_offset, &self.home.dir, &log.topic_partition)?;
+        all.splice(place..place + usize::from(old.is_some()), [new.clone()]);
+        new.rename(SegmentFileStage::Swap)?;
+        self.segment = None;
+        log.shared.segments.store(Arc::new(Segments::new(all)));
+        old.iter().try_for_each(|old| log.discard(old, now_ms))?;
+        new.rename(SegmentFileStage::Live)?;
+        log.rolled.retain(|segment| !segment.is_discarded());
+        log.first_on_disk = log.first_on_disk.min(new.base_offset);
+        log.directory_changed = true;
+        Ok(())
+    }
+}
+
+impl Drop for Refilled {
+    fn drop(&mut self) {
+        self.segment.iter().for_each(remove_files);
+    }
+}

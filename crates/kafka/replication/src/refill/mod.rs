@@ -1,0 +1,237 @@
+//! Fetches the ranges that replicas have lost from their peers.
+//!
+//! Until then a follower does not join the ISR, and nobody reads past the loss. A range that no peer
+//! has is given up: it was deleted or lost everywhere, or never had records.
+
+mod peers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use env::{Backoff, Instant};
+use log::{Refill, Writer};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::cleaner::Cleaner;
+use crate::fetcher::{Key, ToLeaders};
+use crate::partition::Partition;
+use crate::replicas::Replicas;
+pub use peers::DEBUGGING_CONSUMER;
+use peers::{Offer, Peers};
+
+const BACKOFF: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// A range that the running replicas lack waits this long for those that are down.
+const PEER_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The partitions with missing ranges.
+#[derive(Debug, Default)]
+pub(crate) struct Refills {
+    pending: Mutex<BTreeMap<Key, Weak<Partition>>>,
+    /// The followers that replicate although they lack a range. Their leader cannot serve it before it
+    /// is committed, which may need them in the ISR. No other lock is taken under this one.
+    released: Mutex<BTreeSet<Key>>,
+    added: Notify,
+}
+
+/// What a partition's refill waits for.
+struct Wait {
+    /// Since when peers have held it up.
+    since: Instant,
+    /// The size at which its segment has last found the disk full.
+    bytes: usize,
+}
+
+impl Refills {
+    pub(crate) fn is_released(&self, partition: &Partition) -> bool {
+        self.released.lock().contains(&(partition.topic_id(), partition.index()))
+    }
+
+    pub(crate) fn add_if_incomplete(&self, partition: &Partition) {
+        let missing = partition.missing_offsets();
+        if !missing.is_empty() {
+            tracing::warn!(
+                "{partition:?} lacks the offsets {missing:?}; fetching them from its replicas"
+            );
+            let key = (partition.topic_id(), partition.index());
+            self.pending.lock().insert(key, partition.me.clone());
+            self.added.notify_one();
+        }
+    }
+}
+
+impl Partition {
+    /// The offsets that this replica is yet to fetch from others.
+    pub fn missing_offsets(&self) -> Vec<Range<i64>> {
+        self.lock().log.missing().map(|range| range.offsets.clone()).collect()
+    }
+
+    /// Whether the replica is in use, and yet to fetch [offsets](Self::missing_offsets).
+    pub fn is_incomplete(&self) -> bool {
+        let state = self.lock();
+        state.log.is_incomplete() && state.log.check_online().is_ok()
+    }
+
+    /// Has the segments that overlap `offsets` replaced with the records of the broker `source`, in the
+    /// background. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The active segment cannot be rolled.
+    pub fn refetch(&self, offsets: Range<i64>, source: i32) -> Result<(), log::Error> {
+        let mut state = self.lock();
+        if offsets.end > state.log.active_segment_base_offset() {
+            state.log.roll(self.context.wall_ms())?;
+        }
+        state.log.distrust_segments(&offsets, source);
+        drop(state);
+        self.flush_all();
+        self.context.refills.add_if_incomplete(self);
+        Ok(())
+    }
+
+    /// Saves fetching what retention has deleted meanwhile.
+    fn adopt_log_start(&self, of_leader: i64) -> Result<(), log::Error> {
+        let mut state = self.lock();
+        let start = of_leader.min(state.replica.high_watermark());
+        if state.log.advance_log_start_offset(start)? {
+            let wanted = state.next_flush(self.context.wall_ms());
+            self.on_log_bounds(state, wanted);
+        }
+        Ok(())
+    }
+
+    fn postpone_refill(&self, refill: &Refill) {
+        self.lock().log.postpone(refill.range());
+        tracing::error!(
+            "{self:?} is served without the offsets {:?}, since no running replica provides them. \
+             When all replicas are back, restart this broker or run: ottla cluster verify --repair",
+            refill.range().offsets
+        );
+    }
+
+    /// Adds a complete segment to the log. Blocks on disk I/O.
+    fn finish_refill(&self, refill: Refill) -> Result<(), log::Error> {
+        let now_ms = self.context.wall_ms();
+        let refilled = refill.finish(now_ms)?;
+        let (offsets, size) = (refilled.offsets(), refilled.size());
+        let mut state = self.lock();
+        if !refilled.put_in_place(&mut state.log, now_ms)? {
+            return Ok(());
+        }
+        state.flushing.want_rolled();
+        let wanted = state.next_flush(now_ms);
+        self.on_log_bounds(state, wanted);
+        match size {
+            0 => tracing::warn!(
+                "no replica of {self:?} has the offsets {offsets:?}; going on without them"
+            ),
+            _ => tracing::info!("restored the offsets {offsets:?} of {self:?} ({size} bytes)"),
+        }
+        Ok(())
+    }
+}
+
+impl Replicas {
+    /// How many replicas are yet to fetch missing ranges.
+    pub fn incomplete(&self) -> usize {
+        self.context.refills.pending.lock().len()
+    }
+
+    /// Fills missing ranges, one segment at a time, until the task is dropped.
+    pub async fn refill(self: Arc<Self>, others: Arc<dyn ToLeaders>, cleaner: Arc<Cleaner>) {
+        let (refills, mut backoff) = (&self.context.refills, Backoff::new(BACKOFF, BACKOFF_MAX));
+        let mut waits: BTreeMap<Key, Wait> = BTreeMap::new();
+        loop {
+            refills
+                .pending
+                .lock()
+                .retain(|_, it| it.upgrade().is_some_and(|it| it.is_incomplete()));
+            let pending = refills.pending.lock().clone();
+            waits.retain(|key, _| pending.contains_key(key));
+            refills.released.lock().retain(|key| pending.contains_key(key));
+            let mut has_progressed = pending.is_empty();
+            if pending.is_empty() {
+                refills.added.notified().await;
+            }
+            for (key, partition) in pending {
+                // A cleaning that is yet to notice its end has files with the same names.
+                let Some(partition) = partition.upgrade().filter(|it| !cleaner.is_cleaning(it))
+                else {
+                    continue;
+                };
+                let wait =
+                    waits.entry(key).or_insert_with(|| Wait { since: self.env().now(), bytes: 0 });
+                match self.refill_segment(&partition, &*others, wait).await {
+                    Ok(is_done) => has_progressed |= is_done,
+                    Err(error) => {
+                        // A full or failed disk is logged where it is found.
+                        tracing::debug!("cannot refill {partition:?} yet: {error}");
+                        wait.since = self.env().now();
+                    }
+                }
+            }
+            if has_progressed {
+                backoff.reset();
+            } else {
+                self.env().sleep(backoff.next(self.env().random())).await;
+            }
+        }
+    }
+
+    /// Returns false if a peer has to be waited for.
+    async fn refill_segment(
+        &self,
+        partition: &Arc<Partition>,
+        others: &dyn ToLeaders,
+        wait: &mut Wait,
+    ) -> Result<bool, log::Error> {
+        let Some(peers) = Peers::of(partition, self.node_id, others) else { return Ok(false) };
+        if let Some(start) = peers.log_start(peers.leader).await {
+            partition.adopt_log_start(start)?;
+        }
+        let Some(mut refill) = partition.lock().log.refill() else { return Ok(true) };
+        let range = refill.range();
+        if range.source.is_some() && partition.high_watermark() < range.offsets.end {
+            return Ok(false);
+        }
+        if wait.bytes > 0 {
+            // Otherwise the segment would be fetched and dropped again and again.
+            partition.dir().admit_for(Writer::Follower, wait.bytes + wait.bytes / 4)?;
+        }
+        if peers.leader < 0 {
+            wait.since = self.env().now();
+        }
+        let (is_overdue, mut bytes) = (self.env().now() >= wait.since + PEER_TIMEOUT, 0);
+        while let Some(wanted) = refill.wanted() {
+            match peers.best_offer(&refill, wanted.start, is_overdue).await {
+                Offer::Unknown if is_overdue && (bytes == 0 || refill.range().source.is_some()) => {
+                    partition.postpone_refill(&refill);
+                    return Ok(true);
+                }
+                Offer::Unknown if is_overdue => refill.skip_to(wanted.end),
+                Offer::Unknown | Offer::Silent => return Ok(false),
+                Offer::Uncommitted => {
+                    let key = (partition.topic_id(), partition.index());
+                    self.context.refills.released.lock().insert(key);
+                    wait.since = self.env().now();
+                    return Ok(false);
+                }
+                Offer::Nothing => refill.skip_to(wanted.end),
+                Offer::Batches { records, aborted, .. } => {
+                    bytes += records.len();
+                    let append = move || refill.append(&records, &aborted).map(|()| refill);
+                    refill =
+                        self.env().blocking(append).await.inspect_err(|_| wait.bytes = bytes)?;
+                }
+            }
+        }
+        if !is_overdue {
+            *wait = Wait { since: self.env().now(), bytes: 0 };
+        }
+        let partition = Arc::clone(partition);
+        self.env().blocking(move || partition.finish_refill(refill)).await.map(|()| true)
+    }
+}
