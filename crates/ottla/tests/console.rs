@@ -600,3 +600,17 @@ fn get(node: &process::Process, path: &str) -> String {
     socket.read_to_string(&mut answer).expect("an answer");
     answer
 }
+
+#[test]
+fn a_demoted_broker_is_shown_with_its_reason() {
+    with_console(&[], async |console, cluster| {
+        support::set_for_all_brokers(cluster, "broker.demoted.1", "new disk").await;
+        // The first snapshot has only names.
+        json(console, "GET /api/brokers", "").await;
+        cluster.env().sleep(Duration::from_secs(2)).await;
+        let brokers = json(console, "GET /api/brokers", "").await;
+        assert_eq!(brokers["brokers"][0]["health"]["state"], "demoted");
+        let overview = json(console, "GET /api/overview", "").await.to_string();
+        assert!(overview.contains("Broker 1 is demoted: new disk"), "{overview}");
+    });
+}

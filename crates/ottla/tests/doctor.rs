@@ -82,6 +82,22 @@ fn a_directory_of_another_node_and_a_typo_are_named() {
     assert!(!dir.join(".lock").exists(), "a lock of another user would keep the node out");
 }
 
+#[test]
+fn an_enforcing_java_class_is_a_problem_also_where_the_node_would_start() {
+    let place = env::TempDir::new().expect("a directory");
+    let dir = place.path().join("data");
+    std::fs::create_dir(&dir).expect("a directory");
+    let file = format!("{}principal.builder.class=com.example.Builder\n", settings(&dir, 0));
+    // The lock files that Apache Kafka and Ottla leave behind.
+    for lock in ["", "4242\n"] {
+        std::fs::write(dir.join(".lock"), lock).expect("a file");
+        let (mut found, code) = look(place.path(), &file, None);
+        found.retain(|line| line.contains("principal.builder.class"));
+        assert_eq!((code, found.len()), (Some(1), 1), "{found:?}");
+        assert!(found[0].starts_with("bad settings"), "{found:?}");
+    }
+}
+
 /// A node that starts while the doctor looks must get its directory, and one that runs keeps it.
 #[test]
 fn a_running_node_is_found_and_left_alone() {

@@ -444,3 +444,138 @@ fn a_move_that_is_cut_short_is_not_reported_as_done() {
         });
     }
 }
+
+#[test]
+fn a_demoted_broker_leads_only_what_cannot_move_until_it_is_promoted() {
+    let world = World::new(21);
+    world.run(async |admin, _nodes| {
+        let env = admin.cluster().env();
+        create(admin, "t", &[4, 1]).await;
+        create(admin, "alone", &[4]).await;
+        write(admin).await;
+        let (code, said) = world.finished("demote 9").await;
+        assert!(code == 1 && said.contains("broker 9 does not exist"), "{said}");
+        let (code, said) = world.finished("demote 4 --reason maintenance").await;
+        assert!(code == 0 && said.contains("It still leads alone-0: "), "{said}");
+        until(env, "broker 1 leads", async || partition(admin, "t").await.leader_id == 1).await;
+        let (_, said) = world.finished("list --format json").await;
+        for field in [r#""health": "demoted""#, r#""why": "maintenance""#] {
+            assert_eq!(said.matches(field).count(), 1, "{said}");
+        }
+        let (code, said) = world.finished("promote 4").await;
+        assert_eq!(code, 0, "{said}");
+        // Preferred leaders are checked every five minutes.
+        env.sleep(Duration::from_mins(4)).await;
+        until(env, "broker 4 leads", async || partition(admin, "t").await.leader_id == 4).await;
+        let (_, said) = world.finished("list").await;
+        assert!(!said.contains("HEALTH"), "{said}");
+    });
+}
+
+#[test]
+fn a_broker_that_hangs_does_not_hold_up_the_health_report() {
+    let world = World::new(22);
+    world.run(async |admin, _nodes| {
+        let env = admin.cluster().env();
+        env.sleep(Duration::from_secs(1)).await;
+        assert_eq!(world.finished("demote 4").await.0, 0);
+        world.hosts[3].pause();
+        let began = env.now();
+        let health = admin.cluster_health(vec![4, 1, 2, 3]).await.expect("a response");
+        assert!(health.expect("a report").in_effect.contains(&4));
+        assert!(env.now() - began < Duration::from_secs(1));
+        world.hosts[3].resume();
+    });
+}
+
+const FIRST_SEGMENT: &str = "/data/t-0/00000000000000000000.log";
+
+/// Creates `t` on brokers 1, 2 and 4, with one record in each of three segments.
+async fn three_segments(admin: &Admin, cleanup_policy: &'static str) {
+    create(admin, "t", &[1, 2, 4]).await;
+    set(admin, BROKER, "", "log.scrub.bytes.per.second", "0").await;
+    set(admin, TOPIC_RESOURCE, "t", "segment.ms", "1000").await;
+    set(admin, TOPIC_RESOURCE, "t", "min.compaction.lag.ms", "3600000").await;
+    set(admin, TOPIC_RESOURCE, "t", "cleanup.policy", cleanup_policy).await;
+    let producer = Producer::new(admin.cluster(), ProducerConfig::default());
+    for key in ["a", "b", "c"] {
+        let (key, value) = (Some(Bytes::from(key)), Some(Bytes::from_static(b"value")));
+        let record = ProducerRecord { topic: TOPIC, key, value, ..ProducerRecord::default() };
+        producer.send(record).await.expect("sent").settled().await.expect("acknowledged");
+        admin.cluster().env().sleep(Duration::from_secs(2)).await;
+    }
+}
+
+fn first_segment(host: &SimNode) -> Vec<u8> {
+    host.disk().files().read(FIRST_SEGMENT).expect("a segment")
+}
+
+/// Gives the first record another value, with a valid checksum.
+fn diverge(host: &SimNode) {
+    let mut batch = first_segment(host);
+    let in_value = batch.len() - 2;
+    batch[in_value] ^= 1;
+    let checksum = records::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&checksum.to_be_bytes());
+    let file = host.disk().files().open(FIRST_SEGMENT, env::OpenOptions::write());
+    file.expect("a segment").write_all_at(&batch, 0).expect("written");
+}
+
+#[test]
+fn verify_finds_and_repairs_a_corrupt_leader() {
+    let world = World::new(23);
+    world.run(async |admin, _nodes| {
+        three_segments(admin, "delete").await;
+        let (code, said) = world.finished("verify t").await;
+        assert!(code == 0 && said.starts_with("1 partition: 1 equal"), "{said}");
+        let intact = first_segment(&world.hosts[0]);
+        world.hosts[0].disk().corrupt(FIRST_SEGMENT, intact.len() as u64 - 2).expect("a segment");
+        let (code, said) = world.finished("verify").await;
+        assert!(code == 1 && said.contains("differs  cannot read offset 0"), "{said}");
+        let (code, said) = world.finished("verify --repair").await;
+        assert!(code == 0 && said.contains("repaired"), "{said}");
+        assert!(first_segment(&world.hosts[0]).starts_with(&intact));
+    });
+}
+
+#[test]
+fn verify_replaces_the_only_copy_of_a_record_only_from_a_named_source() {
+    let world = World::new(24);
+    world.run(async |admin, _nodes| {
+        three_segments(admin, "delete").await;
+        diverge(&world.hosts[3]);
+        let only_copy = first_segment(&world.hosts[3]);
+        let (code, said) = world.finished("verify t --repair").await;
+        assert!(code == 1 && said.contains("--from BROKER"), "{said}");
+        assert_eq!(first_segment(&world.hosts[3]), only_copy);
+        let (code, said) = world.finished("verify t --repair --from 2").await;
+        assert_eq!(code, 0, "{said}");
+        assert!(first_segment(&world.hosts[3]).starts_with(&first_segment(&world.hosts[1])));
+    });
+}
+
+#[test]
+fn verify_replaces_the_last_values_of_a_compacted_topic_only_from_a_named_source() {
+    let world = World::new(25);
+    world.run(async |admin, _nodes| {
+        three_segments(admin, "compact").await;
+        diverge(&world.hosts[3]);
+        let (code, said) = world.finished("verify t --repair").await;
+        assert!(code == 1 && said.contains("--from BROKER"), "{said}");
+        let (code, said) = world.finished("verify t --repair --from 1").await;
+        assert!(code == 0 && said.contains("repaired  has other last values"), "{said}");
+        assert!(first_segment(&world.hosts[3]).starts_with(&first_segment(&world.hosts[0])));
+    });
+}
+
+#[test]
+fn verify_does_not_call_a_replica_that_is_down_equal() {
+    let world = World::new(26);
+    world.run(async |admin, _nodes| {
+        three_segments(admin, "delete").await;
+        world.hosts[3].kill();
+        until_down(admin, 4).await;
+        let (code, said) = world.finished("verify t").await;
+        assert!(code == 3 && said.contains("not compared") && said.contains("0 equal"), "{said}");
+    });
+}

@@ -11,6 +11,9 @@ use node::Node;
 use service::Services;
 use sorting::SharedSort as _;
 
+pub(crate) const UNOPTIMIZED: &str = "this is an unoptimized build, which is many times slower; for \
+                                      production and benchmarks, build with --release";
+
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The server that Ottla's commands use without `--server`.
 const DEFAULT_SERVERS: [&str; 2] = ["localhost:9092", "127.0.0.1:9092"];
@@ -50,10 +53,7 @@ impl Greeting {
             Self::Line => started.line(),
         };
         if cfg!(debug_assertions) {
-            tracing::warn!(
-                "this is an unoptimized build, which is many times slower; for production and \
-                 benchmarks, build with --release"
-            );
+            tracing::warn!("{UNOPTIMIZED}");
         }
         // A closed stdout is no reason not to serve.
         let _ = writeln!(std::io::stdout(), "{text}");

@@ -21,7 +21,7 @@ enum Level {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Kind {
-    /// The cluster does not answer, or a broker is down.
+    /// The cluster does not answer, or a broker is down, demoted or degraded.
     Broker,
     /// Partitions have no leader.
     Leader,
@@ -159,6 +159,7 @@ impl Problem {
 pub(crate) fn find(snapshot: &ClusterSnapshot, connectors: &[Connector]) -> Vec<Problem> {
     let mut problems = Vec::new();
     replicas(snapshot, &mut problems);
+    health(snapshot, &mut problems);
     disks(snapshot, FREE_RATIO_MIN, &mut problems);
     balancer(snapshot, &mut problems);
     storage(snapshot, &mut problems);
@@ -218,6 +219,25 @@ pub(crate) fn replicas(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) 
         );
         let subject = (Kind::Replica, "partitions");
         problems.push(Problem::new(subject, Level::Warning, title, advice, "/topics?state=bad"));
+    }
+}
+
+/// Brokers that are demoted or degraded.
+fn health(snapshot: &ClusterSnapshot, problems: &mut Vec<Problem>) {
+    let health = &snapshot.health;
+    let only_degraded = health.degraded.keys().filter(|id| !health.demoted.contains_key(*id));
+    for id in only_degraded.chain(health.demoted.keys()) {
+        let Some((state, reason)) = health.of(*id) else { continue };
+        let advice = if health.demoted.contains_key(id) {
+            format!("It gives up its leaderships until you run ottla cluster promote {id}.")
+        } else if health.in_effect.contains(id) {
+            "It gives up its leaderships until it has recovered. Check its log.".to_owned()
+        } else {
+            "Most brokers are degraded, so no leader moves. Look for a common cause.".to_owned()
+        };
+        let subject = (Kind::Broker, format!("health/{id}"));
+        let title = format!("Broker {id} is {state}: {reason}");
+        problems.push(Problem::new(subject, Level::Warning, title, advice, "/brokers"));
     }
 }
 

@@ -151,6 +151,9 @@ async fn serve(
     io::stdout().write_all(format!("{line}\n").as_bytes()).map_err(Error::Stdout)?;
     if is_terminal {
         _ = writeln!(io::stderr(), "Ottla is ready. Ctrl+C stops it and deletes its data.");
+        if cfg!(debug_assertions) {
+            _ = writeln!(io::stderr(), "ottla: {}", crate::launch::greeting::UNOPTIMIZED);
+        }
     }
     tokio::select! {
         biased;

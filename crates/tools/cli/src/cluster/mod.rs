@@ -1,8 +1,9 @@
-//! `ottla cluster`: shows the nodes, and moves partitions between them. It speaks only Kafka's
-//! protocol, so it also serves clusters of Apache Kafka.
+//! `ottla cluster`: shows the nodes, and moves partitions between them. Except for `demote`,
+//! `promote` and `verify`, it also serves clusters of Apache Kafka.
 
 mod balance;
 mod balancer;
+mod demote;
 mod drain;
 mod ending;
 mod grow;
@@ -10,9 +11,11 @@ mod inflow;
 mod moving;
 mod nodes;
 mod restart_safe;
+mod verify;
 
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use client_core::{Admin, Quorum};
 use env::Env;
@@ -67,6 +70,31 @@ pub enum NodesCommand {
     ///
     /// Example: ottla cluster balancer
     Balancer,
+    /// Moves the leaderships of a broker to other in-sync replicas, until it is promoted.
+    ///
+    /// The broker keeps its replicas. The command waits until the leaders have moved, and names the
+    /// partitions that no other replica can lead.
+    Demote {
+        /// The ID of the broker.
+        broker: i32,
+        /// The reason, which `ottla cluster` and the console show.
+        #[arg(long, value_name = "TEXT", default_value = "requested by an operator")]
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
+        reason: String,
+    },
+    /// Lets a demoted or degraded broker lead partitions again.
+    ///
+    /// Its leaderships return by themselves if auto.leader.rebalance.enable is on.
+    Promote {
+        /// The ID of the broker.
+        broker: i32,
+    },
+    /// Compares the replicas of each partition without copying them, and verifies their checksums.
+    ///
+    /// The exit code is 1 if replicas differ, and 3 if none does but some could not be compared.
+    ///
+    /// Example: ottla cluster verify
+    Verify(verify::Verify),
 }
 
 /// The options of a partition reassignment.
@@ -88,10 +116,15 @@ pub(super) fn parse_rate(text: &str) -> Result<u64, String> {
 }
 
 impl NodesCommand {
-    /// Tells whether the command moves replicas, rather than only showing something.
+    /// Tells whether the command moves replicas, and so sets a throttle.
     fn is_executed(&self) -> bool {
         match self {
-            Self::List | Self::Balancer | Self::RestartSafe { .. } => false,
+            Self::List
+            | Self::Balancer
+            | Self::RestartSafe { .. }
+            | Self::Demote { .. }
+            | Self::Promote { .. }
+            | Self::Verify(_) => false,
             Self::Grow(grow::Grow { speed, .. })
             | Self::Drain(drain::Drain { speed, .. })
             | Self::Balance(balance::Balance { speed }) => speed.execute,
@@ -106,6 +139,18 @@ impl NodesCommand {
             Self::Grow(grow) => grow.run(context).await,
             Self::Drain(drain) => drain.run(context).await,
             Self::Balance(balance) => balance.run(context).await,
+            Self::Demote { broker, reason } => {
+                super::reject_tenant(context, "`ottla cluster demote`").await?;
+                Box::pin(demote::demote(broker, &reason, context)).await
+            }
+            Self::Promote { broker } => {
+                super::reject_tenant(context, "`ottla cluster promote`").await?;
+                Box::pin(demote::promote(broker, context)).await
+            }
+            Self::Verify(verify) => {
+                super::reject_tenant(context, "`ottla cluster verify`").await?;
+                Box::pin(verify.run(context)).await
+            }
         }
     }
 }
@@ -178,10 +223,14 @@ async fn quorum_of(admin: &Admin) -> Result<Option<Quorum>, client_core::Error> 
 
 /// Names partitions, but not hundreds of them.
 fn listed(partitions: &[reassignment::Partition]) -> String {
-    const NAMED_MAX: usize = 5;
     let name =
         |partition: &reassignment::Partition| format!("{}-{}", partition.topic, partition.index);
-    let mut names: Vec<String> = partitions.iter().take(NAMED_MAX).map(name).collect();
+    abridged(&Vec::from_iter(partitions.iter().map(name)))
+}
+
+fn abridged(partitions: &[String]) -> String {
+    const NAMED_MAX: usize = 5;
+    let mut names: Vec<String> = partitions.iter().take(NAMED_MAX).cloned().collect();
     if partitions.len() > NAMED_MAX {
         names.push(format!("and {} more", partitions.len() - NAMED_MAX));
     }

@@ -22,6 +22,9 @@ const COLUMNS: [(&str, &str); 9] = [
     ("cluster", "cluster"),
 ];
 
+/// Where the column `health` is, while a broker is demoted or degraded.
+const HEALTH_COLUMN: usize = 4;
+
 /// The partitions of a broker.
 #[derive(Debug, Default)]
 struct Replicas {
@@ -36,17 +39,27 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
     // Servers before Kafka 3.3 do not know the request.
     let quorum = context.admin.describe_quorum().await.ok();
     let mut replicas = replicas_by_broker(&context.admin).await?;
+    let running = cluster.brokers.iter().filter(|it| !it.is_fenced).map(|it| it.broker_id);
+    let running: Vec<i32> = running.collect();
+    let health = context.admin.cluster_health(running).await.ok().flatten().unwrap_or_default();
+    let shows_health = cluster.brokers.iter().any(|it| health.of(it.broker_id).is_some());
     let mut rows = Vec::new();
     for broker in &cluster.brokers {
         let own = replicas.remove(&broker.broker_id).unwrap_or_default();
-        let why = why_it_lags(&context.admin, broker, &own.lagging).await;
+        let (condition, reason) = health.of(broker.broker_id).unzip();
+        let why = match reason {
+            Some(reason) if broker.is_fenced => Some(format!("sends no heartbeats; {reason}")),
+            // A request about its disks could hang.
+            Some(reason) => Some(reason),
+            None => why_it_lags(&context.admin, broker, &own.lagging).await,
+        };
         let lagging = Cell::Number(own.lagging.len() as i64);
         let state = if broker.is_fenced {
             Cell::from("down").tinted(Some(Tint::Bad))
         } else {
             Cell::from("up").tinted(Some(Tint::Good))
         };
-        rows.push(vec![
+        let mut row = vec![
             Cell::Number(broker.broker_id.into()),
             Cell::Text(format!("{}:{}", broker.host, broker.port)),
             broker.rack.as_ref().map_or(Cell::Unknown, |rack| Cell::from(&**rack)),
@@ -58,9 +71,22 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Error> {
             lagging.tinted((!own.lagging.is_empty()).then_some(Tint::Warning)),
             why.map_or(Cell::Unknown, Cell::Text),
             Cell::from(&*cluster.cluster_id),
-        ]);
+        ];
+        if shows_health {
+            let cell = match condition {
+                Some(condition) => Cell::from(condition).tinted(Some(Tint::Warning)),
+                None if broker.is_fenced => Cell::Unknown,
+                None => Cell::from("healthy"),
+            };
+            row.insert(HEALTH_COLUMN, cell);
+        }
+        rows.push(row);
     }
-    titled_table(context, &COLUMNS, rows)?;
+    let mut columns = COLUMNS.to_vec();
+    if shows_health {
+        columns.insert(HEALTH_COLUMN, ("health", "health"));
+    }
+    titled_table(context, &columns, rows)?;
     super::balancer::summarize(context).await
 }
 

@@ -11,6 +11,9 @@ pub(super) fn look(configuration: &Result<ServerConfig, String>) -> Vec<Finding>
     let mut findings = Findings::of("settings");
     match configuration {
         Ok(configuration) => {
+            for class in configuration.static_config().unenforced_classes() {
+                findings.bad(class.problem(), class.remedy());
+            }
             for warning in configuration.warnings() {
                 findings.warning(
                     warning,

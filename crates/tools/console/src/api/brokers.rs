@@ -22,6 +22,9 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
             counts.2 += usize::from(!partition.isr.contains(replica));
         }
     }
+    let health = |id: i32| {
+        snapshot.health.of(id).map(|(state, reason)| json!({"state": state, "reason": reason}))
+    };
     let present = snapshot.brokers.iter().map(|broker| {
         let (leaders, replicas, behind) = counts.remove(&broker.id).unwrap_or_default();
         let dirs = broker.dirs.iter().map(|dir| {
@@ -37,6 +40,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
             "id": broker.id,
             "address": format!("{}:{}", broker.host, broker.port),
             "rack": broker.rack.as_deref(),
+            "health": health(broker.id),
             "leaders": leaders,
             "replicas": replicas,
             "behind": behind,
@@ -48,7 +52,7 @@ pub(crate) async fn list(call: Call) -> Result<Response, Error> {
     counts.remove(&-1);
     brokers.extend(counts.iter().map(|(id, (_, replicas, _))| {
         json!({"id": id, "is_down": true, "leaders": 0, "replicas": replicas, "behind": replicas,
-               "dirs": []})
+               "dirs": [], "health": health(*id)})
     }));
     answer(&json!({
         "time_ms": snapshot.time_ms,

@@ -296,6 +296,11 @@ impl Survey {
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut snapshot).await);
             snapshot.storage = Arc::new(storage::survey(cluster, &snapshot).await);
+            let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();
+            // Without a response, the last known state stays.
+            if let Ok(health) = client_core::Admin::new(cluster).cluster_health(brokers).await {
+                snapshot.health = Arc::new(health.unwrap_or_default());
+            }
         }
         if is_slow_due || before.as_ref().is_some_and(|before| before.balancer.is_some()) {
             let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();

@@ -17,6 +17,7 @@ pub(crate) struct ClusterSnapshot {
     pub(crate) time_ms: i64,
     pub(crate) cluster_id: Str,
     pub(crate) brokers: Vec<Broker>,
+    pub(crate) health: Arc<client_core::ClusterHealth>,
     /// Sorted by name.
     pub(crate) topics: Vec<Topic>,
     /// Sorted by id.
@@ -239,6 +240,7 @@ impl ClusterSnapshot {
             time_ms,
             cluster_id: Str::from("cluster"),
             brokers: vec![broker],
+            health: Arc::default(),
             topics,
             groups: Some(Vec::new()),
             storage: Arc::default(),

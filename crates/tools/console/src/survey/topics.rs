@@ -38,6 +38,7 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         groups: None,
         storage: Default::default(),
         balancer: None,
+        health: Arc::default(),
         mirrors: Default::default(),
         pushes: Default::default(),
         tables: Default::default(),
@@ -109,6 +110,7 @@ fn topic(found: MetadataResponseTopic, sets: &mut Sets) -> Option<Topic> {
 
 /// Takes over sizes and first offsets, which are not asked for each time.
 pub(super) fn keep_slow_part(snapshot: &mut ClusterSnapshot, before: &ClusterSnapshot) {
+    snapshot.health.clone_from(&before.health);
     snapshot.storage.clone_from(&before.storage);
     snapshot.mirrors.clone_from(&before.mirrors);
     snapshot.pushes.clone_from(&before.pushes);

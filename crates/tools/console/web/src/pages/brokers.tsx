@@ -18,6 +18,7 @@ interface Broker {
   address?: string;
   rack?: string | null;
   is_down?: boolean;
+  health: null | { state: "demoted" | "degraded"; reason: string };
   leaders: number;
   replicas: number;
   behind: number;
@@ -52,13 +53,18 @@ function Disk({ dir }: { dir: Dir | undefined }) {
   return <span title={dir.path}><Share value={dir.total_bytes - dir.usable_bytes} most={dir.total_bytes} tone={tone}>{bytes(dir.usable_bytes)} free</Share></span>;
 }
 
-const Status = ({ broker }: { broker: Broker }) => (broker.is_down ? <State tone="bad">Down</State> : <State tone="good">Online</State>);
+function Status({ broker: { is_down, health } }: { broker: Broker }) {
+  if (is_down) return <State tone="bad">Down</State>;
+  return health ? <State tone="warn">{health.state === "demoted" ? "Demoted" : "Degraded"}</State> : <State tone="good">Online</State>;
+}
+
+const HealthNotice = ({ broker: { id, health } }: { broker: Broker }) => health && <Notice tone="warn">Broker {id} is {health.state}: {health.reason}</Notice>;
 
 function columns(controller: number | undefined): Column<Broker>[] {
   const counted = "Includes internal topics";
   return [
     { id: "id", title: "Broker", by: ({ id }) => id, show: ({ id }) => <><a class="name" href={to("brokers", id)}>Broker {id}</a> {id === controller && <span class="wide"><Tag>active controller</Tag></span>}</> },
-    { id: "status", title: "Status", by: ({ is_down }) => (is_down ? 0 : 1), show: (broker) => <Status broker={broker} /> },
+    { id: "status", title: "Status", by: ({ is_down, health }) => (is_down ? 0 : health ? 1 : 2), show: (broker) => <Status broker={broker} /> },
     { id: "address", title: "Address", wide: true, by: ({ address }) => address ?? "", show: ({ address }) => <span class="mono">{address ?? "–"}</span> },
     { id: "rack", title: "Rack", extra: true, by: ({ rack }) => rack ?? "", show: ({ rack }) => rack ?? "–" },
     { id: "leaders", title: "Leaders", hint: counted, number: true, wide: true, by: ({ leaders }) => leaders, show: ({ leaders }) => count(leaders) },
@@ -106,6 +112,7 @@ export function BrokersPage() {
       </Title>
       <Trouble error={error} has />
       {data.failure && <Notice tone="bad">The cluster is unreachable; showing the last known state. {data.failure}</Notice>}
+      {brokers.map((broker) => <HealthNotice key={broker.id} broker={broker} />)}
       <div class="stack">
         <Table name="Brokers" columns={columns(quorum?.leader)} rows={brokers} id={({ id }) => String(id)} sort="id" empty="No brokers." onRowClick={({ id }) => go(to("brokers", id))} />
         <Moves round={round} />
@@ -165,6 +172,7 @@ export function BrokerPage({ id, tab }: { id: string; tab: string | undefined })
       </Title>
       {!data ? <Waiting error={error} /> : !broker ? <Notice tone="bad">Broker {id} does not exist.</Notice> : (
         <>
+          <HealthNotice broker={broker} />
           <Facts
             facts={[
               { name: "Address", value: broker.address ?? "–", note: broker.rack ? `Rack ${broker.rack}` : undefined },
