@@ -2,7 +2,8 @@
 //! [--dev]`: runs N seeds of the simulation (1,000 by default) on all cores, starting with S; with
 //! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
 //! the wrong directories, with `--tiered` those with an object store, with `--queues` a queue,
-//! with `--encrypted` those with encryption at rest.
+//! with `--encrypted` those with encryption at rest, with `--damage` those with a degraded broker
+//! and lost segments.
 //!
 //! `sim --mirror [--seeds N] [--from S]`: runs the tests of mirror links, with N seeds of two clusters.
 //!
@@ -49,9 +50,8 @@ impl Arguments {
                 "--canaries" => parsed.canaries = true,
                 "--mirror" => parsed.mirror = true,
                 "--dev" => parsed.dev = true,
-                "--twice" | "--cluster" | "--disks" | "--queues" | "--tiered" | "--encrypted" => {
-                    parsed.rest.push(argument.clone())
-                }
+                "--twice" | "--cluster" | "--damage" | "--disks" | "--queues" | "--tiered"
+                | "--encrypted" => parsed.rest.push(argument.clone()),
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),
                 other => return Err(format!("unexpected argument {other}")),
             }

@@ -91,7 +91,8 @@ pub(crate) async fn read_everything(
     kept
 }
 
-async fn asked<T, F>(question: impl Fn() -> F) -> Result<T, client_core::Error>
+/// Repeats a request until it succeeds, at most [`TRIES`] times.
+pub(crate) async fn asked<T, F>(question: impl Fn() -> F) -> Result<T, client_core::Error>
 where
     F: Future<Output = Result<T, client_core::Error>>,
 {

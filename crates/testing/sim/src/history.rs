@@ -91,6 +91,8 @@ pub enum Event {
     /// A new phase of the run begins.
     Phase(&'static str),
     Fault(String),
+    /// A fault has taken effect that the report counts under this name.
+    Damage(&'static str),
     /// The node serves requests.
     Up,
     /// The node has ended, with the reason.

@@ -8,6 +8,7 @@
 //! [`run_cluster()`] does the same with three nodes that replicate, and with faults of each node and
 //! of the network between them. In [`run_disks()`] they start with empty, restored or each other's
 //! directories. [`run_tiered()`] adds an object store with faults to a node or a cluster.
+//! In [`run_damage()`] a broker is degraded, and replicas lose segments.
 //! [`run_queues()`] has a queue with dead letters, delays and key order on a cluster.
 //! [`cost_of()`] tells what many nodes with many partitions cost.
 
@@ -30,7 +31,7 @@ mod value;
 mod workload;
 
 pub use audit::StoredPartition;
-pub use cluster::{DiskPlan, NodeFault, run_cluster, run_disks};
+pub use cluster::{DamagePlan, DiskPlan, NodeFault, run_cluster, run_damage, run_disks};
 pub use encrypted::run_encrypted;
 pub use faults::Fault;
 pub use plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan};

@@ -40,7 +40,7 @@ pub(crate) fn segments_begun(disk: &SimDisk, plan: &Plan) -> i64 {
 }
 
 /// Returns the segments of a log, ordered by offset; none if the log does not exist.
-fn segments(files: &Files, log: &Path) -> Vec<LogFile> {
+pub(crate) fn segments(files: &Files, log: &Path) -> Vec<LogFile> {
     let entries = files.read_dir(log).unwrap_or_default();
     let mut segments: Vec<LogFile> = entries
         .into_iter()

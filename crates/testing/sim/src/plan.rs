@@ -35,6 +35,8 @@ pub struct Plan {
     pub faults_for: Duration,
     /// What happens to the directories of a cluster's nodes, in a run about that.
     pub disks: Option<crate::DiskPlan>,
+    /// How a broker is degraded and which nodes lose segments, in a run about that.
+    pub damage: Option<crate::DamagePlan>,
     /// The object store of a run with tiered storage.
     pub store: Option<crate::StorePlan>,
 }
@@ -197,6 +199,7 @@ impl Plan {
             node_faults,
             faults_for,
             disks: None,
+            damage: None,
             store: None,
         }
     }
@@ -426,6 +429,9 @@ impl fmt::Display for Plan {
         }
         for fault in self.store.iter().flat_map(|store| &store.faults) {
             writeln!(f, "  store: {fault:?}")?;
+        }
+        if let Some(damage) = &self.damage {
+            writeln!(f, "  {damage:?}")?;
         }
         if let Some(disks) = &self.disks {
             writeln!(f, "{:?}", disks.formation)?;

@@ -9,6 +9,8 @@ const SEEDS: u64 = 10;
 const CLUSTER_SEEDS: u64 = 6;
 /// The number of seeds with the wrong directories.
 const DISK_SEEDS: u64 = 6;
+/// One seed for each kind of degradation.
+const DAMAGE_SEEDS: u64 = 4;
 /// The number of seeds with tiered storage.
 const TIERED_SEEDS: u64 = 4;
 /// The number of seeds with a queue.
@@ -22,18 +24,19 @@ fn sim(arguments: &[&str]) -> Child {
     command.spawn().expect("the program starts")
 }
 
-fn succeeds(child: Child) {
+fn succeeds(child: Child) -> String {
     let output = child.wait_with_output().expect("the program ends");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    let report = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success(), "{report}");
+    report
 }
 
-/// Runs seeds in two processes.
-fn no_seed_fails(seeds: u64, more: &[&str]) {
+/// Runs seeds in two processes, and returns their reports.
+fn no_seed_fails(seeds: u64, more: &[&str]) -> String {
     let half = (seeds / 2).to_string();
     let run = |from| sim(&[&["--from", from, "--seeds", &half, "--step", "2"], more].concat());
     let (even, odd) = (run("0"), run("1"));
-    succeeds(even);
-    succeeds(odd);
+    [succeeds(even), succeeds(odd)].concat()
 }
 
 #[test]
@@ -49,6 +52,20 @@ fn no_seed_of_a_cluster_breaks_an_invariant() {
 #[test]
 fn no_seed_with_the_wrong_directories_breaks_an_invariant() {
     no_seed_fails(DISK_SEEDS, &["--disks"]);
+}
+
+#[test]
+fn no_seed_with_damage_breaks_an_invariant() {
+    let report = no_seed_fails(DAMAGE_SEEDS, &["--damage"]);
+    for fault in ["stalled", "full", "blocked", "clocks", "missing", "shortened"] {
+        assert!(report.contains(fault), "{fault}: {report}");
+    }
+}
+
+/// Both followers have a shortened segment in a compacted log, where each asks the other about gaps.
+#[test]
+fn damaged_replicas_do_not_wait_for_each_other() {
+    succeeds(sim(&["--damage", "--seed", "25"]));
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //! With `--seed S` it runs only that seed, and `--events TEXT` lists its events that contain the
 //! text. With `--cluster` each run has three nodes; with `--disks` they also start with the
 //! wrong directories. With `--tiered` there is an object store with faults, with `--queues` a queue.
-//! With `--encrypted` all topics are encrypted at rest.
+//! With `--encrypted` all topics are encrypted at rest. With `--damage` a broker is degraded and
+//! replicas lose segments; a line before the result counts these faults.
 //! `--size NODES,PARTITIONS,REPLICAS` runs no
 //! seed, but tells what a cluster of that size costs. `cargo xtask sim` builds this program and runs it
 //! on all cores.
@@ -12,11 +13,13 @@
 
 #![expect(clippy::print_stdout, reason = "a program that reports to the terminal")]
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use env::{Env, OsOptions};
 use parking_lot::Mutex;
 use sim::Size;
+use sim::history::Event;
 
 /// The panics of the node and of clients. Panics of tasks would not be noticed otherwise.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -51,9 +54,8 @@ fn parse() -> Result<Arguments, String> {
             "--seed" => (parsed.from, parsed.seeds) = (number(value()?)?, 1),
             "--twice" => parsed.twice = true,
             "--until-failed" => parsed.until_failed = true,
-            flag @ ("--cluster" | "--disks" | "--queues" | "--tiered" | "--encrypted") => {
-                parsed.kind = Some(flag.to_owned())
-            }
+            flag @ ("--cluster" | "--damage" | "--disks" | "--queues" | "--tiered"
+            | "--encrypted") => parsed.kind = Some(flag.to_owned()),
             "--events" => parsed.events = Some(value()?),
             "--size" => {
                 let text = value()?;
@@ -125,12 +127,18 @@ fn print_cost_of(size: Size) -> ExitCode {
 fn run_all(arguments: &Arguments) -> ExitCode {
     let mut failed = Vec::new();
     let (mut seeds, mut records, mut events) = (0, 0, 0);
+    let mut damage = BTreeMap::<&str, u64>::new();
     for nth in 0..arguments.seeds {
         let seed = arguments.from + nth * arguments.step;
         seeds += 1;
         if let Some(outcome) = run(seed, arguments.kind.as_deref(), &mut failed) {
             records += outcome.history.sent.len();
             events += outcome.history.entries.len();
+            for entry in &outcome.history.entries {
+                if let Event::Damage(kind) = entry.event {
+                    *damage.entry(kind).or_default() += 1;
+                }
+            }
             if arguments.twice {
                 compare(seed, arguments.kind.as_deref(), outcome.digest, &mut failed);
             }
@@ -148,6 +156,10 @@ fn run_all(arguments: &Arguments) -> ExitCode {
             break;
         }
     }
+    if !damage.is_empty() {
+        let counts = Vec::from_iter(damage.iter().map(|(kind, count)| format!("{count} {kind}")));
+        println!("damage: {}", counts.join(", "));
+    }
     let text: String = failed.iter().map(|seed| format!(" {seed}")).collect();
     println!("sim: {seeds} seeds, {records} records, {events} events, failed:{text}");
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -155,6 +167,7 @@ fn run_all(arguments: &Arguments) -> ExitCode {
 
 fn simulate(seed: u64, kind: Option<&str>) -> sim::Outcome {
     match kind {
+        Some("--damage") => sim::run_damage(seed),
         Some("--disks") => sim::run_disks(seed),
         Some("--queues") => sim::run_queues(seed),
         Some("--encrypted") => sim::run_encrypted(seed),

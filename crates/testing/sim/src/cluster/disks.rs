@@ -11,12 +11,12 @@ use tokio::time::sleep;
 
 use super::disk_plan::{Directory, DiskPlan, End, Formation, Incident, Restart};
 use super::replicas::Replicas;
-use super::{IN_SYNC_MAX, NODES, TIMING, all, boxed, settings, wrong};
+use super::{NODES, RECOVERY_MAX, TIMING, all, boxed, settings, wrong};
 use crate::history::{Event, History};
 use crate::host::{Command, Host};
 use crate::plan::Plan;
 
-const DATA: &str = "/data0";
+pub(super) const DATA: &str = "/data0";
 /// Where a node's own directory is while another stands in for it.
 const ASIDE: &str = "/aside";
 
@@ -88,7 +88,7 @@ impl Incidents<'_> {
     pub(super) async fn play(&self, disks: &DiskPlan) {
         for incident in &disks.incidents {
             self.play_one(disks.formation, incident).await;
-            if !self.replicas.until_in_sync(self.cluster, IN_SYNC_MAX).await {
+            if !self.replicas.until_in_sync(self.cluster, RECOVERY_MAX).await {
                 let what = "replicas are out of sync although all directories are back";
                 return wrong(self.history, what.to_owned());
             }
@@ -158,7 +158,7 @@ impl Incidents<'_> {
     }
 }
 
-fn expect<T>(result: io::Result<T>) -> T {
+pub(super) fn expect<T>(result: io::Result<T>) -> T {
     result.unwrap_or_else(|error| panic!("a healthy simulated disk fails: {error}"))
 }
 

@@ -1,11 +1,14 @@
 //! Runs of a whole cluster: three nodes, each broker and voter, with faults of each node and of the
 //! network between them.
 
+mod damage;
+mod damage_plan;
 mod disk_plan;
 mod disks;
 mod faults;
 mod plan;
 mod replicas;
+mod served;
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -16,6 +19,7 @@ use std::time::Duration;
 use config::{Origin, StaticConfig};
 use env::{Env, Sim, SimNode, watch};
 
+pub use self::damage_plan::DamagePlan;
 pub use self::disk_plan::DiskPlan;
 use self::disk_plan::Formation;
 use self::disks::Incidents;
@@ -42,6 +46,9 @@ const QUIET_MAX: Duration = Duration::from_secs(25);
 const END_MAX: Duration = Duration::from_secs(120);
 /// The maximum time until all replicas are in sync after the faults.
 const IN_SYNC_MAX: Duration = Duration::from_secs(60);
+/// The same while clients write, when a degraded follower may stay out until it has recovered. That
+/// takes two minutes after a relapse.
+const RECOVERY_MAX: Duration = Duration::from_secs(180);
 /// The maximum time of the whole run.
 const RUN_MAX: Duration = Duration::from_secs(3_600);
 const GETS_ON: &str = "the cluster gets on";
@@ -76,6 +83,12 @@ pub fn run_cluster(seed: u64) -> Outcome {
 #[must_use]
 pub fn run_disks(seed: u64) -> Outcome {
     run_plan(Plan::of_disks(seed))
+}
+
+/// Runs a seed in which a broker is degraded, and replicas lose segments.
+#[must_use]
+pub fn run_damage(seed: u64) -> Outcome {
+    run_plan(Plan::of_damage(seed))
 }
 
 pub(crate) fn run_plan(plan: Plan) -> Outcome {
@@ -170,6 +183,11 @@ impl Stage<'_> {
         let (phase, phases) = watch::channel(Phase::Faults);
         let clients = run::start_clients(self.plan, self.hosts, history, &phases);
         history.add(None, Event::Phase("faults"));
+        let (plan, nodes) = (self.plan, self.nodes);
+        let incidents = Incidents { plan, nodes, processes, cluster: &cluster, history, replicas };
+        if let Some(damage) = &self.plan.damage {
+            Box::pin(incidents.degrade(self.sim, damage.degradation)).await;
+        }
         let harm = Harm::new(self.plan, self.sim, self.nodes, &cluster, history, replicas);
         let harm = &harm;
         let lives = (0..).zip(processes).map(|(nth, process)| boxed(harm.life(nth, process)));
@@ -177,8 +195,10 @@ impl Stage<'_> {
         all(lives.chain([boxed(tiered::disturb(self.plan, history))])).await;
         harm.heal();
         if let Some(disks) = &self.plan.disks {
-            let (plan, nodes, cluster) = (self.plan, self.nodes, &cluster);
-            Incidents { plan, nodes, processes, cluster, history, replicas }.play(disks).await;
+            incidents.play(disks).await;
+        }
+        if let Some(damage) = &self.plan.damage {
+            Box::pin(incidents.lose_segments(&damage.loss)).await;
         }
         run::calm_down(self.plan, history, &phase, QUIET_MAX).await;
         let ended = async {
@@ -198,6 +218,9 @@ impl Stage<'_> {
         let kept = audit::read_everything(self.plan, &cluster, history).await;
         replicas.look();
         replicas.compare(&kept);
+        if self.plan.store.is_none() {
+            Box::pin(served::compare(self.plan, &cluster, &kept, history)).await;
+        }
         tiered::check_settled(self.plan, self.nodes, &kept, history).await;
         kept
     }

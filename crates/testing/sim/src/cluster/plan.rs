@@ -42,6 +42,7 @@ impl Plan {
             node_faults,
             faults_for,
             disks: None,
+            damage: None,
             store: None,
         }
     }

@@ -15,7 +15,7 @@ use crate::audit::StoredPartition;
 use crate::encrypted::read_segment;
 use crate::history::{Event, History, Partition};
 use crate::logs;
-use crate::plan::Plan;
+use crate::plan::{Cleanup, Plan, TopicPlan};
 
 const ONE_LEADER: &str = "an epoch has one leader";
 const SAME_LOGS: &str = "committed records are the same on all nodes";
@@ -127,10 +127,18 @@ impl<'a> Replicas<'a> {
         }
     }
 
+    /// The number of batches on a node, in the logs that it does not compact.
+    pub(super) fn batch_count(&self, nth: usize) -> usize {
+        self.logs(nth).values().map(Log::len).sum()
+    }
+
     fn logs(&self, nth: usize) -> BTreeMap<Partition, Log> {
         let disk = self.nodes[nth].disk();
         let mut logs = BTreeMap::new();
-        for (partition, segments) in logs::of(disk, self.plan, |_| true) {
+        // Each replica compacts at its own time, but a tiered topic is compacted in the store.
+        let keeps_batches =
+            |it: &TopicPlan| it.cleanup != Cleanup::Compact || self.plan.store.is_some();
+        for (partition, segments) in logs::of(disk, self.plan, keeps_batches) {
             let mut log = Log::new();
             for (_, path) in segments {
                 let (bytes, _) = read_segment(&disk.files(), &path).unwrap_or_default();

@@ -99,14 +99,15 @@ pub(crate) struct Case<'a> {
 /// So long after it can reach the others again, a node may not know what has changed.
 const CATCH_UP_MAX: Duration = Duration::from_secs(3);
 
-/// The times when a node hung, could not reach the others, or only slowly.
+/// The times when a node hung, or could not reach the others or store their metadata in time.
 fn separated(history: &Recorded) -> Vec<(Duration, Duration)> {
     let mut separated: Vec<(Duration, Duration)> = Vec::new();
     let mut since: BTreeMap<&str, Duration> = BTreeMap::new();
     for Entry { at, event, .. } in &history.entries {
         let Event::Fault(fault) = event else { continue };
         let Some((node, what)) = fault.split_once(": ") else { continue };
-        if ["Apart", "CutOff", "Hang", "Latency"].iter().any(|name| what.starts_with(name)) {
+        let names = ["Apart", "CutOff", "Hang", "Latency", "StalledDisk", "FullDisk"];
+        if names.iter().any(|name| what.starts_with(name)) {
             since.insert(node, *at);
         } else if let Some(since) = since.remove(node) {
             separated.push((since, *at + CATCH_UP_MAX));

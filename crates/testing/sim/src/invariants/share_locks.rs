@@ -57,8 +57,9 @@ pub(super) fn check(case: &Case<'_>, found: &mut Vec<Violation>) {
         let next = faults.partition_point(|fault| fault < asked_at);
         let until = faults.get(next).map_or(*until, |fault| *fault.min(until));
         let last = next.checked_sub(1).and_then(|last| faults.get(last));
-        let is_in_unrest =
-            case.plan.is_cluster() && last.is_some_and(|last| *asked_at < *last + UNREST);
+        // A degraded broker loses and regains its leaderships up to minutes after the fault.
+        let is_recent = |last: &Duration| *asked_at < *last + UNREST || case.plan.damage.is_some();
+        let is_in_unrest = case.plan.is_cluster() && last.is_some_and(is_recent);
         // Nothing overlaps with it then.
         let until = if is_in_unrest { Duration::ZERO } else { until };
         let is_done =

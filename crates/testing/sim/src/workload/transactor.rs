@@ -129,13 +129,14 @@ impl Transactor {
         let (client, random) = (&self.client, &self.client.random);
         let number = client.history.begin(client.nth);
         let mut written = Vec::new();
-        let mut whole = true;
+        let (mut whole, mut gives_up) = (true, false);
         for _ in 0..1 + random.below(4) {
             let topic = client.topic(random.below(client.plan.topics.len() as u64) as usize);
             let key = random.below(KEYS);
             let index = (key % topic.partitions as u64) as i32;
             let key = (topic.cleanup == Cleanup::Compact).then(|| format!("{}-{key}", client.nth));
             let partition = (topic.name.clone(), index);
+            let sequence = *sequences.of(&partition);
             match self.write(*identity, sequences, number, &partition, key).await {
                 Ok(ids) => written.extend(ids),
                 Err(lost) => {
@@ -145,9 +146,15 @@ impl Transactor {
                     break;
                 }
             }
+            if self.loses_response() {
+                client.add(Event::Damage("lost responses"));
+                *sequences.of(&partition) = sequence;
+                gives_up = true;
+                break;
+            }
             client.pause(300).await;
         }
-        let commit = whole && random.chance(3, 4);
+        let commit = whole && !gives_up && random.chance(3, 4);
         if !commit && random.chance(1, 3) {
             // The client does not end this transaction. The next producer with the id does, or the
             // timeout.
@@ -167,6 +174,12 @@ impl Transactor {
         // A batch without a response may still arrive later. Only a new epoch keeps it out of the
         // next transaction. The second version raises the epoch at each end.
         ended.is_ok() && whole && (self.second_version || tries == 1)
+    }
+
+    /// Whether to act as librdkafka does after a lost response: it aborts, keeps its epoch, and gives
+    /// the batch's sequence numbers to the next one.
+    fn loses_response(&self) -> bool {
+        self.client.plan.damage.is_some() && !self.second_version && self.client.random.chance(1, 8)
     }
 
     /// Writes a batch. Returns its records with their offsets, or without them if there was no
