@@ -5,5 +5,7 @@ import sys
 from harness import nodes
 from harness.plugin import is_met
 
-if __name__ == "__main__" and is_met("Apache Kafka") and "test_runbooks" not in sys.argv[1]:
+ONLY_OTTLA = ("test_disks", "test_runbooks", "test_transactions")
+
+if __name__ == "__main__" and is_met("Apache Kafka") and not any(name in sys.argv[1] for name in ONLY_OTTLA):
     nodes.apache_libs()
