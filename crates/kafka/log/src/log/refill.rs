@@ -12,9 +12,9 @@ use crate::log::Log;
 use crate::log::append::marker_of;
 use crate::log::jumps::JUMP_MIN;
 use crate::log::missing::MissingRange;
-use crate::segment::Segment;
 use crate::segment::list::Segments;
-use crate::segment::scan::SCAN_CHUNK;
+use crate::segment::scan::{SCAN_CHUNK, Scanner};
+use crate::segment::{Segment, txn_index};
 use crate::{Error, LogSettings, SegmentFileStage, Writer};
 
 /// A segment that is being written for the start of a missing range. Dropping it leaves the log as it
@@ -29,6 +29,8 @@ pub struct Refill {
     is_log_start: bool,
     base_offset: i64,
     next_offset: i64,
+    /// The segment that the new one replaces after a loss.
+    damaged: Option<Arc<Segment>>,
     /// Created for the first batch.
     output: Option<Output>,
     is_full: bool,
@@ -44,7 +46,6 @@ pub struct Refilled {
     range: MissingRange,
     segment: Option<Arc<Segment>>,
     end_offset: i64,
-    is_exhausted: bool,
 }
 
 impl Log {
@@ -53,7 +54,10 @@ impl Log {
         let range = self.missing().next()?.clone();
         let is_log_start = range.offsets.start < self.first_segment_base_offset();
         let next_offset = range.offsets.start.max(self.log_start_offset());
+        let segment = self.shared.segments.load().starting_at(range.offsets.start).first().cloned();
         Some(Refill {
+            damaged: segment
+                .filter(|it| it.base_offset == range.offsets.start && range.source.is_none()),
             home: self.home().clone(),
             settings: self.settings.clone(),
             epochs: self.epochs.clone(),
@@ -137,18 +141,57 @@ impl Refill {
         Output::create(&self.home, self.base_offset, self.settings.index_interval_bytes, SCAN_CHUNK)
     }
 
+    /// Begins again with the intact batches of the damaged segment, which is the best copy. The segment
+    /// itself cannot stay: no reader would get past its torn end.
+    fn salvage(&mut self, damaged: &Arc<Segment>) -> Result<(), Error> {
+        let mut scanner = Scanner::new(damaged.log(), 0, damaged.size(), SCAN_CHUNK);
+        let mut end = self.base_offset;
+        loop {
+            let batch = match scanner.next_batch() {
+                Ok(Some((_, batch))) => batch,
+                Ok(None) | Err(Error::Corrupt { .. }) => break,
+                Err(error) => return Err(error),
+            };
+            let is_next =
+                batch.base_offset() >= end && batch.last_offset() < self.range.offsets.end;
+            if !is_next || batch.verify_crc().is_err() {
+                continue;
+            }
+            // The fetched batches are dropped first, since their files have the same names.
+            let copied = self.output.take().filter(|_| end > self.base_offset);
+            let output = copied.map_or_else(|| self.create(), Ok)?;
+            self.output.insert(output).append(batch.bytes(), &batch)?;
+            end = batch.next_offset();
+        }
+        if let Some(output) = self.output.as_ref().filter(|_| end > self.base_offset) {
+            let mut aborted = txn_index::read(damaged)?;
+            aborted.retain(|entry| entry.last_offset < end);
+            output.append_aborted(&aborted)?;
+            self.next_offset = end;
+        }
+        Ok(())
+    }
+
     /// Syncs the segment. One without batches spans the gap, and expires with the segment before it.
     ///
     /// # Errors
     /// The segment cannot be written.
     pub fn finish(mut self, now_ms: i64) -> Result<Refilled, Error> {
+        let size = self.output.as_ref().map_or(0, Output::size);
+        // A compacted copy is smaller although it lacks nothing.
+        let may_lack_records = size == 0 || (self.is_exhausted && !self.settings.compact);
+        if let Some(damaged) =
+            self.damaged.take_if(|it| may_lack_records && size < it.size().into())
+        {
+            self.salvage(&damaged)?;
+        }
         let segment = match self.output.take() {
             Some(output) => Some(output.finish(now_ms)?),
             None if self.is_log_start => None,
             None => Some(self.create()?.finish(0)?),
         };
-        let Self { home, range, next_offset: end_offset, is_exhausted, .. } = self;
-        Ok(Refilled { home, range, segment, end_offset, is_exhausted })
+        let Self { home, range, next_offset: end_offset, .. } = self;
+        Ok(Refilled { home, range, segment, end_offset })
     }
 }
 
@@ -209,13 +252,6 @@ impl Refilled {
         let mut all = log.shared.segments.load().all().to_vec();
         let place = all.partition_point(|it| it.base_offset < new.base_offset);
         let old = all.get(place).filter(|it| it.base_offset == new.base_offset).cloned();
-        let is_smaller = old.as_ref().is_some_and(|old| new.size() < old.size());
-        let lacks_records = new.size() == 0 || (self.is_exhausted && !log.settings.compact);
-        if is_smaller && lacks_records && self.range.source.is_none() {
-            // What is left of the damaged segment is the best copy.
-            self.end_offset = self.range.offsets.end;
-            return Ok(());
-        }
         // The other replica may have compacted less.
         log.cleaned_up_to.lower(new.base_offset, &self.home.dir, &log.topic_partition)?;
         all.splice(place..place + usize::from(old.is_some()), [new.clone()]);

@@ -372,3 +372,20 @@ fn deleting_all_indexes_does_not_commit_aborted_transactions() {
     let (_dirs, log) = open(&world, &plain());
     assert_complete(&log, &peer, "without indexes");
 }
+
+#[test]
+fn a_torn_segment_that_no_peer_has_keeps_its_whole_batches_readable() {
+    let (world, other) = (World::sim(1), World::sim(0));
+    let (_peer_dirs, peer) = filled(&other, &plain());
+    damage(&world, &plain(), Loss::Torn);
+    let (_dirs, mut log) = open(&world, &plain());
+    while let Some(mut refill) = log.refill() {
+        refill.skip_to(8);
+        assert!(refill.finish(NOW).unwrap().put_in_place(&mut log, NOW).unwrap());
+    }
+    let mut expected = read_all(&peer);
+    expected.remove(7);
+    assert_eq!(read_all(&log), expected);
+    let aborted = log.reader().aborted_transactions(5, &fetch(&log, 5, 1)).unwrap();
+    assert!(aborted.iter().any(|it| (it.first_offset, it.last_offset) == (5, 6)));
+}
