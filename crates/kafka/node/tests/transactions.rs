@@ -365,7 +365,7 @@ fn requests_of_one_transaction_do_not_pass_for_those_of_the_next() {
         producer.sequence -= 1;
         assert!(producer.add_without_bump().await.is_ok());
         let code = producer.try_to_send(TOPIC, "c").await.ok();
-        assert_eq!(code, Some(ErrorCode::UnknownProducerId.code()));
+        assert_eq!(code, Some(ErrorCode::OutOfOrderSequenceNumber.code()));
         assert_eq!(committed_values(&new).await, ["a"]);
     });
 }
