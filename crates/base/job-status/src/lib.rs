@@ -1,13 +1,17 @@
 //! The status of any job. What jobs read and write is the platform's dependency graph.
 
+mod history;
 mod lag;
 mod list;
+mod stale;
 
 use security::{Operation, Owner};
 use serde::{Deserialize, Serialize};
 
+pub use self::history::{CHECK_INTERVAL, History, RecordCounts};
 pub use self::lag::add_lag;
 pub use self::list::{END_OF_LIST, JobList, NoReport, encode, list};
+pub use self::stale::{Cause, Fault, Health, MAX_LAG_MS, assess};
 
 /// A job is identified by its kind, tenant and name. `None` means unknown, or hidden from the caller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,8 +32,18 @@ pub struct JobStatus {
     pub since_ms: Option<i64>,
     /// In offsets.
     pub lag: Option<i64>,
+    /// How long the oldest record that the job has not committed has waited.
+    pub lag_ms: Option<i64>,
+    /// The job commits only this often, so that much of `lag_ms` is normal. `i64::MAX` if it commits
+    /// by size alone.
+    pub commit_interval_ms: Option<i64>,
     /// The records that are missing from the result, since the job came to its broker.
     pub skipped: Option<u64>,
+    /// It has rejected a record in the last five minutes, or has accepted none since it did.
+    pub is_skipping: bool,
+    /// The input of [`History`], which stays on the broker.
+    #[serde(skip)]
+    pub counts: Option<RecordCounts>,
     pub reads: Vec<Endpoint>,
     pub writes: Vec<Endpoint>,
 }
@@ -102,6 +116,7 @@ impl JobStatus {
 
     /// Adds another broker's count. If that broker runs a part and has no count, the sum is unknown.
     pub fn add_skipped(&mut self, part: &Self) {
+        self.is_skipping |= part.is_skipping;
         if part.state != JobState::Unknown || part.skipped.is_some() {
             self.skipped = self.skipped.zip(part.skipped).map(|(a, b)| a.saturating_add(b));
         }
