@@ -245,7 +245,10 @@ def expect_empty(cluster: ServiceCluster, login: str) -> None:
         cluster.await_status(login, "connect", "GET /connectors/old", 404, at)
     for at, kind in enumerate(("float", "double")):
         registered = cluster.ask(login, REGISTRY, f"POST /subjects/{kind}/versions", {"schema": f'"{kind}"'}, at=at)
-        expect(registered, 200, f'"id":{at + 1}')
+        expect(registered, 200)
+        assigned = int(registered[1].split('"id":')[1].split(",")[0].rstrip("}"))
+        # A new tenant counts from 1. The cluster's registry leaves the deleted IDs unused.
+        assert assigned > 3 if login == "root" else assigned == at + 1
     eventually("no exchange", lambda: cluster.amqp(login, "secret", "old", passive=True), 404)
 
 
@@ -257,6 +260,8 @@ def test_a_new_tenant_has_nothing_of_a_deleted_one(cluster: ServiceCluster) -> N
 
 def test_the_services_of_the_cluster_forget_their_deleted_topics(cluster: ServiceCluster) -> None:
     fill(cluster, "root")
+    for topic in ("_schemas", "connect-configs", "_ottla_amqp"):
+        cluster.run(f"config set topic {topic} deletion.protection=false")
     cluster.run("kafka-topics --delete --topic _schemas,connect-configs,_ottla_amqp")
     expect_empty(cluster, "root")
 

@@ -65,8 +65,10 @@ pub struct SystemTopic {
     pub backup: Backup,
     pub cut_order: CutOrder,
     pub mirror: Mirror,
-    /// What a deletion would break, if `ottla topic delete` rejects it.
+    /// What a deletion would break. The cluster protects such a topic, and its partition count.
     pub loss: Option<&'static str>,
+    /// Whether the service needs all records of a protected topic, not only the last of each key.
+    pub needs_history: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,6 +121,7 @@ impl SystemTopic {
             cut_order: CutOrder::WithRecords,
             mirror: Mirror::Skip,
             loss: None,
+            needs_history: false,
         }
     }
 
@@ -130,6 +133,11 @@ impl SystemTopic {
     /// A topic that defines jobs, with their passwords.
     pub const fn jobs(name: &'static str, contents: &'static str) -> Self {
         Self { holds_secrets: true, defines_jobs: true, ..Self::new(name, contents) }
+    }
+
+    /// Sets [`SystemTopic::loss`].
+    pub const fn protected(self, loss: &'static str) -> Self {
+        Self { loss: Some(loss), ..self }
     }
 
     /// Whether this is the topic's default name.

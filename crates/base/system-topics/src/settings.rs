@@ -6,6 +6,10 @@ pub const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replic
 pub const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
 pub const BALANCER_JOURNAL: &str = "balancer.journal";
 pub const MIRROR_LINK: &str = "mirror.link";
+/// The topic setting that protects a topic, or lifts its protection.
+pub const PROTECTION: &str = "deletion.protection";
+/// The broker setting that protects the topics of services.
+pub const PROTECT_SERVICES: &str = "deletion.protection.services.enable";
 /// A restore sets this topic setting to 0 until the topic is complete.
 pub const RESTORE_MARK: &str = "max.message.bytes";
 /// Meanwhile `retention.bytes` is this plus a number that identifies the restore.
@@ -26,6 +30,8 @@ enum Kind {
     Fixed,
     /// The user's, but a new cluster starts with a value.
     Initial,
+    /// The user's, and only removed by a request that names it.
+    Guard,
 }
 
 fn kind(name: &str) -> Option<Kind> {
@@ -37,6 +43,7 @@ fn kind(name: &str) -> Option<Kind> {
         BALANCER_JOURNAL | MIRROR_LINK => Some(Kind::LocalState),
         "mirror.secret.key" => Some(Kind::CopiedState),
         crate::PROTECT_SECRETS => Some(Kind::Initial),
+        PROTECTION => Some(Kind::Guard),
         "encryption.key" => Some(Kind::Fixed),
         _ if crate::jobs::kinds().any(|it| it.owner.contains(&name)) => Some(Kind::CopiedState),
         _ => None,

@@ -35,13 +35,17 @@ pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 pub const BROKER: Declaration = Declaration {
     topics: &[
         SystemTopic::local(CLUSTER_METADATA, "Brokers, topics, settings, users and ACLs"),
-        SystemTopic::local(CONSUMER_OFFSETS, "Groups and committed offsets"),
-        SystemTopic::local(TRANSACTION_STATE, "Transactions"),
-        SystemTopic::local(SHARE_GROUP_STATE, "Delivery state of share groups"),
+        SystemTopic::local(CONSUMER_OFFSETS, "Groups and committed offsets")
+            .protected("groups lose their offsets"),
+        SystemTopic::local(TRANSACTION_STATE, "Transactions")
+            .protected("open transactions never end"),
         SystemTopic {
-            loss: Some("tiered topics lose their remote records"),
-            ..SystemTopic::local(REMOTE_LOG_METADATA, "The segments in tiered storage")
+            needs_history: true,
+            loss: Some("share groups lose their delivery state"),
+            ..SystemTopic::local(SHARE_GROUP_STATE, "Delivery state of share groups")
         },
+        // The controller protects it while a topic is tiered, and that cannot be lifted.
+        SystemTopic::local(REMOTE_LOG_METADATA, "The segments in tiered storage"),
     ],
     group_settings: &["queue.*", "errors.deadletterqueue.*"],
     effects: Some("Expires the records of queues, and writes to tiered storage"),
@@ -62,8 +66,10 @@ pub const REGISTRY: Declaration = Declaration {
             cut_order: CutOrder::AfterRecords,
             mirror: Mirror::Merge,
             ..SystemTopic::new(SCHEMAS, "Schemas")
+                .protected("records with schema IDs cannot be decoded")
         },
-        SystemTopic::jobs(SCHEMA_EXPORTERS, "Schema exporters"),
+        SystemTopic::jobs(SCHEMA_EXPORTERS, "Schema exporters")
+            .protected("the Schema Registry loses its exporters"),
         SystemTopic::local(SCHEMA_REQUESTS, "Writes forwarded to the leading Schema Registry"),
     ],
     effects: Some("Exports schemas to other registries"),
@@ -84,6 +90,7 @@ pub const CONSOLE: Declaration = Declaration {
     topics: &[SystemTopic {
         backup: Backup::Append,
         ..SystemTopic::jobs(ALERTS, "Alert receivers")
+            .protected("the console loses its alert receivers")
     }],
     effects: Some("Sends alerts"),
     tenants: Tenants::Shared,
@@ -106,6 +113,7 @@ pub const CONNECT: Declaration = Declaration {
             bookkeeping: &["session-key", "logger-", "task", "commit-", "target-", "restart-"],
             mirror: Mirror::WithService,
             ..SystemTopic::jobs(CONNECT_CONFIGS, "Connectors")
+                .protected("Kafka Connect loses its connectors")
         },
         SystemTopic {
             setting: Some("connect.offset.storage.topic"),
@@ -113,12 +121,14 @@ pub const CONNECT: Declaration = Declaration {
             cut_order: CutOrder::BeforeRecords,
             mirror: Mirror::WithService,
             ..SystemTopic::new(CONNECT_OFFSETS, "Offsets of source connectors")
+                .protected("source connectors lose their offsets")
         },
         SystemTopic {
             setting: Some("connect.status.storage.topic"),
             per_tenant: Some(TENANT_CONNECT_STATUS),
             mirror: Mirror::WithService,
             ..SystemTopic::new(CONNECT_STATUS, "Status of connectors and tasks")
+                .protected("Kafka Connect loses the status of its tasks")
         },
     ],
     effects: Some("Reads from and writes to other systems"),
@@ -146,8 +156,10 @@ pub const SQL: Declaration = Declaration {
         SystemTopic {
             per_tenant: Some(TENANT_SQL_COMMANDS),
             bookkeeping: &["server:"],
+            needs_history: true,
             mirror: Mirror::WithService,
             ..SystemTopic::jobs(SQL_COMMANDS, "SQL statements")
+                .protected("SQL loses its tables, views and queries")
         },
         SystemTopic {
             mirror: Mirror::WithService,
@@ -202,11 +214,13 @@ pub const AMQP: Declaration = Declaration {
         SystemTopic {
             mirror: Mirror::WithService,
             loss: Some("AMQP queues lose their dead letters"),
+            needs_history: true,
             ..SystemTopic::new(AMQP_TRANSIT, "AMQP dead letters on their way to an exchange")
         },
         SystemTopic {
             mirror: Mirror::WithService,
             loss: Some("AMQP loses its delayed messages"),
+            needs_history: true,
             ..SystemTopic::new(AMQP_DELAYED, "AMQP messages that are not due yet")
         },
     ],
@@ -261,7 +275,8 @@ pub const ICEBERG_WRITER: Declaration = Declaration {
 pub const MIRROR_LINKS: &str = "_ottla_mirrors";
 
 pub const MIRROR: Declaration = Declaration {
-    topics: &[SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")],
+    topics: &[SystemTopic::local(MIRROR_LINKS, "Mirror links and their progress")
+        .protected("the cluster loses its mirror links")],
     effects: Some("Copies another cluster"),
     ..Declaration::stateless("mirror", "Mirror links")
 };

@@ -30,6 +30,7 @@ mod once;
 mod other_brokers;
 mod producer_ids;
 mod push;
+mod queue_guard;
 mod remote_metadata_topic;
 mod replica_log;
 mod request;

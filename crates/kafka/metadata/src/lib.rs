@@ -9,6 +9,7 @@ mod image;
 mod loader;
 mod log_report;
 mod metadata_version;
+pub mod protection;
 mod record_version;
 mod shared_map;
 #[cfg(test)]

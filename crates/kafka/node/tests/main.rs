@@ -23,6 +23,7 @@ mod metrics;
 mod policies;
 mod power_loss;
 mod producer_expiry;
+mod protection;
 mod queues;
 mod quorum;
 mod quotas;

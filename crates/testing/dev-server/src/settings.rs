@@ -30,6 +30,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("inter.broker.listener.name", "INTERNAL"),
     ("auto.replication.factor.enable", "false"),
     ("metrics.listeners", ""),
+    // Test suites clean up by deleting every topic that they list.
+    ("deletion.protection.services.enable", "false"),
     ("log.dirs.min.free.bytes", "16777216"),
     ("replica.fetch.backoff.ms", "50"),
     ("broker.heartbeat.interval.ms", "500"),

@@ -33,6 +33,10 @@ pub(super) const ROWS: &[Setting] = &[
          `topic.policy.*` instead.",
     ),
     boolean("delete.topic.enable", true).high().works().doc("Allow topics to be deleted."),
+    boolean("deletion.protection.services.enable", true).cluster_wide().own().works().doc(
+        "Protect the topics of services, such as `_schemas`, unless they have \
+         `deletion.protection=false`. The default of `ottla dev` is false.",
+    ),
     int("kafka.metrics.polling.interval.secs", 10)
         .at_least(1)
         .low()

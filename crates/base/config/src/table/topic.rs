@@ -59,6 +59,10 @@ pub(super) const ROWS: &[Setting] = &[
         .synonyms(&[same_as("log.cleaner.delete.retention.ms")])
         .works()
         .doc("Retention of tombstones and transaction markers in a compacted topic."),
+    string("deletion.protection", "auto").one_of(&["auto", "true", "false"]).own().works().doc(
+        "Reject the deletion of the topic or its records, and settings that would remove records. \
+         `auto` protects only the topics of services.",
+    ),
     string("encryption.key", "").own().works().doc(
         "The key in the key store under which the topic's records are encrypted at rest. It can \
          only be set when the topic is created. If empty, they are not encrypted.",

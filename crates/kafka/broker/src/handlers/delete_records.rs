@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::protection::Protection;
 use replication::Partition;
 use requests::{Operation, Resource};
 use wire::messages::{
@@ -87,6 +88,11 @@ fn find(request: &Request, topic: &Str, index: i32) -> Result<Arc<Partition>, Er
         **topic == *tier::METADATA_TOPIC && request.broker.replicas.tiering().is_some();
     let settings = replica.settings();
     if !settings.deletable || describes_tier || !settings.mirror_link.is_empty() {
+        return Err(ErrorCode::PolicyViolation);
+    }
+    if let Some(protection) = Protection::of(&request.image, &request.broker.config(), topic) {
+        // The response has no field for a message.
+        tracing::info!("{}", protection.rejection(topic, "have its records deleted"));
         return Err(ErrorCode::PolicyViolation);
     }
     // A backup needs the records that were unprocessed at its cut. Clients retry this error.

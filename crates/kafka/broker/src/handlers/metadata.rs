@@ -293,7 +293,11 @@ async fn create_absent(request: &Request, names: &[Str], may_create: bool) -> bo
     if !may_create || !request.broker.config().node.auto_create_topics_enable {
         return false;
     }
-    let valid: Vec<_> = names.iter().filter(|name| topic_name::is_valid(name)).cloned().collect();
+    let mut valid: Vec<_> =
+        names.iter().filter(|name| topic_name::is_valid(name)).cloned().collect();
+    valid.retain(|name| {
+        !metadata::protection::is_created_by_service(&request.broker.config(), name)
+    });
     let Some(creation) = AutoCreation::start(&request.broker, &valid) else {
         return false;
     };

@@ -91,7 +91,7 @@ impl Controller {
         let unknown = || Error::without_text(Reason::UnknownTopicOrPartition);
         let topic = self.image.topics.by_name(&request.name).ok_or_else(unknown)?;
         let added = added_count(topic, request)?;
-        self.protect_remote_metadata(&topic.name, "get more partitions")?;
+        self.guard_growth(&topic.name)?;
         policy.check_partitions(&topic.name, topic.partition_count() + added)?;
         usage.add(self.image.tenants.owner(&topic.name), &[(Counted::Partitions, added)])?;
         quota(added)?;

@@ -83,7 +83,7 @@ impl Controller {
     fn refuse_protected_or_above_quota(&self, sorted: &mut Sorted, quota: &PartitionQuota<'_>) {
         for (id, name) in std::mem::take(&mut sorted.topics) {
             let count = self.image.topics.by_id(id).map_or(0, |topic| topic.partition_count());
-            match self.protect_remote_metadata(&name, "be deleted").and_then(|()| quota(count)) {
+            match self.guard_deletion(&name).and_then(|()| quota(count)) {
                 Ok(()) => _ = sorted.topics.insert(id, name),
                 Err(error) => sorted.refuse(Some(name), id, error),
             }

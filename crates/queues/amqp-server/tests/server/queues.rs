@@ -389,6 +389,11 @@ fn a_queue_is_a_topic_for_kafka_clients_and_leaves_nothing_behind() {
             peer.call(delete).await.unwrap().method(),
             Method::QueueDeleteOk { messages: 1 }
         );
+        let lift = ("deletion.protection".into(), client_core::ConfigChange::Set("false".into()));
+        admin
+            .alter_configs(client_core::TOPIC_RESOURCE, &"amqp.a.b".into(), vec![lift])
+            .await
+            .unwrap();
         admin.delete_topics(&["amqp.a.b".into()]).await.unwrap();
         world.env.sleep(seconds(30)).await;
         assert_eq!(peer.counts("a.b").await, Err(404));

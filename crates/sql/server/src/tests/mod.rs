@@ -60,6 +60,7 @@ fn simulate_seed(seed: u64, test: impl AsyncFnOnce(&World)) {
         ("encryption.key.check.interval.ms", "5000"),
         ("offsets.topic.replication.factor", "1"),
         ("offsets.topic.num.partitions", "1"),
+        ("deletion.protection.services.enable", "false"),
         ("transaction.state.log.replication.factor", "1"),
         ("transaction.state.log.min.isr", "1"),
         ("transaction.state.log.num.partitions", "1"),

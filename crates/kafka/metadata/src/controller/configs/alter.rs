@@ -261,7 +261,11 @@ impl Controller {
         let changed: Vec<&ConfigRecord> = altered.iter().chain(omitted).collect();
         self.check_tenant_configs(target.resource, &changed, &all)?;
         self.check_table(target.resource, &changed, &all)?;
-        if target.is_new { Ok(()) } else { self.check_existence(target.resource) }
+        if target.is_new {
+            return Ok(());
+        }
+        self.check_existence(target.resource)?;
+        self.guard_settings(target.resource, existing, &all, omitted)
     }
 
     /// Checks a change of `cordoned.log.dirs`. The controller knows log directories by id, but the

@@ -74,7 +74,7 @@ impl Controller {
 
     /// Looks for a value in this order: the topic, this node, all nodes, the configuration file,
     /// the default.
-    fn topic_config_value(
+    pub(super) fn topic_config_value(
         &self,
         row: &'static Setting,
         of_topic: Option<&ConfigMap>,

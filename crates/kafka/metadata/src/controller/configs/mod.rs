@@ -3,6 +3,7 @@
 mod alter;
 mod effective;
 mod encryption;
+mod guards;
 mod min_isr;
 mod remote_metadata;
 mod remote_storage;
