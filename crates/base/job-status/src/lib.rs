@@ -1,5 +1,6 @@
 //! The status of any job. What jobs read and write is the platform's dependency graph.
 
+mod dependents;
 mod history;
 mod lag;
 mod list;
@@ -8,6 +9,7 @@ mod stale;
 use security::{Operation, Owner};
 use serde::{Deserialize, Serialize};
 
+pub use self::dependents::{Dependents, dependents};
 pub use self::history::{CHECK_INTERVAL, History, RecordCounts};
 pub use self::lag::add_lag;
 pub use self::list::{END_OF_LIST, JobList, NoReport, encode, list};

@@ -9,6 +9,7 @@ mod client_config;
 pub mod client_file;
 mod cluster;
 mod config;
+mod dependents;
 pub mod discovery;
 pub mod doctor;
 mod group;

@@ -174,12 +174,7 @@ async fn create(
 }
 
 async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error> {
-    for name in names {
-        let Some(loss) = system_topics::find(name).and_then(|topic| topic.loss) else { continue };
-        return Err(Error::Refused(format!(
-            "without {name}, {loss}; if there are none, delete it with `ottla kafka-topics --delete`"
-        )));
-    }
+    super::dependents::confirm(context, names).await?;
     let names: Vec<Str> = names.iter().map(|name| Str::copy_from(name)).collect();
     for (name, result) in context.admin.delete_topics(&names).await? {
         result?;

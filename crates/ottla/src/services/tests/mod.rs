@@ -3,6 +3,7 @@
 mod balancing;
 mod bearer;
 mod declarations;
+mod dependents;
 mod forwarding;
 mod hosting;
 mod job_list;

@@ -13,6 +13,7 @@ use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
 use wire::{ErrorCode, Str};
 
+use super::dropped_topics::{check_unprotected, warn_of_jobs};
 use super::entity;
 use super::owned::Created;
 use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
@@ -173,6 +174,7 @@ async fn append(
         check_ownership(user, &snapshot, &after).await?;
         spare_namesakes(session, definition, &snapshot.catalog, &mut plan).await?;
         check_topics(user, &plan).await?;
+        Box::pin(check_unprotected(session, &plan.delete_topics)).await?;
         Box::pin(session.check_new_names(&snapshot.catalog, &after)).await?;
         let new: Vec<_> =
             started.into_iter().filter(|it| snapshot.catalog.query(&it.id).is_none()).collect();
@@ -252,6 +254,7 @@ async fn finish(
     let deleting = async {
         // A topic may have been replaced while the queries stopped.
         spare_namesakes(session, definition, before, &mut plan).await?;
+        warn_of_jobs(session, &plan.delete_topics).await;
         delete(user, &plan.delete_topics, &plan.delete_subjects).await
     };
     let attempt = "The source was dropped, but its topic or schemas were not deleted";

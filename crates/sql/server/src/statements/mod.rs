@@ -6,6 +6,7 @@ pub(crate) mod audit;
 mod command;
 mod connectors;
 mod describe;
+mod dropped_topics;
 mod insert;
 mod owned;
 mod script;

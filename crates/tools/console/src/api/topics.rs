@@ -200,3 +200,10 @@ pub(crate) async fn empty(call: Call) -> Result<Response, Error> {
     call.console.survey().after_change().await?;
     Ok(Response::empty())
 }
+
+pub(crate) async fn dependents(call: Call) -> Result<Response, Error> {
+    let topics: Vec<Str> =
+        call.query.get("topics").unwrap_or_default().split(',').map(Str::copy_from).collect();
+    let found = job_status::dependents(&call.admin(), &topics).await;
+    answer(&found)
+}

@@ -26,6 +26,11 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         |call| Box::pin(topics::show(call)),
         "Get a topic with its partitions and consumer groups",
     ),
+    get(
+        "/api/topic-dependents",
+        |call| Box::pin(topics::dependents(call)),
+        "List the jobs and groups that depend on the comma-separated `topics`",
+    ),
     change(
         ("DELETE", TOPIC),
         |call| Box::pin(topics::delete(call)),

@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { Button, Destroy, forEach, FormDialog, go, Notice, plural, send, to, useOverview } from "../ui";
+import { Button, Destroy, forEach, FormDialog, go, Notice, plural, send, to, useData, useOverview } from "../ui";
 import { COMMON_TOPIC_CONFIGS, meaning, RETENTIONS } from "./config-units";
 import type { TopicRow } from "./topic-row";
 
@@ -98,12 +98,23 @@ export function ConfigureTopics({ topics, ...handlers }: { topics: TopicRow[] } 
   );
 }
 
+const DEPENDENTS_MAX = 20;
+
+/** Sentences that name the jobs and groups that use the topics. */
+function useDependents(topics: string[]): string {
+  const { data, error } = useData<{ names: string[]; is_complete: boolean }>(`topic-dependents?topics=${encodeURIComponent(topics.join(","))}`);
+  const unknown = " Some jobs or groups could not be checked.";
+  if (!data) return error ? unknown : " Checking jobs and groups…";
+  const more = data.names.length > DEPENDENTS_MAX ? ` and ${data.names.length - DEPENDENTS_MAX} more` : "";
+  const affected = data.names.length > 0 ? ` This affects ${data.names.slice(0, DEPENDENTS_MAX).join(", ")}${more}.` : "";
+  return data.is_complete ? affected : affected + unknown;
+}
+
 export function DestroyTopics({ topics, purge, ...handlers }: { topics: TopicRow[]; purge: boolean } & Handlers): JSX.Element {
   const { names, subject, listed } = describe(topics);
   const records = plural(topics.reduce((sum, topic) => sum + (topic.records ?? 0), 0), "record");
-  const groups = new Set(topics.flatMap((topic) => topic.groups ?? []).map(([id]) => id)).size;
   const internal = topics.some((topic) => topic.internal) ? " Internal topics hold the state of the cluster and its services." : "";
-  const consumers = groups > 0 ? ` This affects ${plural(groups, "consumer group")}.` : "";
+  const consumers = useDependents(names);
   const what = purge ? `Permanently deletes about ${records} from ${listed}. Partitions and configs are kept.` : `Permanently deletes ${listed}, with about ${records}.`;
   const verb = purge ? "Purge records" : names.length === 1 ? "Delete topic" : "Delete topics";
   const action = (): Promise<void> => forEach(names, (name) => send("DELETE", topicPath(name) + (purge ? "/records" : "")));

@@ -1,0 +1,42 @@
+//! Checks the topics that a DROP deletes for what the catalog does not know.
+
+use client_core::{Admin, TOPIC_RESOURCE};
+use system_topics::settings::PROTECTION;
+use wire::Str;
+
+use crate::error::{ApiError, Result};
+use crate::session::Session;
+use crate::standard::Severity;
+
+/// The controller would reject the deletion only after the relation is gone.
+pub(super) async fn check_unprotected(session: &Session, topics: &[String]) -> Result<()> {
+    if topics.is_empty() {
+        return Ok(());
+    }
+    let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
+    let admin = Admin::new(&session.server.own.cluster);
+    for (topic, entries) in admin.describe_configs(TOPIC_RESOURCE, &names).await? {
+        let mark = entries.unwrap_or_default().into_iter().find(|it| it.name == *PROTECTION);
+        if mark.and_then(|it| it.value).is_some_and(|it| it.trim() == "true") {
+            return Err(ApiError::statement(format!(
+                "Topic {topic} is protected. To lift the protection, run \
+                 `ottla config set topic {topic} {PROTECTION}=false`"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Names the jobs outside SQL that use the topics. The planner has dealt with queries and views.
+pub(super) async fn warn_of_jobs(session: &Session, topics: &[String]) {
+    if topics.is_empty() {
+        return;
+    }
+    let listed = job_status::list(&Admin::new(&session.user.cluster)).await.unwrap_or_default();
+    for job in listed.jobs.iter().filter(|it| !matches!(it.kind.as_str(), "query" | "view")) {
+        for topic in topics.iter().filter(|topic| job.depends_on(topic)) {
+            let message = format!("{} {} depends on the deleted topic {topic}", job.kind, job.name);
+            session.notices.push(Severity::Warning, message);
+        }
+    }
+}
