@@ -38,6 +38,7 @@ fn an_unoptimized_build_says_so() {
 fn errors_name_the_value_and_say_what_to_do() {
     let node = Process::start_with("usability", "connect.listeners=http://127.0.0.1:0\n");
     std::fs::write(node.folder.join("ssl"), "security.protocol=SSL\n").expect("a file");
+    accepted(&node, "topic create _ottla_amqp {b}");
     let status = |port: u16| format!("connector status nope --connect http://127.0.0.1:{port}");
     for (line, ending) in [
         ("topics", "did you mean `ottla topic`?"),
@@ -45,7 +46,7 @@ fn errors_name_the_value_and_say_what_to_do() {
         ("frobnicate", "see `ottla --help`"),
         ("topic {b} --config ssl", "or change security.protocol."),
         ("topic create a/b {b}", "hyphens and underscores."),
-        ("topic delete a _ottla_amqp {b}", "delete it with `ottla kafka-topics --delete`"),
+        ("topic delete _ottla_amqp {b}", "topic _ottla_amqp deletion.protection=false`"),
         ("config set broker 1 node.id=3 {b}", "then restart the node."),
         (&status(node.connect_port.expect("a worker")), "`ottla connector list`"),
         (&status(node.schemas_port), "(--connect, usually port 8083)"),

@@ -232,7 +232,7 @@ fn records_that_a_truncation_discarded_before_the_time_stay_away() {
 #[test]
 fn a_re_created_registry_is_restored_whole_from_the_topic_of_that_time() {
     run(1, async |world| {
-        let old = world.site("old", 1, &[]).await;
+        let old = world.site("old", 1, &[("deletion.protection.services.enable", "false")]).await;
         let begin = async |topic: &str, key| {
             old.create(topic, 1, &[]).await;
             write(&old.producer(None), topic, 0, key, Some("v")).await;
@@ -257,8 +257,9 @@ fn a_re_created_registry_is_restored_whole_from_the_topic_of_that_time() {
         let warnings = world.restore(&new, &options).await.expect("a restore");
         let keys =
             async |topic| Vec::from_iter(new.read(topic, 0).await.into_iter().map(|it| it.1));
-        assert_eq!(keys(after).await, ["old"]);
-        assert_eq!(keys(before).await, ["new", "later"]);
+        let range = system_topics::schema_ids::RESERVATION_KEY;
+        assert_eq!(keys(after).await, ["old", range]);
+        assert_eq!(keys(before).await, ["new", "later", range]);
         assert_warns(&warnings, "after the earlier backup are missing", after);
         assert_warns(&warnings, "had been re-created", before);
     });
@@ -267,7 +268,8 @@ fn a_re_created_registry_is_restored_whole_from_the_topic_of_that_time() {
 #[test]
 fn a_registry_is_not_chosen_by_old_timestamps_or_damage_without_a_warning() {
     run(1, async |world| {
-        let mut site = world.site("old", 1, &[]).await;
+        let mut site =
+            world.site("old", 1, &[("deletion.protection.services.enable", "false")]).await;
         site.create("_schemas", 1, &[]).await;
         write(&site.producer(None), "_schemas", 0, "old", Some("v")).await;
         world.backup(&site).await;

@@ -21,7 +21,11 @@ fn the_sink_and_the_group_of_a_view_are_named() {
         sql("CREATE MATERIALIZED VIEW t AS SELECT a FROM s;", (200, "")).await;
         expect(&world, (NODE, "PUT /connectors/c/config"), sink(&[]), (201, "")).await;
         let (admin, topic) = (Admin::new(&super_user(&world.env)), Str::from_static("t"));
-        let offsets = [((topic.clone(), 0), GroupOffset::at(0))].into();
+        let offsets = [(
+            (topic.clone(), 0),
+            GroupOffset { offset: 0, leader_epoch: -1, metadata: Str::new() },
+        )]
+        .into();
         admin.alter_group_offsets(&"g".into(), &offsets).await.unwrap();
         world.env.sleep(Duration::from_secs(15)).await;
         let found = job_status::dependents(&admin, std::slice::from_ref(&topic)).await;

@@ -401,3 +401,23 @@ fn a_queue_is_a_topic_for_kafka_clients_and_leaves_nothing_behind() {
         assert_eq!(groups.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["dlq.amqp"]);
     });
 }
+
+#[test]
+fn only_amqp_deletes_a_queue_with_consumers() {
+    on_one_node(async |world| {
+        let mut peer = world.log_in(1, "guest", "", "/").await.unwrap();
+        peer.queue("q").await;
+        peer.consume("q", 1).await.unwrap();
+        world.env.sleep(seconds(2)).await;
+        let mut results = Admin::new(&world.kafka).delete_topics(&["amqp.q".into()]).await.unwrap();
+        let error = results.remove(0).1.unwrap_err();
+        assert!(error.to_string().contains("AMQP consumers"), "{error}");
+        let mut other = world.log_in(1, "guest", "", "/").await.unwrap();
+        let delete =
+            Method::QueueDelete { queue: "q", if_unused: false, if_empty: false, no_wait: false };
+        assert_eq!(
+            other.call(delete).await.unwrap().method(),
+            Method::QueueDeleteOk { messages: 0 }
+        );
+    });
+}

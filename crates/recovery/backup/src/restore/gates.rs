@@ -44,10 +44,15 @@ impl Plan {
         closed: gate::Settings,
     ) -> Result<(), Error> {
         let (cluster, name) = (&self.cluster, &topic.name);
+        let before = TopicSettings::of(cluster, std::slice::from_ref(name)).await?;
         if partitions < topic.parts.len() {
+            // A service's topic only grows while it is closed. The mark must wait for all partitions.
+            if topic.row.is_some() {
+                let shut = (system_topics::settings::RESTORE_MARK.to_owned(), "0".to_owned());
+                gate::configure(cluster, &[(name.clone(), [shut].into())]).await?;
+            }
             Admin::new(cluster).create_partitions(name, topic.parts.len() as i32, None).await?;
         }
-        let before = TopicSettings::of(cluster, std::slice::from_ref(name)).await?;
         gate::configure(cluster, &[(name.clone(), closed)]).await?;
         let all: Vec<_> =
             (0..topic.parts.len() as i32).map(|index| (name.clone(), index)).collect();
