@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use node::BrokerView;
-use requests::{AuditLog, HttpExchange};
+use requests::{AuditLog, History, HttpExchange};
 use web::audit::{self, Outcome};
 use web::{Answering, Handler, Request};
 
@@ -17,8 +17,22 @@ const LOGGER: &str = "requests::audit::http";
 pub(crate) struct HttpAudit {
     pub(crate) service: &'static str,
     pub(crate) log: AuditLog,
+    pub(crate) history: History,
     /// `None` outside a node.
     pub(crate) view: Option<BrokerView>,
+}
+
+impl HttpAudit {
+    pub(crate) fn trail(&self) -> audit::Trail {
+        self.history.extend_trail(self.log.trail(self.service), self.service)
+    }
+
+    /// The REST proxy changes things only through the Kafka port, and is on the path of records.
+    fn may_record_change(&self, request: &Request) -> bool {
+        self.history.is_enabled()
+            && request.method != web::Method::GET
+            && self.service != system_topics::REST.name
+    }
 }
 
 pub(crate) struct Audited {
@@ -47,7 +61,9 @@ impl Handler for Audited {
     }
 
     fn answer_from(&self, client: SocketAddr, request: Request) -> Answering {
-        if !self.audit.log.is_enabled() && !tracing::enabled!(target: LOGGER, tracing::Level::DEBUG)
+        if !self.audit.log.is_enabled()
+            && !self.audit.may_record_change(&request)
+            && !tracing::enabled!(target: LOGGER, tracing::Level::DEBUG)
         {
             return self.handler.answer_from(client, request);
         }
@@ -68,7 +84,7 @@ impl Handler for Audited {
             status: Some(ABANDONED),
         };
         let answering = self.handler.answer_from(client, request);
-        Box::pin(self.audit.log.trail(self.audit.service).scope(host, async move {
+        Box::pin(self.audit.trail().scope(host, async move {
             let mut exchange = exchange;
             let response = answering.await;
             audit::finish(Outcome::of_status(response.status));

@@ -61,6 +61,7 @@ impl Running {
         running.audit = HttpAudit {
             service: host.service.declaration.name,
             log: host.identity.audit.clone(),
+            history: host.identity.history.clone(),
             view: Some(host.view.clone()),
         };
         running
@@ -108,7 +109,7 @@ impl Running {
 
     /// The audit log for a listener with another protocol than HTTP.
     pub fn trail(&self) -> web::audit::Trail {
-        self.audit.log.trail(self.audit.service)
+        self.audit.trail()
     }
 
     /// Returns the TLS for a listener whose clients negotiate it, and whether they must use it. They

@@ -1,4 +1,4 @@
-//! How a service reports its users' actions to the audit log.
+//! How a service reports its users' actions to the audit log, and their effects to the change history.
 //!
 //! A listener runs each request or connection in a [`Trail::scope`], which knows the client. Code in
 //! that task names the user with [`identify`], and an action with [`begin`], [`detail`] and
@@ -6,8 +6,10 @@
 
 use std::cell::RefCell;
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 
+use change_history::Change;
 use serde_json::{Map, Value};
 
 use crate::Response;
@@ -56,14 +58,27 @@ pub struct User {
 }
 
 type Record = dyn Fn(IpAddr, Option<&User>, Action) + Send + Sync;
+type Store = dyn Fn(IpAddr, Option<&User>, Vec<Change>) -> Stored + Send + Sync;
+
+/// Completes when changes are in the history, or after a short time. Dropping it loses nothing.
+pub type Stored = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Receives the actions of one service. The default discards them.
 #[derive(Clone, Default)]
-pub struct Trail(Option<Arc<Record>>);
+pub struct Trail(Option<Arc<Record>>, Option<Arc<Store>>);
 
 impl Trail {
     pub fn new(record: impl Fn(IpAddr, Option<&User>, Action) + Send + Sync + 'static) -> Self {
-        Self(Some(Arc::new(record)))
+        Self(Some(Arc::new(record)), None)
+    }
+
+    /// Also passes on the changes that a [`ChangeRecorder`] gets.
+    #[must_use]
+    pub fn with_history(
+        self,
+        store: impl Fn(IpAddr, Option<&User>, Vec<Change>) -> Stored + Send + Sync + 'static,
+    ) -> Self {
+        Self(self.0, Some(Arc::new(store)))
     }
 
     /// Runs a request or a connection of the client at `host`.
@@ -129,6 +144,26 @@ pub fn identify(name: &str, source: Option<&str>) {
 /// Returns the user that [`identify`] named.
 pub fn user() -> Option<User> {
     in_scope(|scope| scope.user.clone())?
+}
+
+/// Adds a client's changes to the history, from any task.
+pub struct ChangeRecorder {
+    store: Arc<Store>,
+    host: IpAddr,
+    user: Option<User>,
+}
+
+impl ChangeRecorder {
+    /// That of the current scope's client, if the node keeps a history.
+    pub fn current() -> Option<Self> {
+        in_scope(|it| {
+            Some(Self { store: it.trail.1.clone()?, host: it.host, user: it.user.clone() })
+        })?
+    }
+
+    pub fn record(&self, changes: Vec<Change>) -> Stored {
+        (self.store)(self.host, self.user.as_ref(), changes)
+    }
 }
 
 /// Begins an action, before it is authorized. An HTTP listener finishes it with the response's status.

@@ -142,6 +142,12 @@ pub mod tag {
     pub const SERVICE: u32 = 10_155;
     /// DescribeConfigs, empty: Ottla's client wants the sources that other clients get.
     pub const PUBLIC_SOURCES: u32 = 10_160;
+    /// DescribeCluster: empty in a request. The response has the entries of the change history that
+    /// the sender may see, as the crate `change-history` defines them.
+    pub const LIST_CHANGES: u32 = 10_174;
+    /// Entries of the change history for a broker to store: in DescribeCluster, where it requires
+    /// ClusterAction and the response confirms it, and in the responses to Envelope and BrokerHeartbeat.
+    pub const STORE_CHANGES: u32 = 10_175;
 }
 
 /// Reserved config keys. DescribeConfigs for one of them alone returns a report instead of settings.

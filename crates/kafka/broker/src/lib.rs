@@ -18,6 +18,7 @@ mod extensions;
 mod fetch_session;
 mod groups;
 mod handlers;
+mod history;
 mod isolation;
 mod isr_changes;
 mod lag;

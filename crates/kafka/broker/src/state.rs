@@ -24,6 +24,7 @@ use crate::codecs::CodecPool;
 use crate::extensions::Holds;
 use crate::fetch_session::FetchSessions;
 use crate::groups;
+use crate::history::HistoryStore;
 use crate::lag::KnownTimes;
 use crate::loggers::Loggers;
 use crate::other_brokers::RemoteRequests;
@@ -126,6 +127,7 @@ pub struct Broker {
     pub(crate) failures: Failures,
     pub(crate) writers: Writers,
     pub(crate) holds: Holds,
+    pub(crate) history: Arc<HistoryStore>,
     pub(crate) tenant_storage: TenantStorage,
     pub services: ServiceRegistry,
     /// The request times of the client listeners, once they exist.
@@ -188,11 +190,13 @@ impl Broker {
             failures: Failures::default(),
             writers: Writers::default(),
             holds: Holds::default(),
+            history: Arc::default(),
             tenant_storage: TenantStorage::default(),
             services: ServiceRegistry::default(),
             meter: OnceLock::new(),
             schema_checks: OnceLock::new(),
         })
+        .keep_history()
     }
 
     /// Installs the schema validator. Without one, writes to validated topics are rejected.
@@ -289,7 +293,9 @@ impl Broker {
 
     /// Publishes an image to clients, once the replicas have applied it.
     pub fn show(&self, image: Arc<Image>) {
+        let tenants = Arc::clone(&self.image.load().tenants);
         self.published_image.show(image);
+        self.erase_history(&tenants);
     }
 
     /// Sends a request to the active controller, then waits for the published image to catch up.

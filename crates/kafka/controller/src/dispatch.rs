@@ -30,7 +30,8 @@ macro_rules! served {
                 $context: &RequestContext,
                 request: Request,
             ) -> Option<Response> {
-                let $controller = self;
+                let recording = self.recording(request.api_key(), $context);
+                let $controller = recording.as_ref().unwrap_or(self);
                 match request {
                     $(Request::$api($request) => Some(match $rights(&$request, $context) {
                         Ok(()) => Response::$api($answer),
@@ -92,8 +93,11 @@ served! {
         DescribeCluster => controller.describe_cluster(context, &request), on_cluster(Alter);
         BrokerRegistration =>
             controller.broker_registration(context, request).await, on_cluster(ClusterAction);
-        BrokerHeartbeat =>
-            controller.broker_heartbeat(request).await, on_cluster(ClusterAction);
+        BrokerHeartbeat => {
+            let mut response = controller.broker_heartbeat(request).await;
+            controller.history.hand_over(&mut response.unknown_tagged_fields);
+            response
+        }, on_cluster(ClusterAction);
         UnregisterBroker => controller.unregister_broker(request).await, on_cluster(Alter);
         Envelope => controller.envelope(context, request).await, on_cluster(ClusterAction);
         AllocateProducerIds =>

@@ -8,13 +8,15 @@ use std::time::Duration;
 use env::{Env, Task};
 use metadata::controller::{Bootstrap, Decision, Error, Reason, Settings};
 use requests::{
-    Answer, MutationQuota, NoController, Quotas, RequestContext, ToController, delegation_tokens,
+    Answer, History, MutationQuota, NoController, Quotas, RequestContext, ToController,
+    delegation_tokens,
 };
 use security::TokenSecrets;
 use tokio::sync::{mpsc, oneshot};
-use wire::{Request, Response};
+use wire::{ApiKey, Request, Response};
 
 use crate::active::not_controller;
+use crate::history::Recorded;
 use crate::operation::{Context, QueuedRequest, operation};
 use crate::publisher::Metadata;
 use crate::task::ControllerTask;
@@ -32,6 +34,8 @@ pub struct Handle {
     shared: Arc<Shared>,
     /// Whether a request through this handle found the controller inactive.
     was_inactive: Arc<AtomicBool>,
+    pub(crate) history: History,
+    recorded: Option<Arc<Recorded>>,
 }
 
 struct Shared {
@@ -66,7 +70,8 @@ pub async fn start(
     let env = env.clone();
     let shared =
         Shared { env, settings, requests: sender, metadata, quorum, quotas, token_secrets };
-    (Handle { shared: Arc::new(shared), was_inactive: Arc::default() }, task)
+    let (shared, history) = (Arc::new(shared), History::default());
+    (Handle { shared, was_inactive: Arc::default(), history, recorded: None }, task)
 }
 
 impl ToController for Handle {
@@ -93,6 +98,21 @@ impl fmt::Debug for Handle {
 }
 
 impl Handle {
+    /// Records the changes that clients make through this handle.
+    #[must_use]
+    pub fn with_history(self, history: History) -> Self {
+        Self { history, ..self }
+    }
+
+    /// The handle for a request whose changes go to the history.
+    pub(crate) fn recording(&self, api: ApiKey, context: &RequestContext) -> Option<Self> {
+        (requests::history::is_recorded(api) && self.history.follows(context)).then(|| {
+            let recorded =
+                Recorded { history: self.history.clone(), api, context: context.clone() };
+            Self { recorded: Some(Arc::new(recorded)), ..self.clone() }
+        })
+    }
+
     pub(crate) fn settings(&self) -> &Settings {
         &self.shared.settings
     }
@@ -134,7 +154,7 @@ impl Handle {
         context: &RequestContext,
         request: Request,
     ) -> Result<Option<Response>, NoController> {
-        let own = Self { shared: Arc::clone(&self.shared), was_inactive: Arc::default() };
+        let own = Self { was_inactive: Arc::default(), ..self.clone() };
         let response = own.handle(context, request).await;
         if own.was_inactive.load(Ordering::Relaxed) { Err(NoController) } else { Ok(response) }
     }
@@ -150,10 +170,18 @@ impl Handle {
         let arrived = self.shared.env.now();
         let timeout = timeout_ms.map(|ms| Duration::from_millis(u64::try_from(ms).unwrap_or(0)));
         let deadline = timeout.map(|timeout| arrived + timeout);
-        let request = QueuedRequest { arrived, deadline, operation: operation(decide, reply) };
+        let operation = operation(decide, reply);
+        let (operation, stored) = match &self.recorded {
+            Some(recorded) => recorded.wrap(operation),
+            None => (operation, None),
+        };
+        let request = QueuedRequest { arrived, deadline, operation };
         // If the task has stopped, the request is dropped, which closes the reply channel.
         drop(self.shared.requests.send(request).await);
         let answer = answer.await.unwrap_or_else(|_| Err(not_controller(None)));
+        if let Some(stored) = stored {
+            stored.await;
+        }
         if answer.as_ref().is_err_and(|error| error.reason == Reason::NotController) {
             self.was_inactive.store(true, Ordering::Relaxed);
         }

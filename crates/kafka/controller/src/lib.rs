@@ -15,6 +15,7 @@ mod dispatch;
 mod handle;
 mod handlers;
 mod health;
+mod history;
 mod listener;
 mod liveness;
 mod operation;

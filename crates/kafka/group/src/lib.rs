@@ -56,6 +56,7 @@ pub use offsets::request::{
     CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, DeleteOffsets, DeletedTopic,
     FetchOffsets, FetchTopic, FetchedTopic, TopicsDeleted, TxnCommitOffsets,
 };
+pub use offsets::track::{OffsetChange, TrackOffsets, TrackedOffsets};
 pub use part::Part;
 pub use record::Record;
 pub use request::{Request, Response};

@@ -18,6 +18,7 @@ use crate::offsets::request::{
     CommitOffsets, CommittedTopic, DeleteOffsets, DeletedTopic, FetchOffsets, FetchedTopic,
     TopicsDeleted, TxnCommitOffsets,
 };
+use crate::offsets::track::{TrackOffsets, TrackedOffsets, tracked};
 use crate::settings::Settings;
 use crate::shard::Shard;
 use crate::share::request::{
@@ -60,6 +61,7 @@ coordinator::requests! {
     AlterStates(AlterStates) -> Altered;
     DeleteStates(DeleteStates) -> Result<EndStates, Error>;
     StatesDeleted(StatesDeleted) -> ();
+    TrackOffsets(TrackOffsets) -> TrackedOffsets;
     Survey(Survey) -> SurveyPage;
 }
 
@@ -74,6 +76,7 @@ impl Request {
             | Self::CommitOffsets(_)
             | Self::TxnCommitOffsets(_)
             | Self::FetchOffsets(_) => true,
+            Self::TrackOffsets(inner) => inner.0.is_quick(state),
             Self::ConsumerHeartbeat(heartbeat) => matches!(
                 state.groups.get(&heartbeat.group_id),
                 Some(Group::Consumer(group)) if group.only_renews_session(heartbeat)
@@ -91,6 +94,7 @@ impl Request {
                 let member_id = request.member_id.clone();
                 Some(Response::JoinGroup(Err(JoinRefused { member_id, error })))
             }
+            Self::TrackOffsets(inner) => Some(tracked(inner.0.refusal(settings)?, Vec::new())),
             Self::SyncGroup(request) => {
                 no_id(&request.group_id).map(|error| Response::SyncGroup(Err(error)))
             }

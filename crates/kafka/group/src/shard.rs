@@ -126,6 +126,10 @@ impl coordinator::Shard for Shard {
             out.answer(response);
             return out;
         }
+        if let Request::TrackOffsets(inner) = request {
+            let out = self.handle(*inner.0, token, now_ms);
+            return self.state.track(out);
+        }
         if let Request::ClusterChanged(changed) = request {
             self.cluster_changed(changed);
             out.answer(Response::ClusterChanged(()));
@@ -157,9 +161,7 @@ impl coordinator::Shard for Shard {
             Request::ConsumerHeartbeat(request) => {
                 consumer_heartbeat(state, &request, hashes, &mut ctx);
             }
-            Request::DescribeConsumerGroups(request) => {
-                describe_consumers(state, &request, &mut ctx);
-            }
+            Request::DescribeConsumerGroups(it) => describe_consumers(state, &it, &mut ctx),
             Request::RegexesResolved(request) => {
                 if let Some(Group::Consumer(group)) = state.groups.get_mut(&request.group_id) {
                     group.regexes_resolved(request.resolved, hashes, &mut ctx);
@@ -173,9 +175,7 @@ impl coordinator::Shard for Shard {
             Request::UpdateDescription(request) => {
                 streams::update_description(state, &request, &mut ctx);
             }
-            Request::ShareHeartbeat(request) => {
-                serve::heartbeat(state, &request, hashes, &mut ctx);
-            }
+            Request::ShareHeartbeat(request) => serve::heartbeat(state, &request, hashes, &mut ctx),
             Request::DescribeShareGroups(request) => serve::describe(state, &request, &mut ctx),
             Request::StatesBegun(request) => serve::states_begun(state, &request, &mut ctx),
             Request::KeepStates(request) => serve::keep_states(state, &request, &mut ctx),
@@ -183,10 +183,8 @@ impl coordinator::Shard for Shard {
             Request::AlterStates(request) => serve::alter_states(state, &request, &mut ctx),
             Request::DeleteStates(request) => serve::delete_states(state, &request, &mut ctx),
             Request::StatesDeleted(request) => serve::states_deleted(state, &request, &mut ctx),
-            Request::Survey(request) => {
-                ctx.out.answer(Response::Survey(state.survey(&request)));
-            }
-            Request::ClusterChanged(_) => {}
+            Request::Survey(request) => ctx.out.answer(Response::Survey(state.survey(&request))),
+            Request::ClusterChanged(_) | Request::TrackOffsets(_) => {}
         }
         out
     }

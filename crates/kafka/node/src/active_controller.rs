@@ -5,9 +5,9 @@ use controller::{Displaced, Handle, Introduction, Metadata};
 use env::{Env, watch};
 use peers::{Sender, ToActiveController};
 use quorum_node::Status;
-use requests::{Answer, NoController, RequestContext, ToController};
+use requests::{Answer, History, NoController, RequestContext, ToController};
 use wire::messages::controller_registration_request::Listener;
-use wire::{Request, Str, Uuid};
+use wire::{Request, Response, Str, Uuid};
 
 use crate::error::StartError;
 
@@ -24,6 +24,7 @@ pub(crate) struct ActiveController {
     pub(crate) status: watch::Receiver<Status>,
     pub(crate) remote: ToActiveController,
     pub(crate) env: Env,
+    pub(crate) history: History,
     /// The offset of this node's metadata.
     pub(crate) reached: watch::Receiver<i64>,
 }
@@ -33,12 +34,17 @@ impl ToController for ActiveController {
         let local = self.local.clone().filter(|_| self.status.borrow().is_leader);
         let (remote, env, mut reached) =
             (self.remote.clone(), self.env.clone(), self.reached.clone());
+        let history = self.history.clone();
         Box::pin(async move {
             if !context.is_forwarded {
-                return match local {
+                let answer = match local {
                     Some(local) => local.send(request, context).await,
                     None => remote.ask(&request, context.version).await.map_err(|_| NoController),
                 };
+                if let Ok(Response::BrokerHeartbeat(response)) = &answer {
+                    drop(history.take_over(&response.unknown_tagged_fields));
+                }
+                return answer;
             }
             // If this node loses the lead meanwhile, the request goes on to its successor.
             if let Some(local) = local
@@ -55,10 +61,13 @@ impl ToController for ActiveController {
                 client_id: context.client_id,
                 address: context.client_address.ip(),
             };
-            let (response, offset) = remote
+            let (response, offset, tags) = remote
                 .forward(&request, context.version, &sender)
                 .await
                 .map_err(|_| NoController)?;
+            for stored in history.take_over(&tags) {
+                stored.await;
+            }
             // The client's next request to this broker has to find what this one has changed.
             tokio::select! {
                 biased;

@@ -88,6 +88,7 @@ impl ClusterMetadata {
             status,
             remote,
             env: env.clone(),
+            history: resources.identity.history.clone(),
             reached: metadata.reached(),
         });
         let (server, tasks) = (None, vec![ending, pinging, checking]);
@@ -377,5 +378,5 @@ async fn start_controller(
     let (handle, task) =
         controller::start(env, settings, bootstrap, quorum.clone(), metadata.clone()).await;
     drop(task);
-    Ok(handle)
+    Ok(handle.with_history(resources.identity.history.clone()))
 }

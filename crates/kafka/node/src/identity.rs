@@ -1,11 +1,11 @@
-//! Starts a node's LDAP directory and audit log.
+//! Starts a node's LDAP directory, audit log and change history.
 
 use std::sync::Arc;
 
 use config::ServerConfig;
 use env::Env;
 use ldap::{Directory, LdapClient, LdapServers, Settings};
-use requests::{AuditLog, AuditQueue, Identity};
+use requests::{AuditLog, AuditQueue, History, Identity};
 
 use crate::error::StartError;
 
@@ -29,5 +29,6 @@ pub(crate) async fn start(
         };
         directory = Some(Directory::start(env, settings, client).await);
     }
-    Ok((Identity { directory, audit, ..Identity::default() }, queue))
+    let history = History::new(env, config, crate::settings::metadata_dir(config));
+    Ok((Identity { directory, audit, history, ..Identity::default() }, queue))
 }

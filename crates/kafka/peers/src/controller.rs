@@ -7,7 +7,7 @@ use env::{Instant, watch};
 use quorum_node::Destination;
 use wire::extension::tag::METADATA_OFFSET;
 use wire::messages::EnvelopeResponse;
-use wire::{ErrorCode, Request, Response};
+use wire::{ErrorCode, Request, Response, TaggedFields};
 
 use crate::envelope::{Sender, unwrap, wrap};
 use crate::pool::{Address, Peers, Purpose};
@@ -58,7 +58,8 @@ impl ToActiveController {
 
     /// Forwards a client's request, and retries across controller failovers. As in Apache Kafka, a
     /// request whose response was lost is retried too. Also returns a metadata offset that includes
-    /// the request's changes, unless the controller is Apache Kafka or an older release.
+    /// the request's changes, unless the controller is Apache Kafka or an older release, and the
+    /// envelope's tagged fields.
     ///
     /// # Errors
     /// [`Unanswered`].
@@ -67,7 +68,7 @@ impl ToActiveController {
         request: &Request,
         version: i16,
         sender: &Sender,
-    ) -> Result<(Response, Option<i64>), Unanswered> {
+    ) -> Result<(Response, Option<i64>, TaggedFields), Unanswered> {
         let api = request.api_key();
         let wrapped = wrap(request, version, sender).map_err(|error| {
             tracing::error!("cannot forward {api} to the controller: {error}");
@@ -80,8 +81,9 @@ impl ToActiveController {
             match self.exchange(&to, Purpose::Forwarding, &wrapped, 0, deadline).await {
                 Ok(Response::Envelope(response)) => {
                     let offset = metadata_offset(&response);
+                    let tags = response.unknown_tagged_fields.clone();
                     if let Some(answer) = answer_of(api, version, response) {
-                        return answer.map(|answer| (answer, offset));
+                        return answer.map(|answer| (answer, offset, tags));
                     }
                 }
                 Ok(_) => return Err(Unanswered),

@@ -53,6 +53,8 @@ pub enum Purpose {
     EndOffsets,
     /// Liveness probes of a leader on behalf of a client.
     Liveness,
+    /// Copies of the change history, which wait for a disk.
+    History,
     /// Replica fetches, by fetcher ID.
     Replicas(u32),
 }

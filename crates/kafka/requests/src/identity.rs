@@ -9,6 +9,7 @@ use security::Proven;
 use wire::Str;
 
 use crate::audit_events::AuditLog;
+use crate::history::History;
 use crate::token_keys::KeySources;
 
 /// Shared by all listeners of a node. By default there is neither LDAP nor an audit topic.
@@ -16,6 +17,7 @@ use crate::token_keys::KeySources;
 pub struct Identity {
     pub directory: Option<Arc<Directory>>,
     pub audit: AuditLog,
+    pub history: History,
     pub token_keys: KeySources,
     /// Connections closed because their user, password or delegation token is no longer valid.
     pub revoked_sessions: Arc<Counter>,
@@ -40,6 +42,7 @@ impl Identity {
         }
         self.token_keys.write_metrics(text);
         self.audit.write_metrics(text);
+        self.history.write_metrics(text);
         text.one(&table::identity::REVOKED_SESSIONS, [], self.revoked_sessions.get());
     }
 }

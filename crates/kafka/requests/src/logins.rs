@@ -152,7 +152,7 @@ impl Logins {
         env: &Env,
         config: &ServerConfig,
         image: &Arc<ArcSwap<Image>>,
-        NodeIdentity { revoked_sessions, directory, audit, token_keys }: &NodeIdentity,
+        NodeIdentity { revoked_sessions, directory, audit, token_keys, .. }: &NodeIdentity,
     ) -> Self {
         let delay = config.number_of("connection.failed.authentication.delay.ms");
         let token_secrets = delegation_tokens::secrets(config);

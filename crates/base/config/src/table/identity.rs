@@ -21,6 +21,10 @@ pub(super) const ROWS: &[Setting] = &[
         "Claim of OAUTHBEARER tokens with the user's groups, or a path such as \
          `realm_access.roles`; several are separated by commas. If empty, tokens carry no groups.",
     ),
+    long("history.max.bytes", 8_388_608).between(0, 33_554_432).own().works().doc(
+        "Disk space of a broker for the change history that `ottla undo` uses. Each tenant gets a \
+         quarter of this in addition. 0 turns the history off.",
+    ),
     string("ldap.cluster.groups", "").own().works().doc(
         "With `ldap.tenant.group.prefix`, the comma-separated LDAP groups whose members log in \
          outside tenants. Users in none of these and in no tenant's group cannot log in.",

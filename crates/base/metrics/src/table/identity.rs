@@ -1,4 +1,4 @@
-//! Logins, LDAP and the audit topic, on brokers that have them configured.
+//! Logins, LDAP, the audit topic and the change history, on brokers that have them configured.
 
 use crate::metric::metrics;
 
@@ -19,6 +19,10 @@ metrics! {
     JWKS_FAILURES: Counter "ottla_jwks_refresh_failures_total" in "attempts" ["listener"];
     /// Connections closed because their user, password or delegation token is no longer valid.
     REVOKED_SESSIONS: Counter "ottla_revoked_sessions_total" in "connections" [];
+    /// Entries of the change history that this broker has written, including copies from others.
+    HISTORY_WRITTEN: Counter "ottla_history_entries_written_total" in "entries" [];
+    /// Entries of the change history that this node has lost, because of a disk error or a full queue.
+    HISTORY_DROPPED: Counter "ottla_history_entries_dropped_total" in "entries" [];
     /// Events that the audit topic has acknowledged.
     AUDIT_WRITTEN: Counter "ottla_audit_events_written_total" in "events" [];
     /// Events that were lost because the queue for the audit topic was full.

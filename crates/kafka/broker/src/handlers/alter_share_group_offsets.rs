@@ -13,6 +13,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
+use crate::history::{record_share_offsets, share_changes};
 use crate::request::Request;
 use crate::share;
 
@@ -35,6 +36,13 @@ pub(crate) async fn handle(
         .topics
         .into_iter()
         .partition(|topic| request.may(Operation::Read, Resource::Topic(&topic.topic_name)));
+    let mut starts = Vec::new();
+    for topic in &allowed {
+        let id = request.image.topics.id(&topic.topic_name).unwrap_or(Uuid::ZERO);
+        starts.extend(
+            topic.partitions.iter().map(|it| (id, it.partition_index, Some(it.start_offset))),
+        );
+    }
     let topics = allowed.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter();
         let partitions = partitions.map(|wanted| (wanted.partition_index, wanted.start_offset));
@@ -47,7 +55,10 @@ pub(crate) async fn handle(
         Ok(Err(error)) => return refused(error_map::group(&error), error_map::about_group(&error)),
         Err(error) => return refused(error_map::coordination(error), None),
     };
+    let mut changes = share_changes(&request, &group_id, starts).await;
     let failed: Results = request.broker.begin_states(&begins).await;
+    changes.retain(|key, _| !failed.contains_key(key));
+    record_share_offsets(&request, changes).await;
     let denied = denied.into_iter().map(|topic| {
         let topic_id = request.image.topics.id(&topic.topic_name).unwrap_or(Uuid::ZERO);
         let error = with_text(ErrorCode::TopicAuthorizationFailed);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use group::{DeleteGroups, DeleteStates};
+use group::{DeleteGroups, DeleteStates, TrackOffsets};
 use requests::Operation;
 use wire::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, delete_groups_response::DeletableGroupResult,
@@ -12,6 +12,7 @@ use wire::{ErrorCode, Str};
 use crate::authorization::take_denied_groups;
 use crate::coordinators::call_shards;
 use crate::error_map;
+use crate::history::{record_offsets, record_share_offsets, share_deletions};
 use crate::request::Request;
 use crate::share;
 
@@ -28,10 +29,11 @@ pub(crate) async fn handle(
     let wanted: BTreeSet<Str> = message.groups_names.into_iter().collect();
     let failed = end_shares(&request, &wanted).await;
     let wanted = wanted.into_iter().filter(|group_id| !failed.contains_key(group_id));
-    let asked = call_shards(groups, wanted, |group_ids| DeleteGroups { group_ids });
+    let asked =
+        call_shards(groups, wanted, |group_ids| TrackOffsets::of(DeleteGroups { group_ids }));
     let mut response = DeleteGroupsResponse::default();
     for (group_ids, answer) in asked.await {
-        match answer {
+        match record_offsets::<DeleteGroups>(&request, answer).await {
             Ok(deleted) => response.results.extend(deleted.into_iter().map(|group| {
                 let error = group.result.as_ref().err().map_or(ErrorCode::None, error_map::group);
                 to_wire(group.group_id, error)
@@ -69,11 +71,14 @@ async fn end_shares(request: &Request, wanted: &BTreeSet<Str>) -> BTreeMap<Str, 
     for (group_id, answer) in asked.collect::<Vec<_>>() {
         // Other groups, and groups that are not empty, get their error when they are deleted.
         let Ok(Ok(end)) = answer.await else { continue };
+        let changes = share_deletions(request, group_id, &end).await;
         let partitions = end.topics.into_iter().flat_map(|(topic_id, _, partitions)| {
             partitions.into_iter().map(move |index| (topic_id, index))
         });
         if let Some(error) = request.broker.end_states(group_id, partitions).await {
             failed.insert(group_id.clone(), error);
+        } else {
+            record_share_offsets(request, changes).await;
         }
     }
     failed

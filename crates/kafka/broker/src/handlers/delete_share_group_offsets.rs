@@ -9,6 +9,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
+use crate::history::{record_share_offsets, share_deletions};
 use crate::request::Request;
 use crate::share;
 
@@ -33,6 +34,7 @@ pub(crate) async fn handle(
         Ok(Err(error)) => return refused(error_map::group(&error), error_map::about_group(&error)),
         Err(error) => return refused(error_map::coordination(error), None),
     };
+    let mut changes = share_deletions(&request, &group_id, &end).await;
     let denied = denied
         .into_iter()
         .map(|topic_name| failed(topic_name, ErrorCode::TopicAuthorizationFailed, None));
@@ -51,6 +53,8 @@ pub(crate) async fn handle(
             ..DeleteShareGroupOffsetsResponseTopic::default()
         });
     }
+    changes.retain(|key, _| ended.contains(&key.0));
+    record_share_offsets(&request, changes).await;
     if !ended.is_empty() {
         let deleted = StatesDeleted { group_id: group_id.clone(), topic_ids: ended };
         if let Err(error) = request.broker.groups.call(&group_id, deleted).await {

@@ -73,6 +73,7 @@ pub(crate) async fn handle(
         response.error_message = Some(Str::from(reason));
     }
     add_permissions(&request, &message, &mut response);
+    Box::pin(crate::history::answer(&request, &message.unknown_tagged_fields, &mut response)).await;
     let command = request.broker.services.command(&request, &message.unknown_tagged_fields);
     if let Some((tag, result)) = command {
         let bytes = result.await;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use group::{CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, Error};
+use group::{CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, Error, TrackOffsets};
 use metadata::Topic;
 use requests::{Operation, Resource};
 use wire::messages::{
@@ -13,6 +13,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::error_map;
+use crate::history::record_offsets;
 use crate::request::Request;
 
 /// The first version whose clients understand GROUP_ID_NOT_FOUND (kafka-apis 44).
@@ -49,7 +50,16 @@ pub(crate) async fn handle(request: Request, message: OffsetCommitRequest) -> Of
         retention_ms: Some(message.retention_time_ms).filter(|ms| *ms != NO_RETENTION),
         topics,
     };
-    let failed = match request.broker.groups.call_when_loaded(&message.group_id, commit).await {
+    let (broker, group_id) = (&request.broker, &message.group_id);
+    let may_be_reset =
+        commit.generation_id < 0 && broker.identity.history.may_be_reset(&request, group_id);
+    let answer = if may_be_reset {
+        let answer = broker.groups.call_when_loaded(group_id, TrackOffsets::of(commit)).await;
+        Box::pin(record_offsets::<CommitOffsets>(&request, answer)).await
+    } else {
+        broker.groups.call_when_loaded(group_id, commit).await
+    };
+    let failed = match answer {
         Ok(Ok(topics)) => {
             response.add_all(topics.into_iter().map(answered).collect());
             return response.finish();

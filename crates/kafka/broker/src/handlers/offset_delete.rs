@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use group::{DeleteOffsets, DeletedTopic};
+use group::{DeleteOffsets, DeletedTopic, TrackOffsets};
 use requests::{Operation, Resource};
 use wire::messages::{
     OffsetDeleteRequest, OffsetDeleteResponse,
@@ -11,6 +11,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
+use crate::history::record_offsets;
 use crate::request::Request;
 
 /// Deletes the offsets of partitions that exist.
@@ -35,7 +36,8 @@ pub(crate) async fn handle(request: Request, message: OffsetDeleteRequest) -> Of
         }
     }
     let delete = DeleteOffsets { group_id: message.group_id.clone(), topics };
-    let error = match request.broker.groups.call(&message.group_id, delete).await {
+    let answer = request.broker.groups.call(&message.group_id, TrackOffsets::of(delete)).await;
+    let error = match record_offsets::<DeleteOffsets>(&request, answer).await {
         Ok(Ok(deleted)) => {
             for DeletedTopic { name, partitions, result } in deleted {
                 let error = result.as_ref().err().map_or(ErrorCode::None, error_map::group);

@@ -68,6 +68,7 @@ impl Handle {
         });
         let offset = self.metadata().load().provenance.last_contained_offset;
         response.unknown_tagged_fields.push(METADATA_OFFSET, offset.to_be_bytes().to_vec().into());
+        self.history.hand_over(&mut response.unknown_tagged_fields);
         response
     }
 

@@ -6,6 +6,7 @@ mod expire;
 mod fetch;
 pub(crate) mod request;
 mod state;
+pub(crate) mod track;
 
 use wire::{Str, Uuid};
 

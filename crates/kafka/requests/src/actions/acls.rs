@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use change_history::acl_names::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, name};
 use security::{Acl, RoleAssignment, RoleBinding, RoleMember};
 use serde_json::json;
 use wire::messages::{
@@ -9,17 +10,6 @@ use wire::messages::{
 };
 
 use super::{Recorder, by_code};
-
-/// These four are indexed by the protocol's codes.
-const RESOURCES: &str = "Unknown Any Topic Group Cluster TransactionalId DelegationToken User";
-const PATTERNS: &str = "UNKNOWN ANY MATCH LITERAL PREFIXED";
-const PERMISSIONS: &str = "UNKNOWN ANY DENY ALLOW";
-const OPERATIONS: &str = "UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION \
-    DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT";
-
-fn name(names: &'static str, code: i8) -> &'static str {
-    names.split(' ').nth(code as usize).unwrap_or("UNKNOWN")
-}
 
 pub(super) fn create(
     log: &Recorder<'_>,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use change_history::HIDDEN;
 use config::{Kind, table};
 use metadata::ResourceType;
 use serde_json::{Value, json};
@@ -13,8 +14,6 @@ use wire::messages::{
 
 use super::{Codes, Recorder};
 
-/// As in Apache Kafka's logs.
-const HIDDEN: &str = "[hidden]";
 /// The operations of IncrementalAlterConfigs, by their code.
 const OPERATIONS: [&str; 4] = ["set", "delete", "append", "subtract"];
 
@@ -55,11 +54,13 @@ fn without_url_secrets(value: &str) -> String {
     }
 }
 
+/// The value of a setting without its secrets.
+pub(crate) fn masked(resource_type: i8, name: &str, value: &str) -> String {
+    if is_public(resource_type, name) { without_url_secrets(value) } else { HIDDEN.to_owned() }
+}
+
 fn value(resource_type: i8, name: &str, value: Option<&str>) -> Value {
-    let show = |it| {
-        if is_public(resource_type, name) { without_url_secrets(it) } else { HIDDEN.to_owned() }
-    };
-    value.map(show).into()
+    value.map(|it| masked(resource_type, name, it)).into()
 }
 
 /// Returns settings as a JSON object, without secrets.

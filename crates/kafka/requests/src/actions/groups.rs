@@ -35,20 +35,24 @@ pub(super) fn may_be_reset(
     context: &RequestContext,
     request: &OffsetCommitRequest,
 ) -> bool {
-    let is_member = request.generation_id_or_member_epoch >= 0;
-    let Some((CommitRuns(runs), now)) = log.commit_runs().filter(|_| !is_member) else {
-        return false;
-    };
-    let hasher = BuildHasherDefault::<DefaultHasher>::new();
-    let key = hasher.hash_one((&context.principal.name, &context.client_id, &request.group_id));
-    let mut runs = runs.lock();
-    if runs.len() >= RUNS_MAX {
-        runs.clear();
+    request.generation_id_or_member_epoch < 0
+        && log.commit_runs().is_some_and(|(runs, now)| runs.admit(context, &request.group_id, now))
+}
+
+impl CommitRuns {
+    /// Counts a commit, and returns whether it is among the first of its run.
+    pub(crate) fn admit(&self, context: &RequestContext, group: &str, now: Instant) -> bool {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let key = hasher.hash_one((&context.principal.name, &context.client_id, group));
+        let mut runs = self.0.lock();
+        if runs.len() >= RUNS_MAX {
+            runs.clear();
+        }
+        let (last, count) = runs.entry(key).or_insert((now, 0));
+        let has_paused = now.saturating_duration_since(*last) >= RUN_PAUSE;
+        (*last, *count) = (now, if has_paused { 1 } else { count.saturating_add(1) });
+        *count <= RUN_RECORDED
     }
-    let (last, count) = runs.entry(key).or_insert((now, 0));
-    let has_paused = now.saturating_duration_since(*last) >= RUN_PAUSE;
-    (*last, *count) = (now, if has_paused { 1 } else { count.saturating_add(1) });
-    *count <= RUN_RECORDED
 }
 
 pub(super) fn delete(

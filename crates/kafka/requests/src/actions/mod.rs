@@ -20,6 +20,7 @@ use sorting::CollectMap as _;
 use web::audit::{Action, Outcome};
 use wire::{ApiKey, ErrorCode, Request, Response, Str, Uuid};
 
+pub(crate) use self::configs::masked;
 pub(crate) use self::event::event;
 pub(crate) use self::groups::CommitRuns;
 pub(crate) use self::pending::{Audited, Pending};
