@@ -238,14 +238,15 @@ def test_a_failover_keeps_the_id_of_a_lost_schema_free_for_its_import(clusters):
     lost = register(a, "orders-value", "long")
     assert register(a, ":.team:orders-value", "long") == 1
     b(FAILOVER)
-    assert register(b, "orders-value", "string") == 1002
+    first = register(b, "orders-value", "string")
+    assert first > lost + 1000
     b.restart()
-    assert register(b, ":.team:refunds-value", "string") == 1002
+    assert register(b, ":.team:refunds-value", "string") == first
     b.http("schema.registry", "PUT", "/mode/orders-value?force=true", {"mode": "IMPORT"})
     assert register(b, "orders-value", "long", id=lost) == lost
     b.http("schema.registry", "DELETE", "/mode/orders-value")
     b.http("schema.registry", "DELETE", "/subjects/orders-value/versions/latest")
-    assert b.http("schema.registry", "GET", "/subjects/orders-value/versions/latest")["id"] == 1002
+    assert b.http("schema.registry", "GET", "/subjects/orders-value/versions/latest")["id"] == first
     assert b.http("schema.registry", "GET", f"/schemas/ids/{lost}")["schema"] == '"long"'
 
 
@@ -256,7 +257,7 @@ def test_reverse_lists_a_schema_whose_id_is_taken(clusters):
     b.follow(a)
     b(PROMOTE)
     stray = register(a, "stray-value", "long")
-    assert register(b, "new-value", "string") == stray + 1000
+    assert register(b, "new-value", "string") > stray + 1000
     b.http("schema.registry", "PUT", "/mode/imported-value", {"mode": "IMPORT"})
     assert register(b, "imported-value", "bytes", id=stray) == stray
     assert "stray-value" in b("mirror reverse dr")

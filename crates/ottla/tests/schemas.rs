@@ -259,3 +259,21 @@ fn when_the_registry_that_writes_dies_another_takes_over_at_once() {
         assert_eq!(found, r#"200 ["four","one","three","two"]"#);
     });
 }
+
+#[test]
+fn ids_are_not_assigned_again_after_the_topic_is_deleted() {
+    let sim = Sim::new(1);
+    let (broker, user) = (sim.node("broker"), sim.node("user"));
+    sim.block_on(async {
+        let settings = [("deletion.protection.services.enable", "false")];
+        let _node = support::start_with(&broker.start(), &settings).await;
+        let cluster = support::client(&user.start());
+        let (registry, post) = (new_registry(&cluster), "POST /subjects/s/versions");
+        let first = transcript::ask(&registry, post, r#"{"schema": "\"int\""}"#).await;
+        assert_eq!(first, r#"200 {"id":1}"#);
+        client_core::Admin::new(&cluster).delete_topics(&["_schemas".into()]).await.unwrap();
+        cluster.env().sleep(Duration::from_secs(10)).await;
+        let second = transcript::ask(&registry, post, r#"{"schema": "\"long\""}"#).await;
+        assert!(second.starts_with("200") && second != first, "{second}");
+    });
+}

@@ -1,17 +1,23 @@
-//! The gap in schema IDs that a registry leaves when it takes over from another.
+//! The new range of schema IDs that a registry begins when it takes over from another.
 //!
-//! Producers cache IDs, also those that only the old registry has assigned. Without the gap, consumers
-//! would decode their records with whichever schema got the ID next.
+//! Producers cache IDs, also those that only the old registry has assigned. A range begins at the
+//! number of seconds since 2020, so it needs no knowledge of what was lost.
 
-/// The key of a reservation in a schema topic. Its JSON value has the highest reserved ID in `id`, where a
-/// schema's has its own. Other registries ignore a `NOOP` record.
+/// The key of the record that begins a range, after the `id` of its JSON value. Other registries ignore
+/// a `NOOP` record.
 pub const RESERVATION_KEY: &str = r#"{"keytype":"NOOP","magic":0,"ottla":"reserved-ids"}"#;
-/// The old registry is assumed to have at most this many schemas that a recent copy lacks.
-pub const GAP: i32 = 1_000;
-/// A reservation applies to all contexts, so one imported ID above this must not use up theirs.
-const ID_MAX: i32 = i32::MAX / 2;
+/// The distance from known IDs that are ahead of the clock.
+pub const MARGIN: i32 = 1_000;
+const EPOCH_MS: i64 = 1_577_836_800_000;
+/// A range applies to all contexts, so a wrong clock or one imported ID must not use up their IDs.
+const START_MAX: i32 = i32::MAX / 2;
 
-/// Returns the ID after which the gap begins, or 0 if there is none.
+/// The ID after which a range begins that is opened at this time.
+pub fn range_start(wall_ms: i64) -> i32 {
+    (wall_ms.saturating_sub(EPOCH_MS) / 1_000).clamp(MARGIN.into(), START_MAX.into()) as i32
+}
+
+/// Returns the highest ID that a range may begin after, or 0.
 pub fn highest(used: impl IntoIterator<Item = i32>) -> i32 {
-    used.into_iter().filter(|id| *id <= ID_MAX).fold(0, i32::max)
+    used.into_iter().filter(|id| *id <= START_MAX).fold(0, i32::max)
 }

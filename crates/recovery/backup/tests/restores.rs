@@ -153,7 +153,7 @@ fn a_cluster_comes_back_with_its_offsets_settings_users_and_secrets() {
             new.read("_schemas", 0).await[1],
             (1, "subject".to_owned(), Some("schema".to_owned()))
         );
-        assert_eq!(write(&registry, "_schemas", 0, "next", Some("schema")).await, 2);
+        assert_eq!(write(&registry, "_schemas", 0, "next", Some("schema")).await, 3);
         let offsets = admin.group_offsets(&Str::from("billing"), None).await.expect("offsets");
         assert_eq!(
             offsets[&(ORDERS, 0)],

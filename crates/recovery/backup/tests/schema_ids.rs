@@ -1,7 +1,7 @@
 //! A restored registry does not assign the IDs of lost schemas again.
 
 use backup::RestoreOptions;
-use system_topics::schema_ids::RESERVATION_KEY;
+use system_topics::schema_ids::{RESERVATION_KEY, range_start};
 
 use crate::support::*;
 
@@ -32,6 +32,28 @@ async fn reserved(site: &Site) -> Vec<i64> {
     ids
 }
 
+async fn assert_ranges_begin_now(world: &World, site: &Site) {
+    let now = i64::from(range_start(world.env.clock().wall_ms()));
+    let ids = reserved(site).await;
+    assert!(ids.len() == 2 && ids.iter().all(|id| (now - id).abs() < 30), "{now} {ids:?}");
+}
+
+#[test]
+fn a_registry_that_was_empty_gets_a_range_too() {
+    run(3, async |world| {
+        let old = world.site("old", 1, &[]).await;
+        for topic in REGISTRIES {
+            old.create(topic, 1, &COMPACTED).await;
+            write(&old.producer(None), topic, 0, "noop", None).await;
+        }
+        world.backup(&old).await;
+        old.destroy();
+        let new = world.site("new", 1, &[]).await;
+        world.restore(&new, &RestoreOptions::default()).await.expect("a restore");
+        assert_ranges_begin_now(world, &new).await;
+    });
+}
+
 #[test]
 fn each_restore_reserves_ids_above_those_of_an_earlier_one() {
     run(1, async |world| {
@@ -41,19 +63,20 @@ fn each_restore_reserves_ids_above_those_of_an_earlier_one() {
         first.create(REGISTRIES[0], 1, &COMPACTED).await;
         write(&first.producer(None), REGISTRIES[0], 0, "noop", None).await;
         world.restore(&first, &RestoreOptions::default()).await.expect("a restore");
-        assert!(matches!(reserved(&first).await[..], [1_007..1_030, 1_007..1_030]));
+        assert_ranges_begin_now(world, &first).await;
         first.destroy();
 
         world.env.sleep(SECOND * 3_600).await;
         let second = world.site("second", 1, &[]).await;
         world.restore(&second, &RestoreOptions::default()).await.expect("a restore");
-        assert!(matches!(reserved(&second).await[..], [4_607..4_630, 4_607..4_630]));
+        assert_ranges_begin_now(world, &second).await;
 
         let backup = Some(world.backup(&second).await.id);
+        world.env.sleep(SECOND * 60).await;
         let third = world.site("third", 1, &[]).await;
         let options = RestoreOptions { backup, ..RestoreOptions::default() };
         world.restore(&third, &options).await.expect("a restore");
-        assert!(matches!(reserved(&third).await[..], [5_607..5_630, 5_607..5_630]));
+        assert_ranges_begin_now(world, &third).await;
     });
 }
 

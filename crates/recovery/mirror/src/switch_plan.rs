@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 use sorting::CollectMap as _;
-use system_topics::schema_ids::GAP;
 
 use crate::coordinator::schemas::has_schemas;
 use crate::link::{Filter, Part};
@@ -115,7 +114,7 @@ impl SwitchPlan {
         if (part.is_none() && state.reserves_schema_ids())
             || topics.iter().any(|it| has_schemas(it))
         {
-            steps.push(format!("Skip the next {GAP} schema IDs, which the source may assign."));
+            steps.push("Begin a new range of schema IDs, above the source's.".to_owned());
         }
         steps.extend(listed(&*topics).map(|it| format!("Open to producers: {it}.")));
         steps.extend(started.map(|it| format!("Start here: {it}.")));

@@ -123,11 +123,12 @@ fn a_second_failover_reserves_ids_above_those_of_the_first() {
         run(5, async |world| {
             let (a, b, link) = linked(world, (registry, topic), None).await;
             link.command(Command::Failover).await;
-            register(&b, registry, 1_002).await;
+            let first = reserved(&b, registry).await[0];
+            register(&b, registry, first as usize + 1).await;
             link.reverse(&a, &b).await.expect("a reversal");
             b.hosts[0].kill();
             a.link().await.command(Command::Failover).await;
-            assert_eq!(reserved(&a, registry).await, [2_002], "{registry}");
+            assert_eq!(reserved(&a, registry).await, [first + 1_001], "{registry}");
         });
     }
 }
@@ -138,11 +139,12 @@ fn a_failover_and_the_promotion_that_undoes_it_each_reserve_ids() {
         run(4, async |world| {
             let (a, b, link) = linked(world, (registry, topic), None).await;
             link.command(Command::Failover).await;
-            assert_eq!(reserved(&b, registry).await, [1_001], "{registry}");
+            let first = reserved(&b, registry).await[0];
+            assert!(first > 100_000_000, "{registry}");
             register(&a, registry, 2).await;
             link.reverse(&a, &b).await.expect("a reversal");
             a.link().await.command(Command::Promote).await;
-            assert_eq!(reserved(&a, registry).await, [1_001, 2_001], "{registry}");
+            assert_eq!(reserved(&a, registry).await, [first, first + 1_000], "{registry}");
         });
     }
 }

@@ -183,7 +183,7 @@ fn acls_quotas_and_schemas_are_copied_and_only_copies_are_removed() {
         link.command(Command::Promote).await;
         assert_eq!(acls().await, [(pattern, rule("User:both"))]);
         let mut values = b.values("_schemas").await;
-        assert!(values.remove(2).starts_with(r#"{"id":1007,"#));
+        assert!(values.remove(2).contains("failover_ms"));
         assert_eq!(values, [r#"{"mode":"READONLY"}"#, r#"{"id":7}"#, r#"{"mode":"READWRITE"}"#]);
     });
 }

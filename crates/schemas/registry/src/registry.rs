@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::io::ErrorKind;
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ struct Inner {
     settings: Arc<Settings>,
     /// Replaced when the topic has to be read again.
     store: Mutex<Arc<OnceCell<Arc<Store>>>>,
+    /// The highest ID of the topics that were deleted under this registry.
+    deleted_id: AtomicI32,
     /// `None` for a registry that takes no part in the leader election.
     listener: OnceLock<Listener>,
     election: OnceCell<Election>,
@@ -73,6 +76,7 @@ impl Registry {
             cluster,
             settings,
             store: Mutex::default(),
+            deleted_id: AtomicI32::new(0),
             listener: OnceLock::new(),
             writes: Arc::default(),
             election: OnceCell::new(),
@@ -183,7 +187,13 @@ impl Registry {
         self.election().await;
         let store = {
             let mut store = self.inner.store.lock();
-            if store.get().is_some_and(|it| it.lifetime.has_ended()) {
+            if let Some(id) =
+                store.get().filter(|it| it.lifetime.has_ended()).map(|it| it.highest_id())
+            {
+                // A tenant's topic goes with all its records, and a namesake inherits nothing.
+                if system_topics::tenant_of(&self.settings().topic).is_none() {
+                    self.inner.deleted_id.fetch_max(id, Ordering::Relaxed);
+                }
                 tracing::warn!(
                     "topic {} was deleted or erased; forgetting its schemas",
                     self.settings().topic
@@ -192,7 +202,11 @@ impl Registry {
             }
             Arc::clone(&store)
         };
-        let open = || async { Store::open(self.cluster(), self.settings()).await.map(Arc::new) };
+        let open = || async {
+            let opened = Arc::new(Store::open(self.cluster(), self.settings()).await?);
+            opened.skip_lost_ids(self.inner.deleted_id.load(Ordering::Relaxed)).await?;
+            Ok::<_, Error>(opened)
+        };
         store.get_or_try_init(open).await.cloned()
     }
 

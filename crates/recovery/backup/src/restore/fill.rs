@@ -9,7 +9,7 @@ use wire::Str;
 
 use super::pace::Pace;
 use super::part::{Gap, Piece};
-use super::reserved_ids::UsedIds;
+use super::reserved_ids::new_range;
 use super::transactions::marker_of;
 use super::{Plan, TopicPlan, gap};
 use crate::brokers::{self, retrying};
@@ -83,14 +83,15 @@ impl Filling<'_> {
         let mut importer = Importer::open(cluster, &self.layout, &topic.name, index as i32).await?;
         // Such a topic gets all records again after an interruption, which a replay does not mind.
         let shift = if topics::is_appendable(&topic.name) { importer.end } else { 0 };
-        let (records_end, ids) = self.copy(topic, index, shift, &mut importer).await?;
+        let records_end = self.copy(topic, index, shift, &mut importer).await?;
         // Otherwise the service that wrote the first records must keep its sequence numbers.
         if shift == 0 {
             importer.finish(part.start.min(part.end), part.end).await?;
         }
         let now_ms = cluster.env().clock().wall_ms();
         let elapsed_ms = now_ms.saturating_sub(part.reached_ms);
-        if let Some(batch) = ids.reservation(importer.end, now_ms, elapsed_ms) {
+        if topic.reserves_ids {
+            let batch = new_range(importer.end, now_ms);
             importer.append(batch).await?;
         }
         if !topic.has_gap {
@@ -102,17 +103,16 @@ impl Filling<'_> {
         Ok(Some(Gap { records_end: if is_empty { 0 } else { records_end }, next }))
     }
 
-    /// Returns an offset from which on the partition has only markers and empty batches, and the IDs
-    /// that a reservation must be above.
+    /// Returns an offset from which on the partition has only markers and empty batches.
     async fn copy(
         &self,
         topic: &TopicPlan,
         index: usize,
         shift: i64,
         importer: &mut Importer<'_>,
-    ) -> Result<(i64, UsedIds), Error> {
+    ) -> Result<i64, Error> {
         let (plan, part) = (self.plan, &topic.parts[index]);
-        let (mut records_end, mut ids) = (part.start, UsedIds::default());
+        let mut records_end = part.start;
         let mut reads: Vec<BoxFuture<'_, Result<(&Piece, Bytes), Error>>> = Vec::new();
         for piece in part.kept() {
             if piece.chunk.end < part.end && piece.chunk.end + shift <= importer.end {
@@ -135,9 +135,6 @@ impl Filling<'_> {
                 if !batch.is_control() && batch.record_count() != Some(0) {
                     records_end = batch.next_offset();
                 }
-                if topic.reserves_ids {
-                    ids.add(&batch);
-                }
                 self.prepare(&batch, shift, &mut request).map_err(damage)?;
             }
             if request.len() >= REQUEST_BYTES {
@@ -147,7 +144,7 @@ impl Filling<'_> {
             self.progress.add(chunk.size.into(), chunk.size.into());
         }
         importer.append(request.into()).await?;
-        Ok((records_end, ids))
+        Ok(records_end)
     }
 
     async fn wait_for_room(&self, topic: &TopicPlan, index: usize) {

@@ -86,7 +86,8 @@ impl Plan {
         Ok(states)
     }
 
-    /// A Schema Registry writes tombstones when it starts. Anything else would clash with schema IDs.
+    /// A Schema Registry writes tombstones when it starts, and a restore begins a range. Anything else
+    /// would clash with schema IDs.
     async fn has_schemas(
         &self,
         layout: &ClusterSnapshot,
@@ -114,7 +115,10 @@ impl Plan {
                 records::batches(&run.bytes).flatten().any(|batch| {
                     let records = batch.records(1 << 20);
                     !records.is_ok_and(|it| {
-                        it.iter().all(|record| record.is_ok_and(|it| it.value.is_none()))
+                        let range = Some(system_topics::schema_ids::RESERVATION_KEY.as_bytes());
+                        it.iter().all(|record| {
+                            record.is_ok_and(|it| it.value.is_none() || it.key == range)
+                        })
                     })
                 })
             };

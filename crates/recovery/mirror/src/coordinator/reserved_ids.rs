@@ -1,10 +1,10 @@
-//! Reserves the schema IDs that only the source may know; see [`schema_ids`].
+//! Gives the registry a new range of IDs at a failover; see [`schema_ids`].
 //!
 //! A promotion does so too, because the source's registry keeps accepting schemas.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use system_topics::schema_ids::{self, GAP};
+use system_topics::schema_ids::{self, MARGIN};
 
 use super::schemas::{self, Records};
 use crate::Error;
@@ -43,7 +43,7 @@ fn reservation(records: &Records, in_source: i32, began_ms: i64) -> Option<Bytes
     if used(records).any(|it| it.failover_ms == failover_ms) {
         return None;
     }
-    let id = highest(records).max(in_source).saturating_add(GAP);
+    let id = schema_ids::range_start(began_ms).max(in_source.saturating_add(MARGIN));
     serde_json::to_vec(&Used { id, failover_ms }).ok().map(Bytes::from)
 }
 
@@ -57,10 +57,13 @@ mod tests {
             let records = values.iter().map(|it| (Bytes::new(), Some(Bytes::from(*it))));
             reservation(&records.collect(), 0, began_ms)
         };
-        let first = r#"{"id":1007,"failover_ms":5}"#;
+        let first = r#"{"id":222163200,"failover_ms":1800000000000}"#;
         let values = [r#"{"id":7}"#, r#"{"id":2147483647}"#, r#"{"mode":"IMPORT"}"#, "text"];
-        assert_eq!(after(&values, 5).unwrap(), first);
-        assert_eq!(after(&[first, r#"{"id":1008}"#], 5), None);
-        assert_eq!(after(&[first], 6).unwrap(), r#"{"id":2007,"failover_ms":6}"#);
+        assert_eq!(after(&values, 1_800_000_000_000).unwrap(), first);
+        assert_eq!(after(&[first, r#"{"id":1008}"#], 1_800_000_000_000), None);
+        assert_eq!(
+            after(&[first], 1_800_000_060_000).unwrap(),
+            r#"{"id":222163260,"failover_ms":1800000060000}"#
+        );
     }
 }

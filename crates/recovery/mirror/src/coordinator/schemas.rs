@@ -158,8 +158,10 @@ fn json(bytes: &[u8]) -> Value {
 
 /// Modes are left out, since one of a subject would let clients register schemas here.
 fn is_copied(key: &[u8]) -> bool {
-    key == RESERVATION_KEY.as_bytes()
-        || json(key)["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
+    let key = json(key);
+    // The records that preserve IDs are `NOOP`s.
+    key["ottla"].is_string()
+        || key["keytype"].as_str().is_some_and(|kind| !matches!(kind, "NOOP" | "MODE"))
 }
 
 /// A schema that only one cluster has. The other can give its ID to another schema.

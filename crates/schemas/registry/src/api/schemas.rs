@@ -93,7 +93,13 @@ fn ids(state: &State, guid: &str) -> Vec<ContextId> {
 pub(super) fn owners(state: &State, call: &Call, is_guid: bool) -> Vec<String> {
     let found = if is_guid { by_guid(state, call) } else { by_id(state, call).ok() };
     let sharing = found.into_iter().flat_map(|version| state.sharing_id(version));
-    sharing.map(|version| version.subject.to_string()).take(OWNERS_MAX).collect()
+    let mut owners: Vec<String> =
+        sharing.map(|version| version.subject.to_string()).take(OWNERS_MAX).collect();
+    // An import has replaced its only version.
+    if owners.is_empty() {
+        owners.extend(found.map(|version| version.subject.to_string()));
+    }
+    owners
 }
 
 /// Whether the path names a schema that the state lacks.

@@ -12,4 +12,6 @@ pub(crate) use settings::{ConfigUpdate, delete_config, delete_mode, set_config, 
 pub(crate) use tags::{TagUpdate, update_tags};
 
 #[cfg(test)]
+mod id_tests;
+#[cfg(test)]
 mod tests;

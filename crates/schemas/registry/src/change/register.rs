@@ -14,7 +14,7 @@ use crate::subject::{DEFAULT_CONTEXT, Subject};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Registering {
     pub(crate) normalize: bool,
-    /// Whether it need not be compatible.
+    /// Whether it need not be compatible, and may take the ID of a deleted schema.
     pub(crate) force: bool,
     /// The level where no setting names one.
     pub(crate) default_level: Level,
@@ -87,13 +87,8 @@ pub(crate) fn register(
             return Err(Error::InvalidSchema(what.to_owned()));
         }
     };
-    let id = match known.or(draft.id) {
-        Some(id) => {
-            check_id(state, context, id, &draft)?;
-            id
-        }
-        None => state.next_id(context),
-    };
+    let id = known.or(draft.id).unwrap_or_else(|| state.next_id(context));
+    check_id(state, context, id, &draft, how.force)?;
     let value = draft.value(subject, version, id);
     let records = records(state, subject, &value, all);
     Ok(Registered { identity: value.identity(), value, records })
@@ -158,9 +153,23 @@ fn check_mode(state: &State, subject: &str, id: Option<i32>) -> Result<(), Error
 }
 
 /// An id that comes from another registry must not stand for something else here.
-fn check_id(state: &State, context: &str, id: i32, draft: &Draft) -> Result<(), Error> {
+fn check_id(
+    state: &State,
+    context: &str,
+    id: i32,
+    draft: &Draft,
+    force: bool,
+) -> Result<(), Error> {
     let of_context = Subject { context, name: "" }.qualified();
-    let Some(known) = state.by_id(id, Some(&of_context)) else { return Ok(()) };
+    let Some(known) = state.by_id(id, Some(&of_context)) else {
+        if force || !state.had_another(context, id, draft.identity()) {
+            return Ok(());
+        }
+        return Err(Error::NotPermitted(format!(
+            "Id {id} belongs to another schema, which was permanently deleted. If no record has \
+             that id, import with force=true."
+        )));
+    };
     if known.identity == draft.identity() {
         return Ok(());
     }

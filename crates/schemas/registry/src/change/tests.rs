@@ -95,6 +95,7 @@ fn a_compacted_topic_says_the_same() {
         for _ in 0..60 {
             match change(&state, &random) {
                 Ok(records) => {
+                    let records = state.with_id_records(records);
                     for Record { key, value } in &records {
                         state.apply(key.clone(), value.clone(), 0);
                     }
@@ -111,6 +112,9 @@ fn a_compacted_topic_says_the_same() {
         let compacted = replayed(kept.iter().map(|at| &log[*at]));
         assert_eq!(shown(&state), shown(&replayed(&log)), "seed {seed}");
         assert_eq!(shown(&state), shown(&compacted), "seed {seed}, compacted");
+        for context in [".", ".c"] {
+            assert_eq!(state.next_id(context), compacted.next_id(context), "seed {seed}");
+        }
     }
     assert!(changes > 1_000 && refusals > 100, "{changes} {refusals}");
 }

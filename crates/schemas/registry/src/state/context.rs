@@ -1,12 +1,13 @@
 //! The ids of one context.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use schema::Identity;
 use serde::Serialize;
 
 use super::Version;
+use super::ids::Retired;
 
 /// An id and the context in which it holds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -21,6 +22,10 @@ pub(super) struct Context {
     pub(super) is_recorded: bool,
     /// The highest id so far; ids are never given again.
     pub(super) id_max: i32,
+    /// New IDs are above this one too, because the context was ahead of the last range.
+    pub(super) counter: i32,
+    pub(super) recorded_counter: i32,
+    pub(super) retired: BTreeMap<i32, Retired>,
     /// Where an id is registered: subjects, each with one version.
     places: HashMap<i32, Vec<(Arc<str>, i32)>>,
     ids: HashMap<Identity, i32>,

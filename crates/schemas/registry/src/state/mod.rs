@@ -2,6 +2,7 @@
 //! only looks.
 
 mod context;
+mod ids;
 mod settings;
 mod version;
 
@@ -50,8 +51,9 @@ pub(crate) struct State {
     /// By subject or context; none stands for the registry.
     configs: BTreeMap<Option<String>, Config>,
     modes: BTreeMap<Option<String>, Mode>,
-    /// The cluster that this one has replaced may have assigned the IDs up to this one.
-    reserved_id_max: i32,
+    range: ids::Range,
+    /// The keys of versions that another registry has spelled differently, with subject and version.
+    spellings: BTreeMap<String, (String, i32)>,
 }
 
 impl State {
@@ -92,8 +94,10 @@ impl State {
                     context.is_recorded = false;
                 }
             }
-            (Key::ReservedIds, Some(Value::ReservedIds(id))) => {
-                self.reserved_id_max = self.reserved_id_max.max(id);
+            (Key::ReservedIds, Some(Value::ReservedIds(id))) => self.begin_range(id),
+            (Key::Counter(name), Some(Value::ReservedIds(id))) => self.set_counter(name, id),
+            (Key::Id(name, id), Some(Value::Id(value))) => {
+                self.record_id(name, id, *value, timestamp)
             }
             _ => {}
         }
@@ -160,6 +164,7 @@ impl State {
             return;
         }
         // Nothing has its id any more.
+        context.retire(&removed);
         let id = ContextId { context: removed.context().to_owned(), id: removed.id };
         for reference in &removed.references {
             let target = Subject::read(&reference.subject).within(&removed.subject);
@@ -247,20 +252,26 @@ impl State {
         }
         let in_context = |context: &str| {
             let subject = Subject { context, name: wanted.name }.qualified();
-            let places = self.contexts.get(context)?.places(id);
-            let (subject, version) = places.iter().find(|(other, _)| **other == *subject)?;
-            self.version(subject, *version)
+            let context = self.contexts.get(context)?;
+            match context.places(id).iter().find(|(other, _)| **other == *subject) {
+                Some((subject, version)) => self.version(subject, *version),
+                None => context.replaced(id).filter(|it| *it.subject == *subject),
+            }
         };
         let found = in_context(wanted.context);
         if found.is_some() || wanted.context != DEFAULT_CONTEXT {
             return found;
         }
         let mut others = self.contexts.keys().filter_map(|context| in_context(context));
-        others.next().or_else(|| self.first_of(DEFAULT_CONTEXT, id))
+        let other = others.find(|other| !self.may_mean_another(wanted.name, other));
+        other.or_else(|| self.first_of(DEFAULT_CONTEXT, id))
     }
 
     fn first_of(&self, context: &str, id: i32) -> Option<&Arc<Version>> {
-        let (subject, version) = self.contexts.get(context)?.places(id).first()?;
+        let context = self.contexts.get(context)?;
+        let Some((subject, version)) = context.places(id).first() else {
+            return context.replaced(id);
+        };
         self.version(subject, *version)
     }
 
@@ -285,7 +296,7 @@ impl State {
     }
 
     pub(crate) fn next_id(&self, context: &str) -> i32 {
-        self.id_max(context).max(self.reserved_id_max).saturating_add(1)
+        self.id_max(context).max(self.range_start(context)).saturating_add(1)
     }
 
     /// The names of all contexts, the default one among them.

@@ -1,6 +1,7 @@
 //! The topic with the schemas: one task reads it into the state, one writer at a time adds to it.
 
 mod lifetime;
+mod lost_ids;
 mod recent;
 mod topic;
 
@@ -56,6 +57,8 @@ struct Shared {
     /// Whether the registry's own settings stand under keys with `null`, as before 2021.
     has_null_keys: std::sync::atomic::AtomicBool,
     recent: Recent,
+    /// The highest ID of a state that was dropped because the topic was recreated.
+    dropped_id: std::sync::atomic::AtomicI32,
 }
 
 impl Shared {
@@ -113,6 +116,7 @@ impl Store {
             state: RwLock::default(),
             has_null_keys: Default::default(),
             recent: Recent::default(),
+            dropped_id: Default::default(),
         });
         let reader = Reader { topic, state: Arc::clone(&state), applied: sender };
         let follower = reader.follow(&stored);
@@ -192,6 +196,9 @@ impl Store {
         }
         self.catch_up(&mut writer.last, self.timeout).await?;
         let since_decision = self.state.recent.record();
+        let decide = move |state: &State| {
+            decide(state).map(|(records, answer)| (state.with_id_records(records), answer))
+        };
         let (records, answer) = self.look(decide).await?;
         let records: Vec<Encoded> = records.into_iter().map(|it| self.encode(it)).collect();
         let (deadline, mut failure) = (self.env.now() + self.timeout, None);
@@ -379,6 +386,9 @@ impl Reader {
         for record in records {
             if record.offset < next {
                 tracing::warn!("topic {} was recreated; reading it from the beginning", self.topic);
+                self.state
+                    .dropped_id
+                    .fetch_max(state.highest_id(), std::sync::atomic::Ordering::Relaxed);
                 *state = State::default();
             }
             next = record.offset + 1;
@@ -387,6 +397,7 @@ impl Reader {
                 if !matches!(key, Key::Noop) {
                     self.state.recent.add(bytes, record.value.as_ref());
                 }
+                state.note_spelling(&key, bytes, value.is_some());
                 state.apply(key, value, record.timestamp);
             }
         }

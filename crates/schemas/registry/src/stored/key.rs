@@ -17,8 +17,14 @@ pub(crate) enum Key {
     Mode(Option<String>),
     /// Written to learn where the topic ends.
     Noop,
-    /// Written by a mirror link or a restore. To other registries, it is a [`Key::Noop`].
+    /// Begins a new range of IDs. To other registries, this and the next two are a [`Key::Noop`].
     ReservedIds,
+    /// What an ID of a context stands for, whichever versions are deleted.
+    Id(String, i32),
+    /// The ID after which a context continues.
+    Counter(String),
+    /// A key as another registry has spelled it. It is only written.
+    Verbatim(String),
     DeleteSubject(String),
     ClearSubject(Option<String>),
     Context(String),
@@ -35,6 +41,28 @@ struct Read {
     context: Option<String>,
 }
 
+/// The further fields of a `NOOP` key that Ottla has written.
+#[derive(Deserialize)]
+struct Own {
+    ottla: String,
+    context: String,
+    id: Option<i32>,
+}
+
+fn read_own(bytes: &[u8]) -> Option<Key> {
+    let Own { ottla, context, id } = serde_json::from_slice(bytes).ok()?;
+    match ottla.as_str() {
+        "id" => Some(Key::Id(context, id?)),
+        "counter" => Some(Key::Counter(context)),
+        _ => None,
+    }
+}
+
+fn write_own(kind: &str, context: &str, rest: &str) -> String {
+    let context = to_string(&context);
+    format!(r#"{{"keytype":"NOOP","magic":0,"ottla":"{kind}","context":{context}{rest}}}"#)
+}
+
 impl Key {
     /// Reads a key. None for one that this registry does not know, such as those of associations.
     ///
@@ -49,7 +77,7 @@ impl Key {
             "CONFIG" => Self::Config(subject),
             "MODE" => Self::Mode(subject),
             "NOOP" if bytes == RESERVATION_KEY.as_bytes() => Self::ReservedIds,
-            "NOOP" => Self::Noop,
+            "NOOP" => read_own(bytes).unwrap_or(Self::Noop),
             "DELETE_SUBJECT" => Self::DeleteSubject(named()),
             "CLEAR_SUBJECT" => Self::ClearSubject(subject),
             "CONTEXT" => Self::Context(context.unwrap_or_default()),
@@ -81,6 +109,9 @@ impl Key {
             Self::Mode(subject) => of_subject("MODE", subject.as_deref()),
             Self::Noop => "{\"keytype\":\"NOOP\",\"magic\":0}".to_owned(),
             Self::ReservedIds => RESERVATION_KEY.to_owned(),
+            Self::Id(context, id) => write_own("id", context, &format!(",\"id\":{id}")),
+            Self::Counter(context) => write_own("counter", context, ""),
+            Self::Verbatim(text) => text.clone(),
             Self::DeleteSubject(subject) => of_subject("DELETE_SUBJECT", Some(subject)),
             Self::ClearSubject(subject) => of_subject("CLEAR_SUBJECT", subject.as_deref()),
             Self::Context(context) => {

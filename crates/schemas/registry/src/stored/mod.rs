@@ -10,7 +10,7 @@ pub(crate) use config::{Config, Level, Mode, Policy};
 pub(crate) use contract::{Metadata, RuleSet, SchemaTags};
 pub(crate) use json::{or_default, to_string};
 pub(crate) use key::Key;
-pub(crate) use value::{Kind, Reference, SchemaValue, Value, identity};
+pub(crate) use value::{IdValue, Kind, Reference, SchemaValue, Value, identity};
 
 /// A record; without a value it takes back what was said under its key.
 #[derive(Clone, Debug, PartialEq)]

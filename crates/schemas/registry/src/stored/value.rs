@@ -118,6 +118,17 @@ struct ReservedIdsValue {
     id: i32,
 }
 
+/// What remains of an ID when a version with it is removed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct IdValue {
+    /// [`Identity::md5`].
+    pub(crate) fingerprint: String,
+    pub(crate) subject: String,
+    /// A version that an import has replaced. Nobody has deleted its schema, so it stays readable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) replaced: Option<SchemaValue>,
+}
+
 /// What a record says.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
@@ -128,8 +139,9 @@ pub(crate) enum Value {
     DeleteSubject(i32),
     ClearSubject,
     Context,
-    /// All IDs up to this one, in every context.
+    /// All IDs up to this one.
     ReservedIds(i32),
+    Id(Box<IdValue>),
 }
 
 impl Value {
@@ -151,10 +163,11 @@ impl Value {
             }
             Key::ClearSubject(_) => Self::ClearSubject,
             Key::Context(_) => Self::Context,
-            Key::ReservedIds => {
+            Key::Id(..) => Self::Id(Box::new(serde_json::from_slice(bytes)?)),
+            Key::ReservedIds | Key::Counter(_) => {
                 Self::ReservedIds(serde_json::from_slice::<ReservedIdsValue>(bytes)?.id)
             }
-            Key::Noop => return Ok(None),
+            Key::Noop | Key::Verbatim(_) => return Ok(None),
         }))
     }
 
@@ -165,7 +178,7 @@ impl Value {
                 subject.clone()
             }
             Key::Schema { subject, .. } | Key::DeleteSubject(subject) => Some(subject.clone()),
-            Key::Noop | Key::ReservedIds | Key::Context(_) => None,
+            _ => None,
         };
         match self {
             Self::Schema(value) => to_string(value),
@@ -179,6 +192,7 @@ impl Value {
                 Some(subject) => format!("{{\"subject\":{}}}", to_string(&subject)),
                 None => "{}".to_owned(),
             },
+            Self::Id(value) => to_string(value),
             Self::ReservedIds(id) => to_string(&ReservedIdsValue { id: *id }),
             Self::Context => {
                 let Key::Context(context) = key else { return String::new() };
