@@ -12,7 +12,8 @@ const SKIPPING_MS: i64 = 300_000;
 /// The records of a job's part on one broker. The counts may start again at zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RecordCounts {
-    pub accepted: u64,
+    /// Including the rejected ones.
+    pub processed: u64,
     pub rejected: u64,
 }
 
@@ -37,13 +38,17 @@ impl History {
             if counts.rejected > before.rejected {
                 (self.rejected_ms, self.rejects_all) = (Some(now_ms), true);
             }
+            let processed = counts.processed.saturating_sub(before.processed);
             // A lower count means that a task has restarted, or has left this broker.
-            if counts.accepted > before.accepted || counts.rejected < before.rejected {
+            if counts.rejected.checked_sub(before.rejected).is_none_or(|it| it < processed) {
                 self.rejects_all = false;
             }
         }
         let window_ms = SKIPPING_MS.saturating_add(job.commit_interval_ms.unwrap_or(0));
         job.is_skipping |=
             self.rejects_all || self.rejected_ms.is_some_and(|at_ms| now_ms - at_ms < window_ms);
+        if job.is_skipping && job.state == JobState::Running && job.reason.is_none() {
+            job.reason = job.last_rejection.take();
+        }
     }
 }

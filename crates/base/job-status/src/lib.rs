@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::dependents::{Dependents, dependents};
 pub use self::history::{CHECK_INTERVAL, History, RecordCounts};
 pub use self::lag::add_lag;
-pub use self::list::{END_OF_LIST, JobList, NoReport, encode, list};
+pub use self::list::{END_OF_LIST, JobList, NoReport, encode, list, unavailable_topics};
 pub use self::stale::{Cause, Fault, Health, MAX_LAG_MS, assess};
 
 /// A job is identified by its kind, tenant and name. `None` means unknown, or hidden from the caller.
@@ -46,6 +46,9 @@ pub struct JobStatus {
     /// The input of [`History`], which stays on the broker.
     #[serde(skip)]
     pub counts: Option<RecordCounts>,
+    /// [`History`] makes it the reason while the job is skipping records.
+    #[serde(skip)]
+    pub last_rejection: Option<String>,
     pub reads: Vec<Endpoint>,
     pub writes: Vec<Endpoint>,
 }
@@ -119,6 +122,9 @@ impl JobStatus {
     /// Adds another broker's count. If that broker runs a part and has no count, the sum is unknown.
     pub fn add_skipped(&mut self, part: &Self) {
         self.is_skipping |= part.is_skipping;
+        if part.is_skipping && part.state == self.state && self.reason.is_none() {
+            self.reason.clone_from(&part.reason);
+        }
         if part.state != JobState::Unknown || part.skipped.is_some() {
             self.skipped = self.skipped.zip(part.skipped).map(|(a, b)| a.saturating_add(b));
         }
@@ -126,7 +132,7 @@ impl JobStatus {
 
     /// Removes what can quote settings or records, for a caller who may only describe the job.
     pub fn hide_details(&mut self) {
-        (self.owner, self.reason) = (None, None);
+        (self.owner, self.reason, self.last_rejection) = (None, None, None);
         for endpoints in [&mut self.reads, &mut self.writes] {
             endpoints.retain(|it| !matches!(it, Endpoint::External(_)));
         }

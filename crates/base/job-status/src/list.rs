@@ -1,14 +1,16 @@
 //! Asks all brokers for their jobs. The tagged field of a response has one JSON array per service.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use client_core::{Admin, BoxFuture, Cluster, Error, check};
 use futures_util::future::join_all;
 use sorting::SharedSort as _;
+use wire::Str;
 use wire::extension::tag::JOBS;
 use wire::messages::DescribeClusterRequest;
 
-use crate::{JobState, JobStatus};
+use crate::{Endpoint, JobState, JobStatus};
 
 /// Follows the arrays once all services of the broker have started.
 pub const END_OF_LIST: &[u8] = b"null";
@@ -78,6 +80,35 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<JobList, Error>> {
             is_same
         });
         Ok(list)
+    })
+}
+
+/// The topics of these jobs that are known to have a partition without a leader.
+pub fn unavailable_topics<'a>(
+    cluster: &'a Cluster,
+    jobs: &[JobStatus],
+) -> BoxFuture<'a, BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for job in jobs {
+        names.extend(job.reads.iter().chain(&job.writes).filter_map(Endpoint::topic));
+    }
+    let names: Vec<_> = names.into_iter().map(Str::copy_from).collect();
+    Box::pin(async move {
+        let mut found = BTreeSet::new();
+        if names.is_empty() {
+            return found;
+        }
+        let snapshot = tokio::select! {
+            biased;
+            snapshot = cluster.snapshot(Some(&names[..])) => snapshot.unwrap_or_default(),
+            () = cluster.env().sleep(TIMEOUT) => return found,
+        };
+        for (name, topic) in &snapshot.topics {
+            if topic.partitions.iter().any(|it| it.leader_id < 0) {
+                found.insert(name.to_string());
+            }
+        }
+        found
     })
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 use client_core::{BoxFuture, ClientConfig};
 use config::ServerConfig;
 use env::Env;
-pub use job_status::{Endpoint, JobState, JobStatus};
+pub use job_status::{Endpoint, JobState, JobStatus, RecordCounts};
 use metadata::Image;
 use requests::{JobDenial, Owner, Resource};
 pub use system_topics::jobs::JobKind;
@@ -58,6 +58,8 @@ pub trait Runner: Send + Sync + Sized + 'static {
     const KIND: &'static JobKind;
     /// How long a stopping broker waits for the jobs.
     const STOP_TIMEOUT: Duration;
+    /// The state of a job whose task has crashed, which must agree with the service's own status.
+    const CRASHED: JobState = JobState::Failed;
     /// A job is restarted when this changes.
     type Plan: Clone + PartialEq + Send;
     /// A handle to a job's counters, which outlast its restarts on one broker.

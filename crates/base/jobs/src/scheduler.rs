@@ -6,6 +6,7 @@ use std::time::Duration;
 use client_core::{BoxFuture, ClientConfig};
 use config::ServerConfig;
 use env::{Env, Task};
+use job_status::{CHECK_INTERVAL, History};
 use metadata::Image;
 use parking_lot::Mutex;
 use requests::{Operation, RequestContext};
@@ -17,9 +18,6 @@ use crate::{Definition, Halt, Host, JobState, JobStatus, Permit, Runner, placeme
 
 /// Between two reactions to changes of the metadata.
 const DELAY: Duration = Duration::from_millis(50);
-/// For a failed start, and for the owners' directory groups, which are not in the metadata. It is also
-/// the precision of [`JobStatus::since_ms`].
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Creates the runner. It is called again after a failure.
 pub type Open<R> = Box<dyn Fn(ClientConfig) -> Result<R, Halt> + Send + Sync>;
@@ -48,8 +46,7 @@ struct Entry<R: Runner> {
     stop: Option<oneshot::Sender<()>>,
     /// The last task, which may have been told to stop.
     task: Option<Task<()>>,
-    /// The last state, and when it was first seen.
-    seen: (JobState, i64),
+    history: History,
 }
 
 impl<R: Runner> Scheduler<R> {
@@ -68,6 +65,7 @@ impl<R: Runner> Scheduler<R> {
                     changed = changes.changed() => if changed.is_err() {
                         return;
                     },
+                    // Also for a failed start, and for the owners' directory groups.
                     () = self.env.sleep(CHECK_INTERVAL), if has_jobs => {}
                 }
             }
@@ -214,7 +212,7 @@ impl<R: Runner> Scheduler<R> {
 impl<R: Runner> Entry<R> {
     fn new() -> Self {
         let job = Job { plan: None, halt: None, status: R::Status::default() };
-        Self { job, stop: None, task: None, seen: (JobState::Unknown, 0) }
+        Self { job, stop: None, task: None, history: History::default() }
     }
 
     fn follow(&mut self, name: &str, planned: Planned<R>, runner: Option<&Result<&R, Halt>>) {
@@ -266,12 +264,10 @@ impl<R: Runner> Entry<R> {
                 Halt::Paused => JobState::Paused,
                 Halt::Standby(_) => JobState::Standby,
                 Halt::Blocked(_) => JobState::Blocked,
-                Halt::Crashed => JobState::Failed,
+                Halt::Crashed => R::CRASHED,
             };
         }
-        if self.seen.0 != health.state {
-            self.seen = (health.state, now_ms);
-        }
-        JobStatus { since_ms: Some(self.seen.1), ..health }
+        self.history.observe(&mut health, now_ms);
+        health
     }
 }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use job_status::{Endpoint, JobState, JobStatus, Viewer};
+use job_status::{CHECK_INTERVAL, Endpoint, History, JobStatus, Viewer};
 use node::BrokerView;
 use parking_lot::Mutex;
 use requests::RequestContext;
@@ -13,14 +12,11 @@ use tokio::sync::Notify;
 
 use crate::{Host, Running, publish_jobs};
 
-/// The precision of [`JobStatus::since_ms`].
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-
 type Statuses = dyn Fn(&RequestContext) -> Vec<JobStatus> + Send + Sync;
-/// The last state of each job and when it was first seen, by kind, tenant and name.
-type Seen = BTreeMap<(String, Option<String>, String), (JobState, i64)>;
+/// By kind, tenant and name.
+type Seen = BTreeMap<(String, Option<String>, String), History>;
 
-/// Like [`publish_jobs`], and sets [`JobStatus::since_ms`]. Until the first job, only a change of the
+/// Like [`publish_jobs`], and keeps each job's [`History`]. Until the first job, only a change of the
 /// metadata or a request causes a check.
 pub fn track_jobs(host: Host<'_>, running: &mut Running, statuses: Box<Statuses>) {
     let shared = Arc::new((statuses, Mutex::new(Seen::new()), Notify::new()));
@@ -60,9 +56,9 @@ fn observe(before: &Seen, jobs: &mut [JobStatus], now_ms: i64) -> Seen {
     let mut seen = Seen::new();
     for job in jobs {
         let key = (job.kind.clone(), job.tenant.clone(), job.name.clone());
-        let since_ms = before.get(&key).filter(|it| it.0 == job.state).map_or(now_ms, |it| it.1);
-        job.since_ms = Some(since_ms);
-        seen.insert(key, (job.state, since_ms));
+        let mut history = before.get(&key).copied().unwrap_or_default();
+        history.observe(job, now_ms);
+        seen.insert(key, history);
     }
     seen
 }
