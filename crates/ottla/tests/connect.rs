@@ -22,15 +22,15 @@ use crate::support;
 use crate::transcript;
 
 const PORT: u16 = 8083;
-const BROKER: &[(&str, &str)] =
+pub(crate) const BROKER: &[(&str, &str)] =
     &[("group.initial.rebalance.delay.ms", "0"), ("offsets.topic.replication.factor", "1")];
-const SOURCE: &str = r#"{"name":"src","config":{"connector.class":"FileStreamSource","file":"/in","topic":"lines"}}"#;
+pub(crate) const SOURCE: &str = r#"{"name":"src","config":{"connector.class":"FileStreamSource","file":"/in","topic":"lines"}}"#;
 const SINK: &str = r#"{"name":"snk","config":{"connector.class":"FileStreamSink","file":"/out","topics":"lines"}}"#;
 
 /// A sink whose other side is away.
 struct Away;
 
-const AWAY: Description = Description {
+pub(crate) const AWAY: Description = Description {
     class: "test.Away",
     aliases: &[],
     version: "1",
@@ -77,20 +77,21 @@ impl SinkTask for Away {
 }
 
 /// A worker whose REST interface others reach under the name of its node.
-struct Running {
-    env: Env,
-    herder: Herder,
+pub(crate) struct Running {
+    pub(crate) env: Env,
+    pub(crate) herder: Herder,
     api: Api,
     _serving: Task<()>,
 }
 
-async fn worker(node: &SimNode, name: &str, more: &[(&str, &str)]) -> Running {
+pub(crate) async fn worker(node: &SimNode, name: &str, more: &[(&str, &str)]) -> Running {
     let env = node.start();
     let values = [("bootstrap.servers", "broker:9092"), ("offset.flush.interval.ms", "100")];
     let values = values.iter().chain(more).map(|(name, value)| ((*name).into(), (*value).into()));
     let settings = WorkerSettings::new(values.collect::<BTreeMap<_, _>>()).expect("they are good");
     let mut connectors = file_connectors(&env);
     connectors.push(Plugin::Sink(Box::new(Away)));
+    connectors.extend(crate::connect_outages::plugins(&env));
     let catalogue = Catalogue::new(connectors, &[]);
     let worker = Worker::new(&env, format!("{name}:{PORT}"), settings, catalogue).await;
     let herder = Herder::start(&worker.expect("it can work")).await.expect("it starts");
@@ -104,12 +105,12 @@ async fn worker(node: &SimNode, name: &str, more: &[(&str, &str)]) -> Running {
 }
 
 impl Running {
-    async fn ask(&self, line: &str, body: &str) -> String {
+    pub(crate) async fn ask(&self, line: &str, body: &str) -> String {
         transcript::ask(&self.api, line, body).await
     }
 
     /// Waits, in simulated time, until an answer has a text in it.
-    async fn until(&self, path: &str, text: &str) {
+    pub(crate) async fn until(&self, path: &str, text: &str) {
         let mut last = String::new();
         for _ in 0..600 {
             last = self.ask(&format!("GET {path}"), "").await;

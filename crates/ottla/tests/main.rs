@@ -2,6 +2,7 @@
 
 mod amqp;
 mod connect;
+mod connect_outages;
 mod console;
 mod container;
 mod dev;

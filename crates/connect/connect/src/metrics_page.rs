@@ -82,6 +82,10 @@ impl Herder {
             }
         }
         write_averages(&mut text, &tasks);
+        let now_ms = self.worker().env().clock().wall_ms();
+        each(&mut text, &table::WAITING, tasks.iter(), |it| {
+            Some(it.waiting_seconds(now_ms).into())
+        });
         text.take()
     }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use crate::{
-    Compat, Error, JsonObject, Report, Setting, SettingError, Settings, SinkRecord, SourceRecord,
-    TopicPartition,
+    Compat, Effects, Error, JsonObject, Report, Setting, SettingError, Settings, SinkRecord,
+    SourceRecord, TopicPartition,
 };
 
 /// What a catalogue shows of a connector.
@@ -41,6 +41,10 @@ pub trait Connector: Send + Sync {
     /// runtime enforces the list at validation and before a task starts.
     fn compat(&self) -> &'static [Compat] {
         &[]
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::default()
     }
 
     /// Checks what one setting's definition cannot say, without a connection.
@@ -173,6 +177,11 @@ pub trait Errors: Send + Sync {
     /// # Errors
     /// The settings tolerate no errors: return this from [`SinkTask::put`].
     async fn report(&self, record: &SinkRecord, reason: Refused) -> Result<(), Error>;
+
+    /// Counts a record that the sink drops by a setting of its own, whatever `errors.tolerance` says.
+    fn dropped(&self, reason: &str) {
+        let _ = reason;
+    }
 
     /// Writes the response to some records to the [reporter's](crate::reporter) topic, if one is set.
     ///

@@ -11,6 +11,7 @@ mod compat;
 mod contract;
 pub mod debezium;
 mod decimal;
+mod effects;
 mod error;
 pub mod logical;
 mod progress;
@@ -28,6 +29,7 @@ pub use contract::{
     SourceOffsets, SourceTask,
 };
 pub use decimal::{Decimal, NotDecimal, Rounding};
+pub use effects::Effects;
 pub use error::Error;
 pub use progress::Progress;
 pub use record::{

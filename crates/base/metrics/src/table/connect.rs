@@ -41,13 +41,13 @@ metrics! {
     /// Record processing errors, including tolerated ones.
     RECORD_ERRORS: Counter "kafka_connect_task_error_total_record_errors"
         in "records" ["connector", "task"];
-    /// Records that caused a task to fail.
+    /// Failed attempts: those that are retried, and records that caused a task to fail.
     RECORD_FAILURES: Counter "kafka_connect_task_error_total_record_failures"
         in "records" ["connector", "task"];
     /// Records skipped because of errors.
     RECORDS_SKIPPED: Counter "kafka_connect_task_error_total_records_skipped"
         in "records" ["connector", "task"];
-    /// Retried conversions.
+    /// Retried conversions, and retried calls of the external system.
     RETRIES: Counter "kafka_connect_task_error_total_retries" in "retries" ["connector", "task"];
     /// Logged errors.
     ERRORS_LOGGED: Counter "kafka_connect_task_error_total_errors_logged"
@@ -89,4 +89,6 @@ metrics! {
     LAG: Gauge "ottla_connect_task_lag_seconds" in "s" ["connector", "task"];
     /// Time of the last record's source event.
     LAST_EVENT: Gauge "ottla_connect_task_last_event_seconds" in "s since 1970" ["connector", "task"];
+    /// How long the task has been retrying, or has reported a call that hangs; 0 while it works.
+    WAITING: Gauge "ottla_connect_task_waiting_seconds" in "s" ["connector", "task"];
 }

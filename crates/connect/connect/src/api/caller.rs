@@ -38,7 +38,16 @@ fn operation(method: &Method, rest: &[&str], exists: bool) -> Operation {
     }
 }
 
-fn owner_of(herder: &Herder, config: &Properties) -> Option<Owner> {
+/// The operations on a connector that need no ACL of its own, as a bit field. `is_own` says that it is
+/// a tenant's connector whose owner the user may act as.
+pub(crate) fn implied_operations(on_cluster: &dyn Fn(Operation) -> bool, is_own: bool) -> i32 {
+    if is_own || on_cluster(Operation::Alter) {
+        return ALL;
+    }
+    i32::from(on_cluster(Operation::Describe)) << Operation::Describe.code()
+}
+
+pub(crate) fn owner_of(herder: &Herder, config: &Properties) -> Option<Owner> {
     herder.worker().settings().owner(|name| config.get(name).map(String::as_str)).ok()?
 }
 
@@ -116,11 +125,8 @@ impl Caller {
         let asked = names.iter().map(|name| ServiceResource::Connector.acl_name(name)).collect();
         let mut all = Vec::with_capacity(names.len());
         for (name, acls) in names.iter().zip(self.cluster.permissions(asked).await?) {
-            let implied = if self.is_administrator() || self.has_in_tenant(herder, name).await? {
-                ALL
-            } else {
-                self.on_cluster & (1 << Operation::Describe.code())
-            };
+            let is_own = !self.is_administrator() && self.has_in_tenant(herder, name).await?;
+            let implied = implied_operations(&|it| it.is_in(self.on_cluster), is_own);
             all.push((acls.allowed | implied) & !acls.denied);
         }
         Ok(all)

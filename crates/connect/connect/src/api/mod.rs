@@ -23,6 +23,7 @@ use crate::error::ApiError;
 use crate::group::{ALGORITHM_HEADER, Peer, SIGNATURE_HEADER};
 use crate::herder::Herder;
 pub use caller::Caller;
+pub(crate) use caller::{implied_operations, owner_of};
 
 pub(crate) const JSON: &str = "application/json";
 /// A longer request is refused.

@@ -3,53 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use connector::{Plugin, reporter};
-use job_status::{Endpoint, JobState, JobStatus, Viewer};
+use connector::{Plugin, Settings, reporter};
+use job_status::{Endpoint, JobState, JobStatus, RecordCounts, Viewer};
 use security::{Operation, ServiceResource};
 use system_topics::jobs::SINK_GROUP_PREFIX;
 
 use super::Herder;
-use crate::Properties;
+use crate::api::{implied_operations, owner_of};
 use crate::store::{State, Status};
-
-/// The settings that name an outside system, each with the scheme for a value that has none.
-const SYSTEMS: &[(&str, &str)] = &[
-    ("aws.s3.bucket.name", "s3"),
-    ("azblob.container.name", "az"),
-    ("azure.storage.container.name", "az"),
-    ("connection.uri", "mongodb"),
-    ("connection.url", "database"),
-    ("contactPoints", "cassandra"),
-    ("database.hostname", "database"),
-    ("gcs.bucket.name", "gs"),
-    ("hostname", "database"),
-    ("http.api.url", "http"),
-    ("http.url", "http"),
-    ("mongodb.connection.string", "mongodb"),
-    ("rabbitmq.host", "amqp"),
-    ("redis.hosts", "redis"),
-    ("s3.bucket.name", "s3"),
-    ("source.cluster.bootstrap.servers", "kafka"),
-    ("starrocks.http.url", "http"),
-];
-
-/// The settings with which a connector drops records itself, uncounted, each with the values that
-/// drop none. Filters, such as those for tombstones, do not count as drops.
-const DROPPING: &[(&str, &[&str])] = &[
-    ("behavior.on.error", &["fail"]),
-    ("behavior.on.malformed.documents", &["fail", "report"]),
-    ("cursor.oversize.handling.mode", &["fail", "split"]),
-    ("drop.invalid.message", &["false"]),
-    ("event.deserialization.failure.handling.mode", &["fail"]),
-    ("halt.on.error", &["true"]),
-    ("inconsistent.schema.handling.mode", &["fail"]),
-    (MONGO_TOLERANCE, &["none"]),
-    ("sink.properties.max_filter_ratio", &["0", "0.0"]),
-    ("suppressTableExistenceException", &["false"]),
-    ("syslog.listener", &["TCP", "TCPSSL"]),
-];
-/// In a source, it defaults to `errors.tolerance`.
-const MONGO_TOLERANCE: &str = "mongo.errors.tolerance";
 
 impl Herder {
     /// The connectors that the REST API would show to the viewer.
@@ -59,25 +20,30 @@ impl Herder {
 
     fn job(&self, name: &str, viewer: &dyn Viewer) -> Option<JobStatus> {
         let (config, worker) = (self.existing(name).ok()?, self.worker().settings());
-        let owner = worker.owner(|key| config.get(key).map(String::as_str)).ok().flatten();
-        // The rule of `Caller::operations`.
-        let manages = viewer.may_on_cluster(Operation::Alter)
-            || (worker.tenancy.is_some() && owner.as_ref().is_some_and(|it| viewer.may_act_as(it)));
+        let owner = owner_of(self, &config);
+        let is_own =
+            worker.tenancy.is_some() && owner.as_ref().is_some_and(|it| viewer.may_act_as(it));
+        let implied = implied_operations(&|it| viewer.may_on_cluster(it), is_own);
         let acl_name = ServiceResource::Connector.acl_name(name);
-        let may = |operation, implied| viewer.decided(operation, &acl_name).unwrap_or(implied);
-        if !may(Operation::Describe, manages || viewer.may_on_cluster(Operation::Describe)) {
+        let may =
+            |it: Operation| viewer.decided(it, &acl_name).unwrap_or_else(|| it.is_in(implied));
+        if !may(Operation::Describe) {
             return None;
         }
-        let sees_config = may(Operation::DescribeConfigs, manages);
+        let sees_config = may(Operation::DescribeConfigs);
         let given = |key: &str| config.get(key).map(|it| it.trim()).filter(|it| !it.is_empty());
         let shown = |key: &str| given(key).filter(|_| sees_config);
-        let systems = SYSTEMS.iter().filter_map(|(key, scheme)| Some(origin(shown(key)?, scheme)));
+        let (plugin, settings) = (self.plugin(&config), Settings::from_iter(config.iter()));
+        let effects = plugin.map(|it| it.connector().effects()).unwrap_or_default();
+        let systems = effects.systems.iter().filter_map(|it| Some(origin(shown(it.0)?, it.1)));
         let mut job = self.job_health(name);
-        job.owner = owner.filter(|_| sees_config).map(|it| format!("User:{}", it.name));
-        // An error can quote settings and records.
-        job.reason = job.reason.filter(|_| sees_config);
-        let plugin = self.plugin(&config);
-        job.skipped = job.skipped.filter(|_| !plugin.is_some_and(|it| may_drop(it, &config)));
+        job.owner = owner.map(|it| format!("User:{}", it.name));
+        if !sees_config {
+            job.hide_details();
+        }
+        if plugin.is_some_and(|it| effects.may_drop(it.connector().settings(), &settings)) {
+            job.skipped = None;
+        }
         let mut topics = BTreeSet::from_iter(self.worker().statuses().topics(name));
         if matches!(plugin, Some(Plugin::Sink(_))) {
             if let Some(list) = shown("topics") {
@@ -88,6 +54,8 @@ impl Herder {
                 .map_or_else(|| format!("{SINK_GROUP_PREFIX}{name}"), str::to_owned);
             let dead_letters = shown("errors.deadletterqueue.topic.name").map(str::to_owned);
             job.kind = "sink".to_owned();
+            let flush_ms = i64::try_from(worker.flush_interval.as_millis()).unwrap_or(i64::MAX);
+            job.commit_interval_ms = Some(flush_ms.saturating_add(effects.holding_ms(&settings)));
             job.reads.extend(topics.into_iter().map(Endpoint::Topic));
             job.reads.push(Endpoint::Group(group));
             job.writes.extend(systems.map(Endpoint::External));
@@ -114,35 +82,27 @@ impl Herder {
         let statuses = self.worker().statuses();
         let tasks = statuses.tasks(name).into_iter().map(|(_, status)| status);
         let worst = tasks.chain(statuses.connector(name)).max_by_key(job_state);
-        // The lock is held while tasks start and stop.
-        let skipped = self.0.running.try_lock().ok().map(|running| {
-            let own = running.tasks.iter().filter(|(id, _)| id.connector == name);
-            own.map(|(_, it)| it.counts.errors.records_skipped.load(Ordering::Relaxed)).sum::<u64>()
-        });
-        JobStatus {
+        let mut job = JobStatus {
             name: name.to_owned(),
             state: worst.as_ref().map_or(JobState::Starting, job_state),
             reason: worst.and_then(|it| it.trace),
-            skipped,
             ..JobStatus::default()
+        };
+        // The lock is held while tasks start and stop.
+        if let Ok(running) = self.0.running.try_lock() {
+            let mut sum = RecordCounts::default();
+            for (_, task) in running.tasks.iter().filter(|(id, _)| id.connector == name) {
+                let errors = &task.counts.errors;
+                sum.processed += task.counts.records_in.load(Ordering::Relaxed);
+                sum.rejected += errors.records_skipped.load(Ordering::Relaxed);
+                if job.last_rejection.is_none() {
+                    job.last_rejection.clone_from(&errors.last_rejection.lock());
+                }
+            }
+            (job.skipped, job.counts) = (Some(sum.rejected), Some(sum));
         }
+        job
     }
-}
-
-fn may_drop(plugin: &Plugin, config: &Properties) -> bool {
-    let given = |key: &str| config.get(key).map(|it| it.trim()).filter(|it| !it.is_empty());
-    let default = |key: &str| {
-        let setting = plugin.connector().settings().iter().find(|it| it.name == key)?;
-        match (setting.default, plugin) {
-            (connector::Default::Value(value), _) => Some(value),
-            (_, Plugin::Source(_)) if key == MONGO_TOLERANCE => given("errors.tolerance"),
-            _ => None,
-        }
-    };
-    DROPPING.iter().any(|(key, safe)| {
-        let value = given(key).or_else(|| default(key));
-        value.is_some_and(|value| !safe.iter().any(|it| it.eq_ignore_ascii_case(value)))
-    })
 }
 
 fn job_state(status: &Status) -> JobState {

@@ -26,9 +26,18 @@ pub(crate) struct Counts {
     /// When the last record happened at the source, and how late it was then, in milliseconds.
     pub(crate) last_event: AtomicI64,
     pub(crate) lag: AtomicI64,
+    /// Since when its status has said why it waits, in ms since the Unix epoch; 0 while it does not.
+    pub(super) waiting_since: AtomicI64,
 }
 
 impl Counts {
+    pub(crate) fn waiting_seconds(&self, now_ms: i64) -> f64 {
+        match self.waiting_since.load(Ordering::Relaxed) {
+            0 => 0.0,
+            since_ms => (now_ms - since_ms).max(0) as f64 / 1_000.0,
+        }
+    }
+
     pub(super) fn polled(&self, records: usize) {
         let records = records as u64;
         self.records_in.fetch_add(records, Ordering::Relaxed);

@@ -14,6 +14,7 @@ use connector::{
     TopicPartition,
 };
 use env::{Backoff, Instant};
+use parking_lot::Mutex;
 use wire::Str;
 
 use super::reporter::Reporter;
@@ -116,6 +117,22 @@ pub(crate) struct ErrorCounts {
     pub(crate) errors_logged: AtomicU64,
     pub(crate) dead_letter_requests: AtomicU64,
     pub(crate) dead_letter_failures: AtomicU64,
+    /// Why the last record was skipped.
+    pub(crate) last_rejection: Mutex<Option<String>>,
+}
+
+impl ErrorCounts {
+    fn skipped(&self, reason: &str) {
+        *self.last_rejection.lock() = Some(reason.to_owned());
+        self.records_skipped.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts an attempt that has failed, was logged, and will be repeated.
+    pub(super) fn retried(&self) {
+        for counter in [&self.record_failures, &self.errors_logged, &self.retries] {
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }
 
 /// How a connector treats failures.
@@ -223,7 +240,6 @@ impl ErrorPolicy {
                 failure.message
             )));
         }
-        self.counts.retries.fetch_add(1, Ordering::Relaxed);
         Ok(&mut outage.backoff)
     }
 
@@ -266,7 +282,7 @@ impl ErrorPolicy {
             };
             return Err(Error::Failed(format!("{message}{place}. Check {setting}{advice}")));
         }
-        self.counts.records_skipped.fetch_add(1, Ordering::Relaxed);
+        self.counts.skipped(message);
         if let (Some(letters), Subject::Consumed(letter)) = (&self.dead_letters, subject) {
             return self.send(letters, failure, letter).await;
         }
@@ -349,6 +365,11 @@ impl Errors for ErrorPolicy {
             original: &record.original,
         };
         self.skip(&failure, Subject::Consumed(letter)).await
+    }
+
+    fn dropped(&self, reason: &str) {
+        self.counts.record_errors.fetch_add(1, Ordering::Relaxed);
+        self.counts.skipped(reason);
     }
 
     async fn reply(&self, records: &[SinkRecord], reply: Reply<'_>) -> Result<(), Error> {

@@ -16,10 +16,10 @@ mod transaction;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client_core::{Cluster, Consumer, Producer};
+use client_core::{BoxFuture, Cluster, Consumer, Producer};
 use connector::{Error, Plugin, SettingError, Settings};
 use env::{Backoff, Env, Task, TaskError};
 use java_compat::Regex;
@@ -56,6 +56,8 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), RETRY_PAUSE_MAX);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How long work waits until others know its state.
 const STATUS_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+/// A call of the connector that takes longer is shown in the task's status.
+const SLOW_CALL: Duration = Duration::from_secs(60);
 const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What a task is made of.
@@ -75,8 +77,6 @@ struct Context {
     id: TaskId,
     status: Arc<TaskStatus>,
     counts: Arc<Counts>,
-    /// Whether its status says why it waits.
-    is_retrying: AtomicBool,
 }
 
 /// A task that was started here. It stops when this is dropped.
@@ -103,7 +103,6 @@ impl RunningTask {
             id: id.clone(),
             status: Arc::clone(&status),
             counts: Arc::clone(&counts),
-            is_retrying: AtomicBool::new(false),
         };
         let given = Arc::clone(&settings);
         let running = async move {
@@ -115,6 +114,7 @@ impl RunningTask {
         };
         let mut running = AbortOnDrop(env.spawn("connector task", running));
         let maintained = worker.env().spawn("connector status", Arc::clone(&status).maintain());
+        let of_ended = Arc::clone(&counts);
         // It watches from outside, so that a task that panics is told of, too. It also holds the
         // task's thread.
         let done = worker.env().spawn("connector", async move {
@@ -130,6 +130,7 @@ impl RunningTask {
             if let Some(trace) = &trace {
                 tracing::error!("task {id} failed: {trace}");
             }
+            of_ended.waiting_since.store(0, Ordering::Relaxed);
             status.publish(state, trace).await;
             drop(env);
         });
@@ -197,15 +198,64 @@ impl Context {
         }
     }
 
+    fn is_waiting(&self) -> bool {
+        self.counts.waiting_since.load(Ordering::Relaxed) != 0
+    }
+
+    async fn paused(&self) {
+        self.counts.waiting_since.store(0, Ordering::Relaxed);
+        self.status.publish(State::Paused, None).await;
+    }
+
+    /// Puts into the status why the task waits, unless it is paused.
+    async fn waits(&self, trace: String) {
+        let told = async {
+            let (state, last) = self.status.last().await.unzip();
+            if state == Some(State::Paused) || last.flatten().as_ref() == Some(&trace) {
+                return;
+            }
+            if !self.is_waiting() {
+                let now_ms = self.env.clock().wall_ms().max(1);
+                self.counts.waiting_since.store(now_ms, Ordering::Relaxed);
+            }
+            self.status.publish(State::Running, Some(trace)).await;
+        };
+        // The cluster that keeps the status may be what is away.
+        let _ = tokio::time::timeout(STATUS_WRITE_TIMEOUT, Box::pin(told)).await;
+    }
+
+    async fn retries(&self, reason: &str) {
+        self.counts.errors.retried();
+        self.waits(format!("{reason}. The task is retrying")).await;
+    }
+
+    /// Awaits a call of the connector, and reports it if it hangs.
+    async fn watch<T>(&self, action: &str, mut call: BoxFuture<'_, T>) -> T {
+        tokio::select! {
+            biased;
+            result = &mut call => return result,
+            () = self.env.sleep(SLOW_CALL) => {}
+        }
+        if !self.is_waiting() {
+            let seconds = SLOW_CALL.as_secs();
+            let trace = format!(
+                "{action} has taken over {seconds} s; check that the external system responds"
+            );
+            tracing::warn!("task {}: {trace}", self.id);
+            self.waits(trace).await;
+        }
+        call.await
+    }
+
     /// Tells that the task works.
     async fn works(&self) {
-        self.is_retrying.store(false, Ordering::Relaxed);
+        self.counts.waiting_since.store(0, Ordering::Relaxed);
         self.status.publish(State::Running, None).await;
     }
 
     /// Tells that the task works again, if it was said that it waits.
     async fn goes_on(&self) {
-        if self.is_retrying.load(Ordering::Relaxed) {
+        if self.is_waiting() {
             self.works().await;
         }
     }
@@ -215,13 +265,7 @@ impl Context {
     async fn wait(&self, reason: &str, commands: &mut Commands, backoff: &mut Backoff) {
         let delay = backoff.next(self.env.random());
         tracing::warn!("task {}: {reason}; retrying in {:.1} s", self.id, delay.as_secs_f32());
-        if !self.is_retrying.swap(true, Ordering::Relaxed) {
-            let told = self
-                .status
-                .publish(State::Running, Some(format!("{reason}. The task is retrying")));
-            // The cluster that keeps the status may be what is away.
-            let _ = tokio::time::timeout(STATUS_WRITE_TIMEOUT, told).await;
-        }
+        self.retries(reason).await;
         tokio::select! {
             biased;
             _ = commands.changed() => {}

@@ -14,8 +14,7 @@ use wire::{Str, Uuid};
 use super::commands::{Command, Commands, stopped};
 use super::errors::{Cause, ErrorPolicy, FailedRecord, Failure, Outage, Subject};
 use super::pipeline::Pipeline;
-use super::{BACKOFF, Context};
-use crate::store::State;
+use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 
 /// How long a poll waits for records: as often a sink hears that time goes by.
 const POLL_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(500);
@@ -51,6 +50,8 @@ pub(super) struct SinkRun<'a> {
     /// The partitions that the sink has opened, by the consumer's names for them.
     opened: BTreeMap<client_core::TopicPartition, TopicPartition>,
     outage: Option<Outage>,
+    /// The last flush has failed, so a `put` that only buffers does not prove a recovery.
+    is_unflushed: bool,
 }
 
 impl<'a> SinkRun<'a> {
@@ -72,6 +73,7 @@ impl<'a> SinkRun<'a> {
             cluster,
             opened,
             outage: None,
+            is_unflushed: false,
         }
     }
 
@@ -81,10 +83,11 @@ impl<'a> SinkRun<'a> {
         let mut backoff = BACKOFF;
         let mut task = loop {
             let errors: Arc<dyn connector::Errors> = Arc::<ErrorPolicy>::clone(&self.errors);
+            let starting = sink.start(settings.clone(), errors);
             let started = tokio::select! {
                 biased;
                 () = stopped(&mut commands) => return Ok(()),
-                started = sink.start(settings.clone(), errors) => started,
+                started = self.context.watch("starting", starting) => started,
             };
             match started {
                 Ok(task) => break task,
@@ -128,6 +131,9 @@ impl<'a> SinkRun<'a> {
                 commit_due = env.now() + interval;
                 self.pass_markers();
                 self.commit(task).await?;
+                if self.is_unflushed {
+                    commit_due = commit_due.min(env.now() + RETRY_PAUSE_MAX);
+                }
             }
             let records = self.poll(task).await?;
             self.context.counts.polled(records.len());
@@ -145,7 +151,7 @@ impl<'a> SinkRun<'a> {
             if let Some(failure) = interruption {
                 let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
                 self.context.wait(&failure.message, &mut self.commands, backoff).await;
-            } else if self.outage.is_none() {
+            } else if self.outage.is_none() && !self.is_unflushed {
                 self.context.goes_on().await;
             }
         }
@@ -165,7 +171,7 @@ impl<'a> SinkRun<'a> {
 
     /// Stays in the group without reading, until there is another command.
     async fn rest(&mut self, task: &mut dyn SinkTask) -> Result<(), Error> {
-        self.context.status.publish(State::Paused, None).await;
+        self.context.paused().await;
         self.consumer.set_paused(true);
         while self.commands.next() == Command::Pause {
             self.poll(task).await?;
@@ -248,7 +254,7 @@ impl<'a> SinkRun<'a> {
         let mut commands = self.commands.clone();
         let mut backoff = BACKOFF;
         loop {
-            match task.open(&mut assigned).await {
+            match self.context.watch("opening partitions", task.open(&mut assigned)).await {
                 Err(Error::Retry(reason)) => {
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                     if commands.next() == Command::Stop {
@@ -364,7 +370,7 @@ impl<'a> SinkRun<'a> {
         let mut backoff = BACKOFF;
         let assigned = self.consumer.assignment().len();
         loop {
-            match task.put(&records).await {
+            match self.context.watch("writing a batch", task.put(&records)).await {
                 Ok(()) => break,
                 Err(Error::Retry(reason)) => {
                     let mut commands = self.commands.clone();
@@ -398,15 +404,19 @@ impl<'a> SinkRun<'a> {
 
     /// Makes records safe, and commits how far the sink is.
     async fn commit(&mut self, task: &mut dyn SinkTask) -> Result<(), Error> {
+        self.is_unflushed = false;
         if self.put.is_empty() {
             return Ok(());
         }
         let began = self.context.env.now();
-        let safe = match task.flush(&self.put).await {
+        let flushed = self.context.watch("flushing", task.flush(&self.put)).await;
+        let safe = match flushed {
             Ok(safe) => safe,
             Err(Error::Retry(reason)) => {
                 self.context.counts.committed(began, self.context.env.now(), false);
                 tracing::warn!("task {}: not committed: {reason}", self.context.id);
+                self.is_unflushed = true;
+                self.context.retries(&reason).await;
                 return Ok(());
             }
             Err(error) => return Err(error),

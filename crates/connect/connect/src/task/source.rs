@@ -1,5 +1,7 @@
 //! Runs a task of a source: polls, transforms, converts, sends, and stores offsets of what is safe.
 
+use std::time::Duration;
+
 use client_core::{Delivery, Producer, ProducerConfig, ProducerRecord};
 use connector::{Error, Record, Settings, Source, SourceOffsets, SourceRecord, SourceTask};
 use wire::ErrorCode;
@@ -13,7 +15,13 @@ use super::topics::KnownTopics;
 use super::transaction::{Transactions, failed};
 use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 use crate::herder::Ownership;
-use crate::store::{OffsetStore, State};
+use crate::store::OffsetStore;
+
+/// A poll only returns when there are records, so an idle source has recovered once it has run this
+/// long without an error, and as long again as its last attempt took to fail.
+const RECOVERY_TIME: Duration = Duration::from_secs(35);
+/// A source that fails later than this had been working, and was not waiting for a timeout.
+const ATTEMPT_MAX: Duration = Duration::from_secs(90);
 
 /// What became of a record.
 enum Sending {
@@ -121,10 +129,11 @@ impl SourceRun<'_> {
         let mut commands = self.commands.clone();
         let mut backoff = BACKOFF;
         loop {
+            let starting = source.start(settings.clone(), offsets.clone());
             let started = tokio::select! {
                 biased;
                 () = stopped(&mut commands) => return Ok(None),
-                started = source.start(settings.clone(), offsets.clone()) => started,
+                started = self.context.watch("starting", starting) => started,
             };
             match started {
                 Ok(task) => return Ok(Some(task)),
@@ -143,14 +152,14 @@ impl SourceRun<'_> {
         let interval =
             of_transactions.unwrap_or_else(|| self.context.worker.settings().flush_interval);
         let mut commit_due = env.now() + interval;
-        let mut backoff = BACKOFF;
+        let (mut backoff, mut tried, mut recovery_due) = (BACKOFF, env.now(), env.now());
         self.context.works().await;
         loop {
             match self.commands.next() {
                 Command::Stop => return Ok(()),
                 Command::Pause => {
                     self.settle(task).await?;
-                    self.context.status.publish(State::Paused, None).await;
+                    self.context.paused().await;
                     if self.commands.changed().await == Command::Run {
                         self.context.works().await;
                     }
@@ -166,25 +175,16 @@ impl SourceRun<'_> {
                     self.commit(task).await?;
                     continue;
                 }
+                () = env.sleep_until(recovery_due), if self.context.is_waiting() => {
+                    self.context.works().await;
+                    continue;
+                }
                 polled = task.poll() => polled,
             };
             match polled {
                 Ok(records) => {
                     backoff.reset();
-                    if !records.is_empty() {
-                        self.handover.end();
-                    }
-                    self.context.goes_on().await;
-                    self.context
-                        .counts
-                        .polled(records.iter().filter(|r| !r.is_checkpoint()).count());
-                    let began = env.now();
-                    self.send(records).await?;
-                    self.collect(task).await?;
-                    if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
-                        self.commit(task).await?;
-                    }
-                    self.context.counts.busy(env.now().duration_since(began));
+                    self.process(task, records).await?;
                     if task.wants_commit() {
                         self.settle(task).await?;
                         continue;
@@ -194,13 +194,38 @@ impl SourceRun<'_> {
                     tokio::task::yield_now().await;
                 }
                 Err(Error::Retry(reason)) => {
+                    let took = Some(env.now() - tried).filter(|it| *it < ATTEMPT_MAX);
                     let mut commands = self.commands.clone();
                     self.context.wait(&reason, &mut commands, &mut backoff).await;
                     self.check_handover().await?;
+                    tried = env.now();
+                    recovery_due = tried + RECOVERY_TIME + took.unwrap_or_default();
                 }
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Sends the records of one poll.
+    async fn process(
+        &mut self,
+        task: &mut dyn SourceTask,
+        records: Vec<SourceRecord>,
+    ) -> Result<(), Error> {
+        let context = self.context;
+        if !records.is_empty() {
+            self.handover.end();
+            context.goes_on().await;
+        }
+        context.counts.polled(records.iter().filter(|r| !r.is_checkpoint()).count());
+        let began = context.env.now();
+        self.send(records).await?;
+        self.collect(task).await?;
+        if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
+            self.commit(task).await?;
+        }
+        context.counts.busy(context.env.now().duration_since(began));
+        Ok(())
     }
 
     async fn send(&mut self, records: Vec<SourceRecord>) -> Result<(), Error> {

@@ -33,6 +33,11 @@ impl TaskStatus {
         self.write(last.insert(status)).await;
     }
 
+    /// The state and the trace that were published last.
+    pub(super) async fn last(&self) -> Option<(State, Option<String>)> {
+        self.last.lock().await.as_ref().map(|it| (it.state, it.trace.clone()))
+    }
+
     /// Publishes the status again whenever a worker that ran the task earlier overwrites it. Readers
     /// cannot just ignore such a status, because the generations restart with a new group.
     pub(super) async fn maintain(self: Arc<Self>) {

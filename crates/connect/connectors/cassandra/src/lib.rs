@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use env::Env;
 
@@ -63,6 +63,10 @@ impl Connector for Cassandra {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("contactPoints", "cassandra")])
     }
 
     fn compat(&self) -> &'static [Compat] {

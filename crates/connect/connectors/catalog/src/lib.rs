@@ -49,6 +49,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn effects_name_the_system_of_the_example_and_what_is_dropped_or_held() {
+        for plugin in plugins(&Env::sim(1)) {
+            let connector = plugin.connector();
+            let (description, effects) = (connector.description(), connector.effects());
+            let class = description.class;
+            let settings = Settings::from_iter(description.example.iter().copied());
+            let has_system = effects.systems.iter().any(|it| settings.given(it.0).is_some());
+            assert_eq!(has_system, !effects.systems.is_empty(), "{class}");
+            if class.ends_with(".SyslogSourceConnector") {
+                assert!(effects.may_drop(connector.settings(), &settings));
+            }
+            if class.ends_with(".S3SinkConnector") {
+                assert!(effects.holding_ms(&settings) > 0);
+                assert!(!effects.may_drop(connector.settings(), &settings));
+            }
+        }
+    }
+
+    #[test]
     fn every_example_is_valid_and_every_class_is_unique() {
         let mut classes = BTreeSet::new();
         for plugin in plugins(&Env::sim(1)) {

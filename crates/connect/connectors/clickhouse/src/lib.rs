@@ -23,8 +23,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use env::Env;
 
@@ -69,6 +69,13 @@ impl Connector for ClickHouse {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects {
+            dropping: &[("suppressTableExistenceException", &["false"])],
+            ..Effects::on(&[("hostname", "database")])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use connector_io::{Error as RemoteError, Method, Unreachable};
 use env::Env;
@@ -90,6 +90,10 @@ impl Connector for SearchSink {
 
     fn settings(&self) -> &'static [Setting] {
         self.settings
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("connection.url", "database")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -138,6 +138,19 @@ impl Task {
         self.refuse(record, handling, reason).await
     }
 
+    /// Unlike a version conflict, this leaves the index without the record's data.
+    async fn reject(
+        &mut self,
+        record: &SinkRecord,
+        handling: Handling,
+        reason: String,
+    ) -> Result<(), Failed> {
+        if !matches!(handling, Handling::Report) {
+            self.errors.dropped(&reason);
+        }
+        self.refuse(record, handling, reason).await
+    }
+
     async fn refuse(
         &mut self,
         record: &SinkRecord,
@@ -186,7 +199,7 @@ impl Task {
                 Ok(true) => {}
                 Ok(false) => continue,
                 Err(Refused(reason)) => {
-                    self.refuse(record, config.invalid, reason).await?;
+                    self.reject(record, config.invalid, reason).await?;
                     continue;
                 }
             }
@@ -248,7 +261,7 @@ impl Task {
                 Outcome::Later(reason) => later = Some(reason),
                 Outcome::Conflict(reason) => self.conflict(record, reason).await?,
                 Outcome::Malformed(reason) => {
-                    self.refuse(record, self.config.malformed, reason).await?
+                    self.reject(record, self.config.malformed, reason).await?
                 }
                 Outcome::Fatal(reason) => return Err(RemoteError::Fatal(reason).into()),
             }

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use connector_io::Unreachable;
 use env::Env;
@@ -77,6 +77,10 @@ impl Connector for HttpSink {
 
     fn settings(&self) -> &'static [Setting] {
         self.settings
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("http.api.url", "http"), ("http.url", "http")])
     }
 
     fn compat(&self) -> &'static [Compat] {

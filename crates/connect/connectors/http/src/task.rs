@@ -186,11 +186,12 @@ impl Task {
             return Ok(0);
         };
         match self.config.refusals {
-            OnRejection::Ignore => {}
+            OnRejection::Ignore => self.errors.dropped(&reason),
             OnRejection::Log => {
                 let (TopicPartition { topic, partition, .. }, offset) =
                     (&record.origin, record.offset);
                 tracing::warn!(%topic, partition, offset, "skipping a rejected record: {reason}");
+                self.errors.dropped(&reason);
             }
             OnRejection::Report => self.errors.report(record, Refused(reason)).await?,
         }

@@ -31,8 +31,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use env::Env;
 
@@ -111,6 +111,10 @@ impl Connector for Jdbc {
             Flavor::Debezium => DEBEZIUM,
             Flavor::Confluent => CONFLUENT,
         }
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("connection.url", "database")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -21,8 +21,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use env::Env;
 use object_storage::cloud::Host;
@@ -57,6 +57,21 @@ impl Connector for ObjectSink {
 
     fn settings(&self) -> &'static [Setting] {
         &self.class.settings
+    }
+
+    fn effects(&self) -> Effects {
+        // The classes without this setting commit their objects at each flush.
+        let schedule = self.settings().iter().find(|it| it.name == "rotate.schedule.interval.ms");
+        Effects {
+            holding: schedule.map(|it| it.name),
+            ..Effects::on(&[
+                ("aws.s3.bucket.name", "s3"),
+                ("azblob.container.name", "az"),
+                ("azure.storage.container.name", "az"),
+                ("gcs.bucket.name", "gs"),
+                ("s3.bucket.name", "s3"),
+            ])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

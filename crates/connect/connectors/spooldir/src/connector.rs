@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ::connector::{
-    Compat, Connector, Description, Error, Plugin, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Plugin, Report, Setting, SettingError,
+    Settings, Source, SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
@@ -109,6 +109,10 @@ impl Connector for SpoolDir {
 
     fn settings(&self) -> &'static [Setting] {
         self.format.settings()
+    }
+
+    fn effects(&self) -> Effects {
+        Effects { dropping: &[("halt.on.error", &["true"])], ..Effects::default() }
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Plugin, Report, Setting, SettingError, Settings,
-    Sink, SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Plugin, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use env::Env;
 
@@ -52,6 +52,13 @@ impl Connector for StarRocks {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects {
+            dropping: &[("sink.properties.max_filter_ratio", &["0", "0.0"])],
+            ..Effects::on(&[("starrocks.http.url", "http")])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

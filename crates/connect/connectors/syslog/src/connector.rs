@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ::connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask,
 };
 use async_trait::async_trait;
 use env::Env;
@@ -38,6 +38,10 @@ impl Connector for Syslog {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects { dropping: &[("syslog.listener", &["TCP", "TCPSSL"])], ..Effects::default() }
     }
 
     fn compat(&self) -> &'static [Compat] {

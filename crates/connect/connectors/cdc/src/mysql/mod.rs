@@ -35,8 +35,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
-    SourceOffsets, SourceRecord, SourceTask,
+    Compat, Connector, Description, Effects, Error, JsonObject, Report, Setting, SettingError,
+    Settings, SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -122,6 +122,16 @@ impl Connector for MySqlSource {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects {
+            dropping: &[
+                ("event.deserialization.failure.handling.mode", &["fail"]),
+                ("inconsistent.schema.handling.mode", &["fail"]),
+            ],
+            ..Effects::on(&[("database.hostname", "database")])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

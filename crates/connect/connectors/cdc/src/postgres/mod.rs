@@ -39,8 +39,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, JsonObject, Report, Setting, SettingError, Settings,
-    SourceOffsets, SourceRecord, SourceTask,
+    Compat, Connector, Description, Effects, Error, JsonObject, Report, Setting, SettingError,
+    Settings, SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -92,6 +92,10 @@ impl Connector for PostgresSource {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("database.hostname", "database")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask,
 };
 use env::Env;
 
@@ -63,6 +63,10 @@ impl Connector for JdbcSource {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("connection.url", "database")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -5,8 +5,8 @@ mod translation;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceRecord, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceRecord, SourceTask,
 };
 use env::Env;
 
@@ -59,6 +59,10 @@ impl Connector for MirrorCheckpoint {
 
     fn settings(&self) -> &'static [Setting] {
         OF_CHECKPOINT
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("source.cluster.bootstrap.servers", "kafka")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -8,8 +8,8 @@ mod topics;
 use async_trait::async_trait;
 use client_core::{ConsumerConfig, Isolation, OffsetReset};
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask,
 };
 use env::Env;
 
@@ -78,6 +78,10 @@ impl Connector for MirrorSource {
 
     fn settings(&self) -> &'static [Setting] {
         OF_SOURCE
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("source.cluster.bootstrap.servers", "kafka")])
     }
 
     fn compat(&self) -> &'static [Compat] {

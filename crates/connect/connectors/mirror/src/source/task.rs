@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use client_core::{Cluster, Consumer, OffsetReset, PartitionRecords, Str, TopicPartition};
+use client_core::{
+    BoxFuture, Cluster, Consumer, OffsetReset, PartitionRecords, Str, TopicPartition,
+};
 use connector::{
     Data, Error, Header, JsonObject, Kind, Record, Schema, Settings, SourceOffsets, SourceRecord,
     SourceTask, Value,
@@ -26,6 +28,8 @@ use crate::policy::Policy;
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the last record of each partition gets an offset sync.
 const SYNC_INTERVAL: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The field of a source offset that says which topic of that name it is about. Apache Kafka's
 /// connector ignores it.
@@ -53,6 +57,8 @@ pub(super) struct Task {
     env: Env,
     policy: Policy,
     consumer: Consumer,
+    source: Cluster,
+    outage: BoxFuture<'static, Error>,
     assignments: Background<Assignment>,
     partitions: BTreeMap<TopicPartition, Partition>,
     /// Where partitions that are not assigned continue.
@@ -64,6 +70,22 @@ pub(super) struct Task {
     last_delivered: Option<(Arc<JsonObject>, TopicPartition)>,
     sync_due: Instant,
     schema: Arc<Schema>,
+}
+
+/// Ends when no broker of the source responds, which the consumer does not tell from idle topics.
+fn outage(source: Cluster) -> BoxFuture<'static, Error> {
+    Box::pin(async move {
+        loop {
+            source.env().sleep(PROBE_INTERVAL).await;
+            let reason = match tokio::time::timeout(PROBE_TIMEOUT, source.metadata(Some(&[]))).await
+            {
+                Ok(Ok(_)) => continue,
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "no broker responds".to_owned(),
+            };
+            return Error::Retry(format!("cannot reach the source cluster: {reason}"));
+        }
+    })
 }
 
 impl Task {
@@ -91,6 +113,8 @@ impl Task {
             env: env.clone(),
             policy,
             consumer: Consumer::long_lived(&source, super::consumer_config(settings)?),
+            outage: outage(source.clone()),
+            source,
             syncs: OffsetSyncs::start(env, settings).await?,
             assignments: Background::start(env, "mirror topics", |results| topics.run(results)),
             partitions: BTreeMap::new(),
@@ -179,6 +203,10 @@ impl SourceTask for Task {
             assignment = self.assignments.next() => {
                 self.assign(assignment?);
                 Ok(Vec::new())
+            }
+            error = &mut self.outage => {
+                self.outage = outage(self.source.clone());
+                Err(error)
             }
             polled = self.consumer.poll_partitions(POLL_TIMEOUT), if !self.partitions.is_empty() => {
                 Ok(self.convert(polled.map_err(|error| failure("read the source", &error))?))

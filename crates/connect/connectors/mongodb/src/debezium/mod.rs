@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask,
 };
 use env::Env;
 use filter::Filter;
@@ -56,6 +56,13 @@ impl Connector for DebeziumSource {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects {
+            dropping: &[("cursor.oversize.handling.mode", &["fail", "split"])],
+            ..Effects::on(&[("mongodb.connection.string", "mongodb")])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

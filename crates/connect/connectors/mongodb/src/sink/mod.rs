@@ -19,7 +19,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use config::Configs;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Outcome, Report, Setting, SettingError,
+    Compat, Connector, Description, Effects, Error, Errors, Outcome, Report, Setting, SettingError,
     Settings, Sink, SinkTask,
 };
 use env::Env;
@@ -55,6 +55,10 @@ impl Connector for MongoSink {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("connection.uri", "mongodb")])
     }
 
     fn compat(&self) -> &'static [Compat] {

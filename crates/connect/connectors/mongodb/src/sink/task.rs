@@ -91,7 +91,10 @@ impl Task {
         let offset = record.offset;
         match config.on_error {
             OnError::Report => self.errors.report(record, reason).await?,
-            OnError::Skip => tracing::warn!(%topic, partition, offset, %reason, "skipped a record"),
+            OnError::Skip => {
+                tracing::warn!(%topic, partition, offset, %reason, "skipped a record");
+                self.errors.dropped(&reason.0);
+            }
             OnError::Fail => {
                 return Err(Error::Failed(format!(
                     "record {topic}-{partition} at offset {offset}: {reason}"

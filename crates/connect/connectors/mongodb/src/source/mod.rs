@@ -11,8 +11,8 @@ mod topics;
 
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask,
 };
 use env::Env;
 use offsets::Offsets;
@@ -63,6 +63,13 @@ impl Connector for MongoSource {
 
     fn settings(&self) -> &'static [Setting] {
         settings::ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects {
+            dropping: &[("mongo.errors.tolerance", &["none"]), ("errors.tolerance", &["none"])],
+            ..Effects::on(&[("connection.uri", "mongodb")])
+        }
     }
 
     fn compat(&self) -> &'static [Compat] {

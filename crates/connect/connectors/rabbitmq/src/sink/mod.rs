@@ -9,8 +9,8 @@ use std::sync::Arc;
 use amqp_codec::id;
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Errors, Report, Setting, SettingError, Settings, Sink,
-    SinkTask,
+    Compat, Connector, Description, Effects, Error, Errors, Report, Setting, SettingError,
+    Settings, Sink, SinkTask,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -55,6 +55,10 @@ impl Connector for RabbitSink {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("rabbitmq.host", "amqp")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -9,8 +9,8 @@ mod task;
 use amqp_codec::{Malformed, Reader, id};
 use async_trait::async_trait;
 use connector::{
-    Compat, Connector, Description, Error, Report, Setting, SettingError, Settings, Source,
-    SourceOffsets, SourceTask, Value,
+    Compat, Connector, Description, Effects, Error, Report, Setting, SettingError, Settings,
+    Source, SourceOffsets, SourceTask, Value,
 };
 use connector_io::Error as RemoteError;
 use env::Env;
@@ -53,6 +53,10 @@ impl Connector for RabbitSource {
 
     fn settings(&self) -> &'static [Setting] {
         ALL
+    }
+
+    fn effects(&self) -> Effects {
+        Effects::on(&[("rabbitmq.host", "amqp")])
     }
 
     fn compat(&self) -> &'static [Compat] {

@@ -1,0 +1,132 @@
+//! What a worker reports while the external system of a task fails or hangs, and afterwards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use connector::{
+    Connector, Description, Error, Errors, Plugin, Report, Setting, Settings, Sink, SinkRecord,
+    SinkTask, Source, SourceOffsets, SourceRecord, SourceTask, TopicPartition,
+};
+use env::{Env, Sim};
+
+use crate::connect::{AWAY, BROKER, SOURCE, worker};
+use crate::support;
+
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// A connector whose system has the fault that the file `/fault` names.
+#[derive(Clone)]
+struct Flaky(Env, Description);
+
+pub(crate) fn plugins(env: &Env) -> [Plugin; 2] {
+    let flaky = |class| Box::new(Flaky(env.clone(), Description { class, ..AWAY }));
+    [Plugin::Sink(flaky("test.FlakySink")), Plugin::Source(flaky("test.FlakySource"))]
+}
+
+impl Flaky {
+    fn check(&self, fault: &str) -> Result<(), Error> {
+        if self.0.files().read("/fault").unwrap_or_default() == fault.as_bytes() {
+            return Err(Error::Retry(format!("cannot {fault}")));
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Connector for Flaky {
+    fn description(&self) -> &Description {
+        &self.1
+    }
+
+    fn settings(&self) -> &'static [Setting] {
+        &[]
+    }
+
+    async fn test(&self, _: &Settings) -> Report {
+        Report::default()
+    }
+}
+
+#[async_trait]
+impl Sink for Flaky {
+    async fn start(&self, _: Settings, _: Arc<dyn Errors>) -> Result<Box<dyn SinkTask>, Error> {
+        Ok(Box::new(self.clone()))
+    }
+}
+
+#[async_trait]
+impl SinkTask for Flaky {
+    async fn put(&mut self, _: &[SinkRecord]) -> Result<(), Error> {
+        while self.check("hang").is_err() {
+            self.0.sleep(Duration::from_secs(1)).await;
+        }
+        self.check("put")
+    }
+
+    async fn flush(&mut self, read: &Offsets) -> Result<Offsets, Error> {
+        self.check("flush").map(|()| read.clone())
+    }
+}
+
+#[async_trait]
+impl Source for Flaky {
+    async fn start(&self, _: Settings, _: SourceOffsets) -> Result<Box<dyn SourceTask>, Error> {
+        Ok(Box::new(self.clone()))
+    }
+}
+
+#[async_trait]
+impl SourceTask for Flaky {
+    /// It never has records.
+    async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
+        loop {
+            self.check("poll")?;
+            self.0.sleep(Duration::from_secs(1)).await;
+        }
+    }
+}
+
+#[test]
+fn an_outage_is_in_the_status_and_the_metrics_until_it_ends() {
+    let sim = Sim::new(1);
+    let (broker, node) = (sim.node("broker"), sim.node("one"));
+    sim.block_on(async {
+        let _broker = support::start_with(&broker.start(), BROKER).await;
+        let alone =
+            [("offset.storage.file.filename", "/offsets"), ("offset.flush.interval.ms", "5000")];
+        let worker = worker(&node, "one", &alone).await;
+        worker.env.files().write_atomically("/in", b"one\n").expect("a file");
+        for config in [
+            SOURCE,
+            r#"{"name":"to","config":{"connector.class":"test.FlakySink","topics":"lines"}}"#,
+            r#"{"name":"from","config":{"connector.class":"test.FlakySource"}}"#,
+        ] {
+            assert!(worker.ask("POST /connectors", config).await.starts_with("201 "));
+            worker.until("/connectors/src/offsets", r#"{"position":4}"#).await;
+        }
+        worker.until("/connectors/to/offsets", r#"{"kafka_offset":1}"#).await;
+        for (name, fault, trace) in [
+            ("to", "put", "cannot put"),
+            ("to", "flush", "cannot flush"),
+            ("to", "hang", "writing a batch has taken over 60 s"),
+            ("from", "poll", "cannot poll"),
+        ] {
+            for (fault, is_down) in [(fault, true), ("", false)] {
+                worker.env.files().write_atomically("/fault", fault.as_bytes()).expect("a file");
+                worker.env.sleep(Duration::from_secs(80)).await;
+                let status = worker.ask(&format!("GET /connectors/{name}/status"), "").await;
+                assert_eq!(status.contains(trace), is_down, "{trace}: {status}");
+                let page = String::from_utf8(worker.herder.metrics().await).expect("UTF-8");
+                let value = |metric: &str| -> f64 {
+                    let series = format!(r#"{metric}{{connector="{name}",task="0"}} "#);
+                    let found = page.lines().find_map(|it| it.strip_prefix(&series));
+                    found.expect(metric).parse().expect("a number")
+                };
+                assert_eq!(value("ottla_connect_task_waiting_seconds") > 10.0, is_down, "{trace}");
+                assert!(value("kafka_connect_task_error_total_retries") > 0.0);
+            }
+        }
+    });
+}
