@@ -43,6 +43,7 @@ pub struct Status {
     /// The offsets that are not committed to the table.
     pub lag: Option<i64>,
     pub last_commit_ms: Option<i64>,
+    pub commit_interval_ms: Option<i64>,
     /// Roughly how long the writer has been at its current read or commit.
     pub step_time: Duration,
     /// This and the next three describe the current snapshot.
@@ -54,6 +55,8 @@ pub struct Status {
     pub records: u64,
     pub bad_records: u64,
     pub commits: u64,
+    /// Why the last record went to the errors table.
+    pub last_rejection: Option<String>,
     /// With its time in ms since the Unix epoch.
     pub last_error: Option<(i64, String)>,
 }

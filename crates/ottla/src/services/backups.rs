@@ -79,11 +79,11 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     view.add_metrics(move |text| measured.status().write_metrics(text, clock.wall_ms()));
     let (reported, clock) = (Arc::clone(&schedule), env.clock().clone());
     view.add_report(STORAGE, move |_| reported.status().report(clock.wall_ms()));
-    let listed = Arc::clone(&schedule);
+    let (listed, clock) = (Arc::clone(&schedule), env.clock().clone());
     let jobs = move |sender: &RequestContext| {
         // As for the report.
         let may_list = sender.may_unlogged(Operation::DescribeConfigs, Resource::Cluster);
-        Vec::from_iter(may_list.then(|| listed.job()))
+        Vec::from_iter(may_list.then(|| listed.job(clock.wall_ms())))
     };
     track_jobs(host, running, Box::new(jobs));
     let cluster = Cluster::new(&own, client);

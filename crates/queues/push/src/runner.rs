@@ -181,7 +181,7 @@ impl Session<'_> {
                              do not fit into an HTTP request"
                         );
                         let now_ms = self.runner.env().clock().wall_ms();
-                        self.runner.status.lock().note(error, now_ms);
+                        self.runner.status.lock().reject(error, now_ms);
                         self.acknowledge(record.id(), AcknowledgeType::Reject);
                         continue;
                     };

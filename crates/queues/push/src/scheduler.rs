@@ -5,7 +5,7 @@ use std::time::Duration;
 use client_core::{BoxFuture, Cluster};
 use config::{PushUrl, ServerConfig};
 use env::Env;
-use jobs::{Definition, Endpoint, Halt, Host, Job, JobKind, JobStatus, Scheduler};
+use jobs::{Definition, Endpoint, Halt, Host, Job, JobKind, JobState, JobStatus, Scheduler};
 use metrics::Text;
 use tls::Connector;
 use tokio::sync::oneshot;
@@ -33,6 +33,7 @@ impl Subscriptions {
 impl jobs::Runner for Subscriptions {
     const KIND: &'static JobKind = &system_topics::jobs::PUSH_SUBSCRIPTION;
     const STOP_TIMEOUT: Duration = DRAIN_TIMEOUT.saturating_add(Duration::from_secs(1));
+    const CRASHED: JobState = JobState::Blocked;
     type Plan = Subscription;
     type Status = SharedStatus;
     type Request = ();
@@ -103,6 +104,7 @@ pub fn write_metrics(scheduler: &Scheduler<Subscriptions>, text: &mut Text) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::outcome::Outcome;
 
     #[test]
     fn a_crashed_subscription_is_blocked_and_has_no_open_requests() {
@@ -110,5 +112,21 @@ mod tests {
         status.lock().in_flight = 2;
         let status = status_of(Job { plan: None, halt: Some(Halt::Crashed), status });
         assert_eq!((status.entries(0)[0].1.as_str(), status.in_flight), ("blocked", 0));
+        assert_eq!(<Subscriptions as jobs::Runner>::CRASHED, JobState::Blocked);
+    }
+
+    #[test]
+    fn a_target_that_rejects_its_few_records_is_reported_until_it_accepts_one() {
+        let mut status = Status::default();
+        for is_skipping in [false, false, true] {
+            status.count("g", (&Outcome::Rejected(400), true), Duration::ZERO, 0);
+            let job = status.health(3_600_000);
+            assert_eq!((job.is_skipping, job.reason.is_some()), (is_skipping, true));
+        }
+        status.count("g", (&Outcome::Accepted, true), Duration::ZERO, 0);
+        assert_eq!(
+            status.health(0),
+            JobStatus { state: JobState::Running, ..JobStatus::default() }
+        );
     }
 }

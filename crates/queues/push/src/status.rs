@@ -35,6 +35,8 @@ pub(crate) struct Status {
     requests: [u64; 4],
     duration: Duration,
     failures: u32,
+    /// The delivery attempts that records have used up since the target last accepted one.
+    rejections: u32,
     /// With its time in ms since the Unix epoch.
     last_error: Option<(i64, String)>,
     warned_ms: Option<i64>,
@@ -71,6 +73,11 @@ impl Status {
         };
         self.requests[result] += 1;
         self.duration += took;
+        self.rejections = match outcome {
+            Outcome::Accepted => 0,
+            Outcome::Rejected(_) | Outcome::NoResponse(_) => self.rejections.saturating_add(1),
+            _ => self.rejections,
+        };
         if is_healthy {
             self.failures = 0;
         }
@@ -92,8 +99,14 @@ impl Status {
         self.note(error, now_ms);
     }
 
+    /// Notes a record that is given up without a request.
+    pub(crate) fn reject(&mut self, error: String, now_ms: i64) {
+        self.rejections = self.rejections.max(FAILURES_MAX);
+        self.note(error, now_ms);
+    }
+
     /// Shows an error without counting it against the subscription's health.
-    pub(crate) fn note(&mut self, error: String, now_ms: i64) {
+    fn note(&mut self, error: String, now_ms: i64) {
         self.last_error = Some((now_ms, error));
     }
 
@@ -113,9 +126,14 @@ impl Status {
 
     /// The lag and the dead letters are the share group's, so the subscription does not know them.
     pub(crate) fn health(&self, now_ms: i64) -> JobStatus {
-        let error = self.last_error.as_ref().filter(|_| self.state(now_ms) == "failing");
-        let state = if error.is_some() { JobState::Retrying } else { JobState::Running };
-        JobStatus { state, reason: error.map(|it| it.1.clone()), ..JobStatus::default() }
+        let is_failing = self.state(now_ms) == "failing";
+        let error = self.last_error.as_ref().filter(|_| self.failures > 0 || self.rejections > 0);
+        JobStatus {
+            state: if is_failing { JobState::Retrying } else { JobState::Running },
+            reason: error.map(|it| it.1.clone()),
+            is_skipping: self.rejections >= FAILURES_MAX,
+            ..JobStatus::default()
+        }
     }
 
     pub(crate) fn entries(&self, now_ms: i64) -> Vec<(&'static str, String)> {

@@ -65,8 +65,12 @@ impl Schedule {
     }
 
     /// The schedule in the cluster's job list.
-    pub fn job(&self) -> JobStatus {
-        let Status { location, backups, error, waiting, failed_topics, .. } = self.status();
+    pub fn job(&self, now_ms: i64) -> JobStatus {
+        let Status {
+            location, backups, error, waiting, failed_topics, unprotected_since_ms, ..
+        } = self.status();
+        // A backup may take as long as the interval.
+        let period = self.options.interval.saturating_mul(2);
         let problem = error.or_else(|| failed_topics.first().map(ToString::to_string));
         let state = match &problem {
             Some(_) => JobState::Retrying,
@@ -78,6 +82,8 @@ impl Schedule {
             name: "scheduled".to_owned(),
             state,
             reason: problem.or(waiting),
+            lag_ms: unprotected_since_ms.map(|since_ms| (now_ms - since_ms).max(0)),
+            commit_interval_ms: Some(period.as_millis().try_into().unwrap_or(i64::MAX)),
             reads: self.selected.lock().clone(),
             writes: vec![Endpoint::External(location)],
             ..JobStatus::default()
@@ -140,6 +146,10 @@ impl Schedule {
             env.clock().wall_ms().saturating_sub(since_ms).try_into().unwrap_or(0),
         );
         if age < due {
+            // The location responds again, and no backup is missing.
+            if has_backups && age < self.options.interval {
+                self.lock().error = None;
+            }
             return Ok(due - age);
         }
         let Some(summary) = self.create(cluster, &layout).await? else { return Ok(poll) };

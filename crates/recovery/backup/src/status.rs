@@ -22,7 +22,7 @@ pub struct Status {
     pub unprotected_since_ms: Option<i64>,
     /// Whether this broker is taking one.
     pub is_running: bool,
-    /// Why its last attempt failed, until there is a newer backup.
+    /// Why its last attempt failed, until it finds a backup that is new or recent enough.
     pub error: Option<String>,
     pub failures: u64,
     /// Why a backup that is due has not begun.

@@ -197,6 +197,7 @@ impl LinkReport {
             reason: Some(self.problems.join("; ")).filter(|it| !it.is_empty()).or(self.waiting_for),
             // In other states, the source may have grown since it was measured.
             lag: (state == JobState::Running).then_some(self.lag_records),
+            lag_ms: (state == JobState::Running).then_some(self.lag_ms),
             reads: vec![Endpoint::External(format!("kafka://{}", self.source))],
             writes: mirrors.map(|it| Endpoint::Topic(it.name)).collect(),
             ..JobStatus::default()

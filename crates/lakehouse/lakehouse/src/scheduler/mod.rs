@@ -9,7 +9,8 @@ use client_core::BoxFuture;
 use config::ServerConfig;
 use env::Env;
 use jobs::{
-    Definition, Endpoint, Halt, Host, Job, JobKind, JobState, JobStatus, Runner, Scheduler,
+    Definition, Endpoint, Halt, Host, Job, JobKind, JobState, JobStatus, RecordCounts, Runner,
+    Scheduler,
 };
 use metadata::{Image, TopicTable};
 use metrics::Text;
@@ -70,10 +71,18 @@ impl Runner for Tables {
         let is_same =
             |old: &TableSettings| old.namespace == plan.namespace && old.name == plan.name;
         if !request.rebuild && job.plan.as_ref().is_none_or(is_same) {
-            let Status { records, bad_records, commits, last_error, .. } = before.lock().clone();
-            *job.status.lock() =
-                Status { records, bad_records, commits, last_error, ..Status::default() };
+            let Status { records, bad_records, commits, last_error, last_rejection, .. } =
+                before.lock().clone();
+            *job.status.lock() = Status {
+                records,
+                bad_records,
+                commits,
+                last_error,
+                last_rejection,
+                ..Status::default()
+            };
         }
+        job.status.lock().commit_interval_ms = Some(plan.config.commit_interval_ms);
         writer::run(Arc::clone(&self.0), plan, request, job.status.clone(), stop)
     }
 
@@ -90,15 +99,22 @@ impl Runner for Tables {
     }
 
     fn health(status: &SharedStatus, _: i64) -> JobStatus {
-        let TableStatus { state, is_slow, reason, lag, bad_records, .. } =
-            status.lock().clone().report(true);
+        let mut status = status.lock().clone();
+        let job = JobStatus {
+            commit_interval_ms: status.commit_interval_ms,
+            skipped: Some(status.bad_records),
+            counts: Some(RecordCounts { processed: status.records, rejected: status.bad_records }),
+            last_rejection: status.last_rejection.take(),
+            ..JobStatus::default()
+        };
+        let TableStatus { state, is_slow, reason, lag, .. } = status.report(true);
         let state = match state {
             TableState::Starting if !is_slow => JobState::Starting,
             TableState::Running if !is_slow => JobState::Running,
             TableState::Stopped => JobState::Failed,
             _ => JobState::Retrying,
         };
-        JobStatus { state, reason, lag, skipped: Some(bad_records), ..JobStatus::default() }
+        JobStatus { state, reason, lag, ..job }
     }
 
     fn warn_blocked(topic: &str, reason: &str) {
@@ -132,5 +148,20 @@ pub fn write_metrics(scheduler: &Scheduler<Tables>, text: &mut Text) {
     let all = scheduler.jobs(status_of);
     if !all.is_empty() {
         status::write_metrics(text, &all);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_reports_its_rejected_records_and_its_commit_interval() {
+        let (status, commit_interval_ms) = (SharedStatus::default(), Some(900_000));
+        *status.lock() =
+            Status { records: 3, bad_records: 2, commit_interval_ms, ..Status::default() };
+        let job = Tables::health(&status, 0);
+        assert_eq!(job.counts, Some(RecordCounts { processed: 3, rejected: 2 }));
+        assert_eq!(job.commit_interval_ms, commit_interval_ms);
     }
 }

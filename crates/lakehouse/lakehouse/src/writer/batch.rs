@@ -279,6 +279,7 @@ impl<'a> Batch<'a> {
             Some(errors) => errors,
             none => none.insert(Box::pin(ErrorsTable::create(self.job, &self.committed)).await?),
         };
+        self.job.status.lock().last_rejection = Some(reason.to_owned());
         errors.push(&view(partition, record), reason).await.map(|()| true)
     }
 
