@@ -22,6 +22,7 @@ mod processing_log;
 mod queries;
 mod server;
 mod session;
+mod staleness;
 mod standard;
 mod statements;
 mod tables;

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use client_core::{Cluster, NewTopic, Producer, ProducerConfig, ProducerRecord, StateTopic};
 use metrics::Counter;
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use sql::{ProcessingLog, RecordError, RecordErrorKind};
 use sql_syntax::{quote_name, quote_string};
@@ -142,6 +143,7 @@ pub(crate) struct QueryLog {
     query_id: String,
     writer: Arc<LogWriter>,
     pub(crate) errors: Counter,
+    pub(crate) last_error: Mutex<Option<String>>,
     pub(crate) late_records: Counter,
     /// The rows that the tasks of a materialized view on this server leave out.
     pub(crate) failed_rows: AtomicI64,
@@ -158,6 +160,7 @@ impl QueryLog {
             query_id,
             writer,
             errors: Counter::new(),
+            last_error: Mutex::default(),
             late_records: Counter::new(),
             failed_rows: AtomicI64::new(0),
         })
@@ -183,6 +186,9 @@ impl ProcessingLog for QueryLog {
         if is_late { &self.late_records } else { &self.errors }.add(1);
         if !self.writer.has_room() {
             return;
+        }
+        if !is_late {
+            *self.last_error.lock() = Some(cut(&error.message).to_owned());
         }
         let record = error.record.as_ref().filter(|_| self.writer.config.includes_rows);
         let record = record.map(|record| &record[..record.len().min(TEXT_BYTES_MAX)]);

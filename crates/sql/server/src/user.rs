@@ -18,6 +18,7 @@ use crate::commands::Origin;
 use crate::error::{ApiError, Code, Result};
 use crate::queries::SchemaCache;
 use crate::server::Server;
+use crate::staleness::JobCache;
 use crate::standard::{TopicRelations, Writes};
 
 /// How long the brokers' permission for a topic is relied on.
@@ -39,6 +40,7 @@ pub(crate) struct User {
     pub(crate) topic_relations: TopicRelations,
     /// Those of all its HTTP requests, which have no session in common.
     pub(crate) writes: Arc<Mutex<Writes>>,
+    pub(crate) jobs: JobCache,
     /// Present for an AI agent, which gets no topic that holds secrets.
     secrets: Option<Names>,
     producer: OnceLock<Producer>,
@@ -94,6 +96,7 @@ impl User {
             schemas: Mutex::default(),
             topic_relations: Mutex::default(),
             writes: Arc::default(),
+            jobs: JobCache::default(),
             secrets: None,
             producer,
             grants,
@@ -111,6 +114,7 @@ impl User {
             schemas: Mutex::default(),
             topic_relations: Mutex::default(),
             writes: Arc::clone(&self.writes),
+            jobs: self.jobs.clone(),
             secrets: Some(secrets),
             producer: OnceLock::new(),
             grants: Mutex::default(),

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use job_status::{Endpoint, JobState, JobStatus, Viewer};
+use job_status::{Endpoint, JobState, JobStatus, RecordCounts, Viewer};
 use security::Operation;
 
 use super::{Running, written_topics};
@@ -27,7 +27,10 @@ impl SqlServer {
             job.reads.push(Endpoint::Group(self.0.config.group_of(&query.id)));
             // A query with an application is planned already, so this does not block.
             let started = running.filter(|it| it.status.lock().application.is_some());
-            job.writes = match started.and_then(|_| query.plan().ok()) {
+            let plan = started.and_then(|_| query.plan().ok());
+            job.commit_interval_ms =
+                plan.and_then(|it| it.streams_properties.get("commit.interval.ms")?.parse().ok());
+            job.writes = match plan {
                 Some(plan) => written_topics(plan).cloned().map(Endpoint::Topic).collect(),
                 None => query.sink.iter().map(|it| Endpoint::Topic(it.topic.clone())).collect(),
             };
@@ -56,5 +59,10 @@ fn health(running: &Running) -> JobStatus {
     // A view's failed rows are logged as errors too, but outlast a restart.
     let failed = log.errors.get().max(log.failed_rows.load(Ordering::Relaxed).unsigned_abs());
     let skipped = Some(failed + log.late_records.get());
-    JobStatus { state, reason, skipped, ..JobStatus::default() }
+    // Late records are dropped because the query says so.
+    let rejected = log.errors.get();
+    let counts =
+        application.map(|it| RecordCounts { processed: it.metrics().process_total, rejected });
+    let last_rejection = log.last_error.lock().clone();
+    JobStatus { state, reason, skipped, counts, last_rejection, ..JobStatus::default() }
 }

@@ -217,6 +217,7 @@ impl Pull {
         plan: PullPlan,
     ) -> Result<Rows> {
         session.user.require(Operation::Read, &plan.topic).await?;
+        session.warn_if_stale(&plan.topic, &[]).await;
         let admission = session.server.limits.admit_pull()?;
         let columns = plan.columns.clone();
         let pull = Self::new(snapshot, Subject::Sql(text), plan);

@@ -67,7 +67,7 @@ impl Session {
         let upstream = snapshot.catalog.upstream(view);
         self.check_committed(&upstream)?;
         let is_own = |it: &QueryDefinition| it.sink.as_ref().is_some_and(|it| it.name == view.name);
-        let (mut is_stopped, mut is_new) = (false, false);
+        let (mut reported, mut is_new) = (Vec::new(), false);
         for query in &upstream {
             let running = self.server.queries.get(&query.id);
             is_new |= !running.is_some_and(|it| it.has_caught_up.load(Ordering::Relaxed));
@@ -76,14 +76,20 @@ impl Session {
                 return Err(Error::new(code::OBJECT_NOT_IN_PREREQUISITE_STATE, reason).into());
             }
             self.notices.push(Severity::Warning, format!("the result may be stale: {reason}"));
-            is_stopped = true;
+            reported.push(query.id.as_str());
         }
         let lacks_writes = self.writes.lock().are_missing_from(view, &upstream);
-        if !is_stopped && (is_new || lacks_writes) {
+        if reported.is_empty() && (is_new || lacks_writes) {
             self.refresh(&snapshot.catalog, view).await?;
         }
         for query in &upstream {
-            match Box::pin(self.warn_of_trouble(view, query)).await {
+            if let Some(error) = self.retried(query).await {
+                let name = self.name_of(query).await;
+                let message = format!("the result may be stale: {name} is retrying: {error}");
+                self.notices.push(Severity::Warning, message);
+                reported.push(query.id.as_str());
+            }
+            match Box::pin(self.warn_of_failed_rows(view, query)).await {
                 Err(error) if error.code == Code::NotReady && !is_own(query) => {
                     let name = self.name_of(query).await;
                     let message = format!("the result may be stale: no server answers for {name}");
@@ -92,6 +98,7 @@ impl Session {
                 result => result?,
             }
         }
+        self.warn_if_stale(&view.topic, &reported).await;
         Ok(())
     }
 
@@ -139,12 +146,8 @@ impl Session {
         }
     }
 
-    async fn warn_of_trouble(&self, view: &Source, query: &QueryDefinition) -> Result<()> {
+    async fn warn_of_failed_rows(&self, view: &Source, query: &QueryDefinition) -> Result<()> {
         let warn = |message| self.notices.push(Severity::Warning, message);
-        if let Some(error) = self.retried(query).await {
-            let name = self.name_of(query).await;
-            warn(format!("the result may be stale: {name} is retrying: {error}"));
-        }
         let is_running =
             self.server.queries.get(&query.id).is_some_and(|it| it.failure().is_none());
         if !is_running || !query.sink.as_ref().is_some_and(|it| it.is_materialized_view()) {

@@ -1,0 +1,171 @@
+//! Warns the reader of a view or table if a job that feeds it is not healthy, on whichever node.
+//!
+//! Reads use a cached job list, and refresh it in the background. The server's own list decides what
+//! is stale. The text of a warning comes from the reader's list, which the brokers have filtered.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client_core::{Admin, Cluster};
+use env::{Env, Instant};
+use job_status::{Cause, Endpoint, Fault, JobState, JobStatus, MAX_LAG_MS};
+use tokio::sync::watch;
+
+use crate::session::Session;
+use crate::standard::Severity;
+
+/// A read that finds an older list starts a refresh.
+const REFRESH_AGE: Duration = Duration::from_secs(5);
+/// An older list is not used.
+const AGE_MAX: Duration = Duration::from_secs(15);
+/// Without a usable list, reads wait until the refresh has run this long.
+const WAIT_MAX: Duration = Duration::from_millis(250);
+const HIDDEN_CAUSE: &str = "a job or topic that feeds it is not healthy";
+
+/// The job list of one user.
+#[derive(Clone, Default)]
+pub(crate) struct JobCache(watch::Sender<Cached>);
+
+#[derive(Clone, Default)]
+struct Cached {
+    report: Option<(Instant, Arc<Report>)>,
+    /// When the running refresh began.
+    refreshing: Option<Instant>,
+}
+
+struct Report {
+    jobs: Vec<JobStatus>,
+    /// By topic.
+    stale: BTreeMap<String, Cause>,
+}
+
+impl Cached {
+    fn younger(&self, age: Duration, now: Instant) -> Option<Arc<Report>> {
+        self.report.as_ref().filter(|it| now < it.0 + age).map(|it| Arc::clone(&it.1))
+    }
+}
+
+impl JobCache {
+    async fn get(&self, env: &Env, cluster: &Cluster) -> Option<Arc<Report>> {
+        let fresh = self.0.borrow().younger(REFRESH_AGE, env.now());
+        if fresh.is_some() { fresh } else { Box::pin(self.refresh(env, cluster)).await }
+    }
+
+    async fn refresh(&self, env: &Env, cluster: &Cluster) -> Option<Arc<Report>> {
+        let (now, mut changes, mut before) = (env.now(), self.0.subscribe(), Cached::default());
+        self.0.send_if_modified(|cached| {
+            before.clone_from(cached);
+            cached.refreshing = cached.refreshing.or(Some(now));
+            false
+        });
+        if before.refreshing.is_none() {
+            let (cache, cluster) = (self.0.clone(), cluster.clone());
+            drop(env.spawn("sql job list", async move {
+                let report = Arc::new(Report::read(&cluster).await);
+                let report = Some((cluster.env().now(), report));
+                cache.send_replace(Cached { report, refreshing: None });
+            }));
+        }
+        if before.younger(AGE_MAX, now).is_none() {
+            tokio::select! {
+                biased;
+                _ = changes.changed() => {}
+                () = env.sleep_until(before.refreshing.unwrap_or(now) + WAIT_MAX) => {}
+            }
+        }
+        self.0.borrow().younger(AGE_MAX, now)
+    }
+}
+
+fn is_query(job: &JobStatus) -> bool {
+    matches!(job.kind.as_str(), "query" | "view")
+}
+
+impl Report {
+    async fn read(cluster: &Cluster) -> Self {
+        let admin = Admin::new(cluster);
+        let mut jobs = job_status::list(&admin).await.unwrap_or_default().jobs;
+        jobs.retain(|job| job.writes.iter().any(|it| it.topic().is_some()));
+        let unavailable = job_status::unavailable_topics(cluster, &jobs).await;
+        Self::new(jobs, &|topic| unavailable.contains(topic))
+    }
+
+    fn new(mut jobs: Vec<JobStatus>, is_unavailable: &dyn Fn(&str) -> bool) -> Self {
+        let (count, mut readers) = (jobs.len(), Vec::new());
+        for job in &mut jobs {
+            // A read counts the failed rows of views itself, and waits for a query that is new.
+            job.is_skipping &= job.kind != "view";
+            if is_query(job) && job.state == JobState::Unknown {
+                job.state = JobState::Starting;
+            }
+            // A topic is stale if a healthy job that reads it would be.
+            readers.extend(job.writes.iter().map(|it| JobStatus {
+                state: JobState::Running,
+                reads: vec![it.clone()],
+                ..JobStatus::default()
+            }));
+        }
+        jobs.extend(readers);
+        let all = job_status::assess(&jobs, is_unavailable, MAX_LAG_MS);
+        let mut stale = BTreeMap::new();
+        for (mut reader, health) in jobs.drain(count..).zip(all.into_iter().skip(count)) {
+            if let (Some(Endpoint::Topic(topic)), Some(cause)) =
+                (reader.reads.pop(), health.upstream)
+            {
+                stale.insert(topic, cause);
+            }
+        }
+        Self { jobs, stale }
+    }
+
+    /// Describes a cause in another user's `jobs`, with only what this list has of it.
+    fn describe(&self, cause: &Cause, jobs: &[JobStatus]) -> Option<String> {
+        let visible = match cause {
+            Cause::Topic(name) => {
+                let mut all = self.jobs.iter().flat_map(|it| it.reads.iter().chain(&it.writes));
+                all.any(|it| it.topic() == Some(name.as_str())).then(|| cause.clone())?
+            }
+            Cause::Job(index, fault) => {
+                let job = &jobs[*index];
+                let is_same = |it: &JobStatus| {
+                    it.kind == job.kind && it.tenant == job.tenant && it.name == job.name
+                };
+                Cause::Job(self.jobs.iter().position(is_same)?, *fault)
+            }
+        };
+        Some(visible.describe(&self.jobs))
+    }
+}
+
+impl Session {
+    /// Warns with the first cause if a topic's records are stale or incomplete. `reported` has the IDs
+    /// of the queries that the reader has been warned of.
+    pub(crate) async fn warn_if_stale(&self, topic: &str, reported: &[&str]) {
+        let (server, user) = (&self.server, &self.user);
+        let Some(report) = server.own.jobs.get(&server.env, &server.own.cluster).await else {
+            return;
+        };
+        let Some(cause) = report.stale.get(topic) else { return };
+        if let Cause::Job(index, fault) = cause
+            && is_query(&report.jobs[*index])
+        {
+            // The catalog is newer than the list.
+            let (id, snapshot) = (report.jobs[*index].name.as_str(), server.commands.snapshot());
+            let is_resumed = *fault == Fault::Paused && !snapshot.catalog.is_paused(id);
+            if is_resumed || snapshot.catalog.query(id).is_none() || reported.contains(&id) {
+                return;
+            }
+        }
+        let visible = if user.credentials.is_some() {
+            user.jobs.get(&server.env, &user.cluster).await
+        } else {
+            Some(Arc::clone(&report))
+        };
+        let text = visible.and_then(|it| it.describe(cause, &report.jobs));
+        let text = text.as_deref().unwrap_or(HIDDEN_CAUSE);
+        let flaw =
+            if matches!(cause, Cause::Job(_, Fault::Skipping)) { "incomplete" } else { "stale" };
+        self.notices.push(Severity::Warning, format!("the result may be {flaw}: {text}"));
+    }
+}
