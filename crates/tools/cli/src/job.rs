@@ -1,9 +1,9 @@
 //! `ottla job`: the jobs of all services.
 
 use clap::Subcommand;
-use job_status::{JobList, JobStatus};
+use job_status::{Fault, Health, JobList, JobStatus, MAX_LAG_MS};
 use kafka_tools::error::Error;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::backup::warn;
 use crate::show::{Cell, Tint, age, number, table};
@@ -20,12 +20,21 @@ pub enum JobCommand {
 pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let JobList { mut jobs, unknown } = job_status::list(&context.admin).await?;
     job_status::add_lag(&context.admin, &mut jobs).await;
+    let unavailable = job_status::unavailable_topics(context.admin.cluster(), &jobs).await;
+    let health = job_status::assess(&jobs, &|it| unavailable.contains(it), MAX_LAG_MS);
+    let all = jobs.iter().zip(&health);
     if context.format == Format::Json {
-        context.terminal.print(format!("{:#}", json!(jobs)))?;
+        let all: Value = all.map(|(job, health)| to_json(job, health, &jobs)).collect();
+        context.terminal.print(format!("{all:#}"))?;
     } else {
         let now_ms = context.env.clock().wall_ms();
-        let header = ["kind", "tenant", "name", "state", "since", "lag", "skipped", "reason"];
-        table(context, &header, jobs.iter().map(|job| row(job, now_ms)).collect())?;
+        let header =
+            ["kind", "tenant", "name", "state", "since", "lag", "behind", "skipped", "reason"];
+        table(
+            context,
+            &header,
+            all.map(|(job, health)| row(job, health, &jobs, now_ms)).collect(),
+        )?;
     }
     for (broker, reason) in &unknown {
         warn(context, &format!("the jobs of broker {broker} are unknown: {reason}"));
@@ -33,16 +42,60 @@ pub(super) async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     if unknown.is_empty() { Ok(()) } else { Err(Error::Ended(1)) }
 }
 
-fn row(job: &JobStatus, now_ms: i64) -> Vec<Cell> {
-    let state = Cell::Text(format!("{:?}", job.state).to_lowercase());
+/// The job's state, or what is wrong although it has no error.
+fn summary(job: &JobStatus, health: &Health) -> String {
+    match health.fault {
+        Some(fault) => format!("{fault:?}").to_lowercase(),
+        None if health.upstream.is_some() => "stale".to_owned(),
+        None => format!("{:?}", job.state).to_lowercase(),
+    }
+}
+
+fn to_json(job: &JobStatus, health: &Health, jobs: &[JobStatus]) -> Value {
+    let mut value = json!(job);
+    value["health"] = json!(summary(job, health));
+    value["cause"] = json!(health.upstream.as_ref().map(|it| it.describe(jobs)));
+    value
+}
+
+fn row(job: &JobStatus, health: &Health, jobs: &[JobStatus], now_ms: i64) -> Vec<Cell> {
+    let cause = health.upstream.as_ref().map(|it| it.describe(jobs));
+    // `since_ms` is the age of the job's own state.
+    let (tint, since_ms) = match health.fault {
+        Some(Fault::Lagging | Fault::Skipping) => (Some(Tint::Warning), None),
+        None if cause.is_some() => (Some(Tint::Warning), None),
+        _ => (job.state.is_problem().then_some(Tint::Bad), job.since_ms),
+    };
+    let own = job.reason.as_deref().and_then(|it| it.lines().next());
+    let reasons: Vec<_> = own.into_iter().chain(cause.as_deref()).collect();
     vec![
         Cell::from(&*job.kind),
         job.tenant.as_deref().map_or(Cell::Unknown, Cell::from),
         Cell::from(&*job.name),
-        state.tinted(job.state.is_problem().then_some(Tint::Bad)),
-        age(job.since_ms.map(|at_ms| now_ms.saturating_sub(at_ms))),
+        Cell::Text(summary(job, health)).tinted(tint),
+        age(since_ms.map(|at_ms| now_ms.saturating_sub(at_ms))),
         number(job.lag),
+        age(job.lag_ms),
         number(job.skipped.and_then(|count| count.try_into().ok())),
-        job.reason.as_deref().and_then(|it| it.lines().next()).map_or(Cell::Unknown, Cell::from),
+        if reasons.is_empty() { Cell::Unknown } else { Cell::Text(reasons.join("; ")) },
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use job_status::{Endpoint, JobState};
+
+    use super::*;
+
+    #[test]
+    fn a_stale_job_is_shown_with_its_cause() {
+        let topics = vec![Endpoint::Topic("t".to_owned())];
+        let source = json!({"kind": "source", "name": "s", "state": "failed", "writes": topics});
+        let view = JobStatus { state: JobState::Running, reads: topics, ..JobStatus::default() };
+        let jobs = [serde_json::from_value(source).unwrap(), view];
+        let health = job_status::assess(&jobs, &|_| false, MAX_LAG_MS);
+        let shown = to_json(&jobs[1], &health[1], &jobs);
+        assert_eq!(shown["health"], "stale");
+        assert_eq!(shown["cause"], "source s has failed");
+    }
 }

@@ -18,7 +18,7 @@ const NODE: &str = "node:of node";
 const BOB: &str = "bob:of bob";
 const SETTLE: Duration = Duration::from_secs(30);
 
-async fn append(cluster: &Cluster, topic: &'static str, value: &'static str) {
+pub(super) async fn append(cluster: &Cluster, topic: &'static str, value: &'static str) {
     let topic = StateTopic::new(cluster, topic.into());
     if !topic.exists().await.unwrap() {
         topic.create(NewTopic::default()).await.unwrap();
@@ -57,9 +57,9 @@ fn a_connector_is_listed_for_those_who_see_it_in_kafka_connect() {
 }
 
 #[test]
-fn a_connector_that_drops_records_itself_has_no_count_and_lists_its_reports() {
+fn a_connector_that_drops_records_itself_has_a_count_and_lists_its_reports() {
     with_tenants(async |world| {
-        for (behavior, status, skipped) in [("fail", 201, Some(0)), ("log", 200, None)] {
+        for (behavior, status, skipped) in [("fail", 201, Some(0)), ("log", 200, Some(0))] {
             let config = json!({
                 "connector.class": "io.confluent.connect.http.HttpSinkConnector", "topics": "t",
                 "http.api.url": "http://broker:1/", "behavior.on.error": behavior,

@@ -6,6 +6,7 @@ mod declarations;
 mod dependents;
 mod forwarding;
 mod hosting;
+mod job_health;
 mod job_list;
 mod mirror_settings;
 mod permissions;

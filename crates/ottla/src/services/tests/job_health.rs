@@ -1,0 +1,144 @@
+//! Whether a job's result is complete and current, and what the readers of a view are told.
+
+use std::time::Duration;
+
+use env::Sim;
+use job_status::{
+    Cause, Endpoint, Fault, History, JobState, JobStatus, MAX_LAG_MS, RecordCounts, assess,
+};
+use serde_json::json;
+
+use super::job_list::append;
+use super::permissions::super_user;
+use super::tenant_services::{expect, with_tenants};
+use super::tenants::jobs_of;
+use super::{OF_USERS, allow, start};
+
+const NODE: &str = "node:of node";
+const SETTLE: Duration = Duration::from_secs(30);
+
+/// Each letter is a topic.
+fn job(kind: &str, state: JobState, reads: &str, writes: &str) -> JobStatus {
+    let topics = |all: &str| Vec::from_iter(all.chars().map(|it| Endpoint::Topic(it.into())));
+    let (reads, writes) = (topics(reads), topics(writes));
+    JobStatus { kind: kind.to_owned(), state, reads, writes, ..JobStatus::default() }
+}
+
+#[test]
+fn staleness_follows_results_to_the_worst_first_cause() {
+    use JobState::{Failed, Paused, Retrying, Running, Standby, Unknown};
+    let by = |index, fault| Some(Cause::Job(index, fault));
+    let offline = || Some(Cause::Topic("x".to_owned()));
+    let late = |commit_interval_ms| JobStatus {
+        lag_ms: Some(2 * MAX_LAG_MS),
+        commit_interval_ms,
+        ..job("table", Running, "", "")
+    };
+    let cases = [
+        (job("source", Paused, "", "p"), Some(Fault::Paused), None),
+        (job("source", Failed, "", "a"), Some(Fault::Failed), None),
+        // These two form a cycle.
+        (job("query", Running, "pac", "b"), None, by(1, Fault::Failed)),
+        (job("query", Running, "b", "c"), None, by(1, Fault::Failed)),
+        (job("view", Running, "p", ""), None, by(0, Fault::Paused)),
+        (job("sink", Retrying, "c", "d"), Some(Fault::Retrying), by(1, Fault::Failed)),
+        // It reads that sink's dead letters.
+        (job("table", Running, "d", ""), None, None),
+        (job("backup", Running, "a", ""), None, None),
+        (job("table", Standby, "ax", ""), None, None),
+        (job("query", Retrying, "x", "y"), None, offline()),
+        (job("view", Running, "y", ""), None, offline()),
+        (job("query", Unknown, "u", "u"), Some(Fault::Unknown), None),
+        (job("view", Running, "u", ""), None, by(11, Fault::Unknown)),
+        (late(None), Some(Fault::Lagging), None),
+        (late(Some(i64::MAX)), None, None),
+    ];
+    let jobs = Vec::from_iter(cases.iter().map(|it| it.0.clone()));
+    let all = assess(&jobs, &|topic| topic == "x", MAX_LAG_MS);
+    for ((job, fault, upstream), health) in cases.into_iter().zip(all) {
+        assert_eq!((health.fault, health.upstream), (fault, upstream), "{job:?}");
+    }
+}
+
+#[test]
+fn a_job_is_skipping_for_five_minutes_and_until_it_accepts_a_record() {
+    let mut history = History::default();
+    for (minute, processed, rejected, is_skipping) in [
+        (0, 5, 0, false),
+        (1, 9, 1, true),
+        (5, 9, 1, true),
+        (6, 9, 1, false),
+        (7, 11, 3, true),
+        (60, 11, 3, true),
+        (61, 12, 3, false),
+    ] {
+        let counts = Some(RecordCounts { processed, rejected });
+        let mut job = JobStatus { counts, ..JobStatus::default() };
+        history.observe(&mut job, minute * 60_000);
+        assert_eq!((job.is_skipping, job.since_ms), (is_skipping, Some(0)), "{minute}");
+    }
+}
+
+#[test]
+fn a_sink_that_tolerates_errors_is_skipping_with_a_reason() {
+    with_tenants(async |world| {
+        append(&super_user(&world.env), "t", "not JSON").await;
+        let config = json!({
+            "connector.class": "FileStreamSink", "file": "/out", "topics": "t",
+            "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+            "errors.tolerance": "all",
+        });
+        expect(&world, (NODE, "PUT /connectors/c/config"), config, (201, "")).await;
+        world.env.sleep(SETTLE).await;
+        let job = jobs_of(&world, NODE).await.remove(0);
+        assert!(
+            job.is_skipping && job.reason.is_some() && job.commit_interval_ms.is_some(),
+            "{job:?}"
+        );
+    });
+}
+
+#[test]
+fn a_read_of_a_view_names_the_source_only_to_those_who_may_see_it() {
+    let sim = Sim::new(1);
+    sim.block_on(async {
+        let transactions = [
+            ("transaction.state.log.replication.factor", "1"),
+            ("transaction.state.log.min.isr", "1"),
+            ("transaction.state.log.num.partitions", "1"),
+        ];
+        let settings = [&OF_USERS[..], &transactions].concat();
+        let world = Box::pin(start(sim.node("broker").start(), &settings, None)).await;
+        let text =
+            "CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='s', PARTITIONS=1, VALUE_FORMAT='JSON');
+            CREATE STREAM t AS SELECT * FROM s;
+            CREATE MATERIALIZED VIEW v WITH (topic = 'v') AS SELECT max(a) FROM t;";
+        expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
+        world.env.files().write_atomically("/in", b"").unwrap();
+        let source = json!({"connector.class": "FileStreamSource", "file": "/in", "topic": "s"});
+        expect(&world, (NODE, "PUT /connectors/feed/config"), source, (201, "")).await;
+        let cluster = super_user(&world.env);
+        allow(&cluster, "bob", 3, "v").await;
+        let read = async |user: &str| {
+            world.env.sleep(SETTLE).await;
+            let request = r#"POST /query-stream {"sql": "SELECT * FROM v;"}"#;
+            let (status, text) = Box::pin(world.send("sql", user, request)).await;
+            assert_eq!(status, 200, "{text}");
+            text
+        };
+        expect(&world, (NODE, "PUT /connectors/feed/pause"), json!({}), (202, "")).await;
+        let text = read(NODE).await;
+        assert!(text.contains("the result may be stale: source feed is paused"), "{text}");
+        let text = read("bob:of bob").await;
+        assert!(text.contains("is not healthy") && !text.contains("source feed"), "{text}");
+        expect(&world, (NODE, "PUT /connectors/feed/resume"), json!({}), (202, "")).await;
+        let text = read(NODE).await;
+        assert!(!text.contains("warnings"), "{text}");
+        append(&cluster, "s", "not JSON").await;
+        let text = read(NODE).await;
+        assert!(
+            text.contains("incomplete: query ") && text.contains("skipping records: "),
+            "{text}"
+        );
+    });
+}
