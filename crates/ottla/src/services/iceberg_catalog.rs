@@ -12,13 +12,14 @@ use iceberg_catalog::{
     BuiltInCatalog, Call, Catalog, Error, Logins, RestCatalog, Server, Source, Topics, Warehouse,
 };
 use node::{BrokerView, StartError};
-use security::{LoginModule, PlainMessage};
+use security::{LoginModule, Owner, PlainMessage};
 use service::{Access, Host, Running, Service, own_client, start_error};
 use tokio::sync::Mutex;
 use web::{Answering, Handler, LazyThread, Request};
 
 const CLIENT_ID: &str = "iceberg-catalog";
 const LISTENERS: &str = system_topics::ICEBERG.listeners[0].setting;
+const LDAP_PASSWORD: &str = "ldap.java.naming.security.credentials";
 const WAREHOUSE: &str = "iceberg";
 /// How long a topic counts as no mirror before the links are read again.
 const MIRRORS_AGE_MAX: Duration = Duration::from_secs(5);
@@ -120,8 +121,14 @@ struct NodeTopics {
 }
 
 impl Topics for NodeTopics {
-    fn verifier(&self, user: &str) -> Option<Vec<u8>> {
+    fn verifier(&self, user: &Owner) -> Option<Vec<u8>> {
         let (image, config) = (self.view.image()?, self.view.config()?);
+        if user.identity == security::Source::Directory.name() {
+            // The search account's password is on every node, and in no topic.
+            let secret = config.static_config().get(LDAP_PASSWORD).filter(|it| !it.is_empty());
+            return secret.map(|it| it.as_bytes().to_vec());
+        }
+        let user = user.name.as_str();
         let of_scram = |mechanism: i8| {
             let found = image.scram.credentials.get(&(mechanism, wire::Str::copy_from(user)))?;
             Some(found.stored_key.to_vec())

@@ -1,5 +1,5 @@
-//! The topic with the key that all nodes encrypt tokens with. Some tokens contain a login, so
-//! backups and mirror links leave it out.
+//! The topic with the key that all nodes encrypt tokens with. Some contain an identity provider's
+//! token, so backups and mirror links leave it out.
 
 use env::Env;
 

@@ -16,6 +16,7 @@ use super::failure::{Failure, json_response};
 use super::grant::{CATALOG, Holder, PREFIX};
 use super::reader::Reader;
 use super::{Context, State};
+use crate::name::random_uuid;
 
 /// Long enough for a query, since not every reader renews the keys for a table's files.
 const TOKEN_SECONDS: i64 = 12 * 3_600;
@@ -59,7 +60,15 @@ pub(super) async fn log_in(
     }
     let voucher = headers.get(VOUCHER).cloned();
     let cluster = match &mut holder {
-        Holder::Local { user, .. } => act_as(context.state, users, (user.clone(), voucher)).await?,
+        Holder::Local { user, .. } | Holder::Session { user: Some((user, _)), .. } => {
+            act_as(context.state, users, (user.clone(), voucher)).await?
+        }
+        Holder::Session { user: None, .. } => {
+            return Err(Failure::new(
+                401,
+                "the token is of another node, or from before a restart",
+            ));
+        }
         Holder::Login(login) => {
             if login.voucher().is_none() {
                 *login = login.clone().vouched(voucher);
@@ -84,25 +93,39 @@ async fn act_as(state: &State, users: &Users<Cluster>, key: ClientKey) -> Result
     Ok(cluster)
 }
 
-/// Replaces the password of a local user by the user itself, if the node can act as that.
-async fn without_password(state: &State, holder: &Holder) -> Result<Holder, LoginError> {
-    if let (Holder::Login(login), Logins::Users(users)) = (holder, &state.logins)
-        && login.password().is_some()
-        && users.can_act().await
-    {
-        let (name, cluster) = users.log_in(login).await?;
-        let known = Admin::new(&cluster).whoami().await?;
-        let local = known.filter(|it| Source::from_name(&it.source) == Some(Source::Local));
-        if let Some((local, verifier)) = local.zip(state.topics.verifier(&name)) {
+/// Replaces a password by its local user, if the node can act as that, or else by a session.
+async fn without_password(
+    context: &Context<'_>,
+    holder: &Holder,
+    expires_ms: i64,
+) -> Result<Holder, LoginError> {
+    let State { logins, topics, sessions, env, .. } = context.state;
+    let (Holder::Login(login), Logins::Users(users)) = (holder, logins) else {
+        return Ok(holder.clone());
+    };
+    let Some(password) = login.password() else { return Ok(holder.clone()) };
+    let mut directory_user = None;
+    if users.can_act().await {
+        let (_, cluster) = users.log_in(login).await?;
+        let known = Admin::new(&cluster).whoami().await?.unwrap_or_default();
+        let (source, user) =
+            (Source::from_name(&known.source), Owner::new(&known.name, &known.identity));
+        if source == Some(Source::Directory) {
+            let user = Owner::new(&known.name, Source::Directory.name());
+            directory_user = topics.verifier(&user).map(|verifier| (user, verifier));
+        } else if source == Some(Source::Local)
+            && let Some(verifier) = topics.verifier(&user)
+        {
             // A cached login with the old password must not get a token for the new one.
             if users.is_rejected(login).await {
                 return Err(LoginError::Refused);
             }
             users.log_in(login).await?;
-            return Ok(Holder::Local { user: Owner::new(&name, &local.identity), verifier });
+            return Ok(Holder::Local { user, verifier });
         }
     }
-    Ok(holder.clone())
+    let id = sessions.lock().keep(password, random_uuid(env), context.now_ms, expires_ms);
+    Ok(Holder::Session { id, user: directory_user, expires_ms })
 }
 
 /// Returns the holder and the secret access key of a token that is valid now.
@@ -111,9 +134,24 @@ pub(super) async fn open_token(
     token: &str,
     scope: &str,
 ) -> Result<Option<(Holder, String)>, Failure> {
-    let State { keys, topics, .. } = context.state;
+    let State { keys, topics, sessions, .. } = context.state;
     let key = keys.key().await?;
-    Ok(key.and_then(|key| key.open(token, scope, context.now_ms, &|user| topics.verifier(user))))
+    let opened =
+        key.and_then(|key| key.open(token, scope, context.now_ms, &|user| topics.verifier(user)));
+    let Some((holder, secret)) = opened else { return Ok(None) };
+    let kept = match &holder {
+        Holder::Session { id, .. } => sessions.lock().login(id),
+        _ => None,
+    };
+    Ok(Some((kept.map_or(holder, |login| Holder::Login(Authorization::Basic(login))), secret)))
+}
+
+/// When a reader's new token expires. Only a node that has checked the password extends its access.
+fn expiry_ms(context: &Context<'_>, reader: &Reader) -> i64 {
+    match &reader.login {
+        Some(Holder::Session { expires_ms, .. }) => *expires_ms,
+        _ => context.now_ms + TOKEN_SECONDS * 1_000,
+    }
 }
 
 /// Returns a token and its secret access key. Clients need both even without authentication.
@@ -125,9 +163,9 @@ pub(super) async fn credentials(
     let Some(login) = &reader.login else {
         return Ok(("anonymous".to_owned(), "anonymous".to_owned()));
     };
-    let expires_ms = context.now_ms + TOKEN_SECONDS * 1_000;
+    let expires_ms = expiry_ms(context, reader);
     let State { keys, env, .. } = context.state;
-    let holder = Box::pin(without_password(context.state, login)).await?;
+    let holder = Box::pin(without_password(context, login, expires_ms)).await?;
     let sealed = keys.key_or_create(env).await?.seal(&holder, scope, expires_ms, env.random());
     sealed.ok_or_else(|| Failure::new(500, "cannot encrypt a token"))
 }
@@ -155,10 +193,11 @@ pub(super) async fn issue_token(state: &State, request: Request) -> Result<Respo
     let context = state.context().await?;
     let reader = log_in(&context, basic.or(in_form).map(Holder::Login), &request.headers).await?;
     let (token, _) = credentials(&context, &reader, CATALOG).await?;
+    let seconds = ((expiry_ms(&context, &reader) - context.now_ms) / 1_000).max(1);
     let body = json!({
         "access_token": token,
         "token_type": "bearer",
-        "expires_in": TOKEN_SECONDS,
+        "expires_in": seconds,
         "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
     });
     Ok(json_response(200, body.to_string()))

@@ -7,11 +7,13 @@ mod key_topic;
 mod login;
 mod reader;
 mod routes;
+mod sessions;
 mod sigv4;
 
 use std::sync::Arc;
 
 use client_core::Cluster;
+use parking_lot::Mutex;
 use web::{Answering, Handler, Request};
 
 use self::key_topic::KeyTopic;
@@ -32,6 +34,7 @@ struct State {
     topics: Box<dyn Topics>,
     keys: KeyTopic,
     acting: login::Acting,
+    sessions: Mutex<sessions::Sessions>,
 }
 
 /// What a request works with.
@@ -51,7 +54,8 @@ impl Server {
     ) -> Self {
         let (env, topic) = (cluster.env().clone(), CatalogTopic::new(cluster));
         let (keys, acting) = (KeyTopic::new(cluster), login::Acting::default());
-        Self(Arc::new(State { env, topic, warehouse, logins, topics, keys, acting }))
+        let sessions = Mutex::default();
+        Self(Arc::new(State { env, topic, warehouse, logins, topics, keys, acting, sessions }))
     }
 }
 
