@@ -20,6 +20,8 @@ use crate::server::{self, LocalRegistry, SchemaRegistry};
 use crate::subject;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const READ_BACK_TIMEOUT: Duration = Duration::from_secs(2);
+const READ_BACK_BACKOFF: Duration = Duration::from_millis(100);
 const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/vnd.schemaregistry.v1+json");
 /// Makes the registry include the subject and the version in its response for an ID.
 const ALL_PROPERTIES: HeaderName = HeaderName::from_static("confluent-accept-unknown-properties");
@@ -295,8 +297,8 @@ impl Client {
     /// Registers a schema or looks it up, and returns the ID to write records with.
     ///
     /// # Errors
-    /// The request failed, or the schema has an [`UnappliedRule`]. A new version inherits the rules
-    /// of its subject.
+    /// The request failed, the schema's rules cannot be read, or it has an [`UnappliedRule`]. A new
+    /// version inherits the rules of its subject.
     pub async fn writer_id(
         &self,
         new: NewSchema<'_>,
@@ -306,13 +308,28 @@ impl Client {
         rules::check_writable(found.id, found.rule_set.as_ref())?;
         // Confluent's registry can respond with only the ID, also for a schema with rules.
         if found.schema.is_none() {
-            match Box::pin(self.schema(SchemaId::Id(found.id), Some(new.subject))).await {
-                // A writer need not be authorized to read, and a follower may lack a new schema.
-                Err(error) if matches!(error.status(), Some(403 | 404)) => {}
-                stored => stored?.check_writable()?,
-            }
+            Box::pin(self.read_back(found.id, new.subject)).await?.check_writable()?;
         }
         Ok(found.id)
+    }
+
+    /// Reads a schema that was just registered, and that a follower may still lack.
+    async fn read_back(&self, id: i32, subject: &str) -> Result<Schema, RequestError> {
+        let deadline = self.env.now() + READ_BACK_TIMEOUT;
+        loop {
+            let (status, reason) = match self.schema(SchemaId::Id(id), Some(subject)).await {
+                Err(RequestError::Status { status: 404, message }) => (503, message),
+                Err(RequestError::Status { status: 403, message }) => (403, message),
+                other => return other,
+            };
+            if status == 403 || self.env.now() >= deadline {
+                let message = format!(
+                    "cannot read schema {id} of subject {subject} to check its rules: {reason}"
+                );
+                return Err(RequestError::Status { status, message });
+            }
+            self.env.sleep(READ_BACK_BACKOFF).await;
+        }
     }
 
     /// Looks a schema up under its subject.

@@ -118,6 +118,31 @@ mod tests {
         assert_eq!(schema.encode("null", Style::Standard, None), Ok(None));
     }
 
+    /// Registers schemas, and responds to reads with this status.
+    struct Unreadable(u16);
+
+    impl web::Handler for Unreadable {
+        fn answer(&self, request: web::Request) -> web::Answering {
+            let status = if request.method == web::Method::POST { 200 } else { self.0 };
+            web::ready(web::Response::text(status, json!({"id": 7}).to_string()))
+        }
+    }
+
+    #[test]
+    fn a_writer_gets_no_id_for_a_schema_whose_rules_it_cannot_read() {
+        let env = env::Env::sim(1);
+        let new =
+            NewSchema { subject: "s", schema_type: "AVRO", schema: "\"string\"", normalize: None };
+        env.block_on(async {
+            for (status, is_retriable) in [(403, false), (404, true)] {
+                let client = Client::in_process(&env, Arc::new(Unreadable(status)));
+                let error = client.writer_id(new, true).await.unwrap_err();
+                assert!(error.to_string().contains("to check its rules"), "{error}");
+                assert_eq!(error.is_retriable(), is_retriable);
+            }
+        });
+    }
+
     struct Inheriting;
 
     impl web::Handler for Inheriting {

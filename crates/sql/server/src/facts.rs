@@ -84,17 +84,11 @@ pub(crate) fn optional<T>(result: Result<T, RequestError>) -> Result<Option<T>> 
 /// Fails if rows must not be written with one of these schemas, because that would skip a rule.
 /// A schema with a negative ID is checked when it is registered.
 pub(crate) async fn check_rules(session: &Session, ids: Vec<i32>) -> Result<()> {
+    let Session { server, user, .. } = session;
     for id in ids {
-        if id < 0 {
-            continue;
-        }
-        let mut found = Box::pin(session.user.registry()?.schema(SchemaId::Id(id), None)).await;
-        // Writing with the schema that a stream names needs no permission on its subject.
-        if found.as_ref().is_err_and(|error| error.status() == Some(403)) {
-            found = Box::pin(session.server.own.registry()?.schema(SchemaId::Id(id), None)).await;
-        }
-        if let Some(schema) = optional(found)? {
-            schema.check_writable().map_err(RequestError::from)?;
+        if id >= 0 {
+            let (registry, own) = (user.registry()?, server.own.registry()?);
+            Box::pin(server.writable_schemas.check(id, registry, own, server.env.now())).await?;
         }
     }
     Ok(())

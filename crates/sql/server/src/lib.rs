@@ -20,6 +20,7 @@ mod peers;
 mod postgres;
 mod processing_log;
 mod queries;
+mod schema_rules;
 mod server;
 mod session;
 mod staleness;

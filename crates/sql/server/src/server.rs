@@ -22,6 +22,7 @@ use crate::limits::Limits;
 use crate::peers::{Peers, address_text};
 use crate::processing_log::LogWriter;
 use crate::queries::Queries;
+use crate::schema_rules::WritableSchemas;
 use crate::session::Session;
 use crate::tables::Tables;
 use crate::tenancy::TenantNames;
@@ -89,6 +90,7 @@ pub(crate) struct Server {
     pub(crate) make_registry: MakeRegistry,
     pub(crate) check_owner: Option<CheckOwner>,
     pub(crate) topic_list: TopicList,
+    pub(crate) writable_schemas: WritableSchemas,
     pub(crate) connect: Option<Endpoint>,
     pub(crate) commands: CommandLog,
     /// Held from planning a command until it is applied, so that only other servers can be first.
@@ -279,6 +281,7 @@ impl Server {
             make_registry: registry,
             check_owner: options.check_owner,
             topic_list: TopicList::default(),
+            writable_schemas: WritableSchemas::default(),
             connect: options.connect,
             state_dirs: options.state_dirs,
         })
