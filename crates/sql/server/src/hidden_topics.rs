@@ -54,6 +54,12 @@ impl TopicList {
 }
 
 impl Topics {
+    /// The name as it is, and in lower case.
+    fn usual_spellings(name: &str) -> Self {
+        let spellings = vec![name.to_owned(), name.to_ascii_lowercase()];
+        Self(HashMap::from([(name.to_ascii_uppercase(), spellings)]))
+    }
+
     /// A name in upper case is what every spelling without quotes means.
     fn hidden_by(&self, catalog: &Catalog, name: &str) -> Vec<String> {
         let upper = name.to_ascii_uppercase();
@@ -115,28 +121,32 @@ impl Session {
         usage: NameUse,
     ) -> Result<()> {
         let Session { server, user, .. } = self;
-        let mut fresh = None;
         for name in names {
             let origin = snapshot.sources.get(*name).or_else(|| snapshot.views.get(*name));
             let Some(origin) = origin else { continue };
-            // A warning alone is not worth a list of all topics for each INSERT.
-            let may_fail = origin.user.is_some() && server.check_owner.is_some();
-            if usage == NameUse::Change && fresh.is_none() && may_fail && !user.owns(origin) {
-                fresh = Some(Box::pin(server.list_topics()).await?);
-            }
-            let topics = match &fresh {
-                Some(topics) => Arc::clone(topics),
-                None => server.recent_topics().await,
+            let denied_author = |topic: &str| {
+                let (author, check) = (origin.user.as_ref()?, server.check_owner.as_ref()?);
+                let lacks = |it: &Operation| check(author, *it, topic) == Err(JobDenial::Denied);
+                (!user.owns(origin) && NEEDED.iter().any(lacks)).then_some(author)
             };
-            for topic in topics.hidden_by(&snapshot.catalog, name) {
+            let mut topics = server.recent_topics().await.hidden_by(&snapshot.catalog, name);
+            if usage == NameUse::Change {
+                // The list may lack a new topic, and all topics are too many for each INSERT.
+                for topic in Topics::usual_spellings(name).hidden_by(&snapshot.catalog, name) {
+                    if !topics.contains(&topic)
+                        && denied_author(&topic).is_some()
+                        && Box::pin(facts::layout(&server.own.cluster, &topic)).await?.is_some()
+                    {
+                        topics.push(topic);
+                    }
+                }
+            }
+            for topic in topics {
                 if !Box::pin(self.sees(&topic)).await? {
                     continue;
                 }
                 let message = format!("relation \"{name}\" hides the topic \"{topic}\"");
-                if let (Some(author), Some(check)) = (&origin.user, &server.check_owner)
-                    && !user.owns(origin)
-                    && NEEDED.iter().any(|it| check(author, *it, &topic) == Err(JobDenial::Denied))
-                {
+                if let Some(author) = denied_author(&topic) {
                     let message = format!(
                         "The {message}, on which its author {} lacks Read or Write. Drop the \
                          relation, or declare the topic under another name",
