@@ -139,6 +139,9 @@ impl RunningBroker {
     /// Gives leaderships away and lets go of clients.
     pub(crate) async fn leave(&self, env: &Env, watch: &Monitoring) {
         watch.enter(State::PendingControlledShutdown);
+        if let Some(broker) = self.broker.upgrade() {
+            broker.drain_share_consumers().await;
+        }
         let leaving = self.shutdown.give_away_leaderships();
         let for_replicas = Duration::from_millis(self.replicas.online().len() as u64);
         tokio::select! {

@@ -208,11 +208,17 @@ impl Fetch<'_> {
         if self.settings.is_queue { self.deliver() } else { (self.acquire(waits), false) }
     }
 
+    /// A broker that is about to stop delivers only to members whose locks outlast it.
+    fn records_max(&self) -> i64 {
+        let is_paused = !self.ask.keeps_locks && self.request.broker.is_draining_shares();
+        if is_paused { 0 } else { self.ask.max_records }
+    }
+
     /// Acquires records of a queue, which does not wait for `min_bytes`.
     fn deliver(&self) -> (Vec<Found>, bool) {
         let mut wanted = Wanted {
             member: &self.ask.member,
-            records: usize::try_from(self.ask.max_records).unwrap_or(0),
+            records: usize::try_from(self.records_max()).unwrap_or(0),
             bytes: self.ask.max_bytes,
             takes_whole_batches: !self.ask.has_record_limit,
             at_least_one_batch: true,
@@ -247,7 +253,7 @@ impl Fetch<'_> {
         if waits && self.ask.min_bytes > 1 && !self.has_bytes(bytes) {
             return self.targets.iter().map(|target| self.refusal(target)).collect();
         }
-        let (mut left, mut nothing_yet) = (self.ask.max_records, true);
+        let (mut left, mut nothing_yet) = (self.records_max(), true);
         let mut found = Vec::with_capacity(self.targets.len());
         for target in &self.targets {
             let of_target = self.acquire_from(target, left, bytes, nothing_yet);

@@ -1,11 +1,12 @@
 //! Locks move with the leadership, on three nodes. Push subscriptions consume through such streams.
 
 use client_core::AcknowledgeType::Accept;
+use client_core::ShareConsumer;
 use env::Sim;
 use node::Node;
 
 use super::*;
-use crate::coordinators::{client_of, start_node};
+use crate::coordinators::{client_of, consumer_config, start_node};
 
 const SERVERS: &str = "n2:9092,n3:9092";
 
@@ -98,6 +99,27 @@ fn the_locks_of_a_holder_that_is_gone_expire_at_the_new_leader() {
         host.kill();
         let again = world.worker(1).take_within(seconds(31)).await;
         assert_eq!((values(&again), again[0].delivery_count), (vec!["a"], Some(2)));
+    });
+}
+
+#[test]
+fn a_stopping_leader_waits_for_a_kafka_consumer_and_gives_it_nothing_new() {
+    with_leader(5, async |_, world, leader| {
+        world.send_values(&["a"]).await;
+        let mut consumer =
+            ShareConsumer::new(&world.cluster, consumer_config("g"), true).expect("a member");
+        consumer.subscribe(&[TOPIC]);
+        assert_eq!(values(&consumer.poll(seconds(60)).await.expect("records")), ["a"]);
+        let working = Box::pin(async {
+            world.env.sleep(seconds(2)).await;
+            world.send_values(&["b"]).await;
+            // This poll accepts the first record.
+            assert_eq!(values(&consumer.poll(seconds(60)).await.expect("records")), ["b"]);
+            world.env.sleep(seconds(10)).await;
+            consumer.commit().await.expect("acknowledged");
+        });
+        tokio::join!(biased; leader.stop(), working);
+        assert_eq!(world.worker(10).take_within(seconds(40)).await, []);
     });
 }
 

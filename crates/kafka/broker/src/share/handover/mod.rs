@@ -3,15 +3,17 @@
 //! A share partition that is fenced leaves a [`Handover`] in memory (`partition`). A broker that
 //! gains a partition fetches these from the previous leader (`exchange`), before it loads any of its
 //! share partitions. Only members that sent [`SHARE_LOCKS`](wire::extension::tag::SHARE_LOCKS) keep
-//! their locks: Apache Kafka's consumer never acknowledges a record at another broker.
+//! their locks: Apache Kafka's consumer never acknowledges a record at another broker (`drain`).
 //!
 //! **Lock order:** the table of share partitions, a share partition, the handovers.
 
+mod drain;
 mod exchange;
 mod failures;
 mod partition;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use env::{Env, Instant};
@@ -57,6 +59,7 @@ pub(super) struct Handovers {
     began: Instant,
     state: Mutex<State>,
     arrived: Notify,
+    is_draining: AtomicBool,
 }
 
 #[derive(Default)]
@@ -82,7 +85,13 @@ impl State {
 
 impl Handovers {
     pub(super) fn new(env: &Env, began: Instant) -> Self {
-        Self { env: env.clone(), began, state: Mutex::default(), arrived: Notify::new() }
+        Self {
+            env: env.clone(),
+            began,
+            state: Mutex::default(),
+            arrived: Notify::new(),
+            is_draining: AtomicBool::new(false),
+        }
     }
 
     fn now_ms(&self) -> i64 {

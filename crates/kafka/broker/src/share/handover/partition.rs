@@ -43,6 +43,19 @@ impl SharedPartition {
         (self.is_queue && inner.holders.counted_from_epoch > 0) || !inner.holders.members.is_empty()
     }
 
+    /// Whether a handover now would lose no lock and no acknowledgement.
+    pub(super) fn is_drained(&self) -> bool {
+        let inner = self.lock();
+        let (locks, unwritten) = match &inner.phase {
+            Phase::Active(machine) => (machine.locks(), machine.unwritten()),
+            Phase::Queue(served) => (served.machine.locks(), served.machine.unwritten()),
+            Phase::Loading | Phase::Failed(_) | Phase::Fenced => return true,
+        };
+        let members = &inner.holders.members;
+        locks.iter().all(|lock| members.contains(&lock.member))
+            && (unwritten.is_empty() || !members.is_empty())
+    }
+
     /// Leaves what is not stored for the share partition's next load, here or on another broker.
     pub(in crate::share) fn hand_over(&self, inner: &Inner, handovers: &Handovers) {
         let (mut locks, unwritten) = match &inner.phase {
