@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use amqp_server::{Config, Definitions, Management, Server};
+use amqp_server::{Config, Definitions, Management, ReadCheck, Server};
 use client_core::{ClientConfig, Cluster};
 use config::ServerConfig;
 use env::{Env, ListenOptions};
 use metadata::TenantState;
 use node::http_address::resolve_any;
 use node::{BrokerView, StartError};
+use security::{Operation, Resource};
 use service::{
     Access, ClusterInstance, ClusterService, Host, Running, Service, own_client, start_error,
 };
@@ -51,6 +52,12 @@ fn replication(config: &ServerConfig) -> (Option<i16>, i16) {
     ((config.quorum.voters.len() >= 3).then_some(3), min_isr.max(2))
 }
 
+fn read_check(view: BrokerView) -> ReadCheck {
+    ReadCheck::new(move |owner, address, topic| {
+        view.check_job((owner, address), Operation::Read, Resource::Topic(topic))
+    })
+}
+
 fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError> {
     let (amqp, share) = (AmqpConfig::parse(config.static_config())?, &config.share);
     let path = Some(&amqp.definitions_file).filter(|path| !path.is_empty());
@@ -74,6 +81,7 @@ fn server_config(env: &Env, config: &ServerConfig) -> Result<Config, StartError>
         replication_factor,
         min_insync_replicas,
         record_locks_max: share.max_partition_max_record_locks,
+        read_check: None,
     })
 }
 
@@ -81,11 +89,14 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let Host { env, config, addresses, view, .. } = host;
     let urls = host.listeners.iter().map(|listener| as_http(listener));
     let urls = urls.collect::<Result<Vec<_>, _>>()?;
-    let server_config = server_config(env, config)?;
+    let mut server_config = server_config(env, config)?;
     let mut access = amqp_tls::access(host, CLIENT_ID, &urls).await;
     if matches!(access, Ok(Access::Open(_))) {
         // Anonymous clients must be safe on the listeners of the management API too.
         access = Access::beside_broker(host, CLIENT_ID, amqp_management::configured(host)).await;
+    }
+    if matches!(access, Ok(Access::Users { .. })) {
+        server_config.read_check = Some(read_check(view.clone()));
     }
     let evicted = |client| ClientConfig { node_id: Some(config.node.node_id), ..client };
     let access = match access.map_err(start_error)? {

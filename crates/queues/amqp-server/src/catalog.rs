@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use amqp_core::topology::{Change, Topology};
@@ -14,6 +15,7 @@ use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 use wire::Uuid;
 
+use crate::binding_owners::ReadCheck;
 use crate::error::{OrException, Result, from_kafka};
 
 pub(crate) const TOPIC: Str = Str::from_static(system_topics::AMQP_CATALOG);
@@ -29,13 +31,15 @@ pub(crate) struct Catalog {
     /// The queues whose share groups may lack a change of their policy.
     pub(crate) outdated: Mutex<BTreeSet<Uuid>>,
     pub(crate) has_outdated: Notify,
+    read_check: Option<ReadCheck>,
+    is_review_due: AtomicBool,
     topic: StateTopic,
     producer: Producer,
     follower: OnceLock<Follower>,
 }
 
 impl Catalog {
-    pub(crate) fn new(cluster: &Cluster) -> Self {
+    pub(crate) fn new(cluster: &Cluster, read_check: Option<ReadCheck>) -> Self {
         let config = ProducerConfig {
             linger: Duration::ZERO,
             block_max: TIMEOUT,
@@ -48,6 +52,8 @@ impl Catalog {
             topology: RwLock::default(),
             outdated: Mutex::default(),
             has_outdated: Notify::new(),
+            read_check,
+            is_review_due: AtomicBool::new(true),
             producer: Producer::new(&cluster, config),
             topic: StateTopic::new(&cluster, TOPIC),
             follower: OnceLock::new(),
@@ -91,6 +97,32 @@ impl Catalog {
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Topology> {
         self.topology.read()
+    }
+
+    /// Has the bindings reviewed before the next message is routed, so that an idle node does nothing.
+    pub(crate) fn expire_review(&self) {
+        self.is_review_due.store(true, Ordering::Relaxed);
+    }
+
+    /// The topology to route messages with. The caller must not hold it already.
+    pub(crate) fn reviewed(&self) -> RwLockReadGuard<'_, Topology> {
+        if let Some(check) = &self.read_check
+            && self.is_review_due.load(Ordering::Relaxed)
+        {
+            let mut topology = self.topology.write();
+            self.is_review_due.store(false, Ordering::Relaxed);
+            for binding in topology.review_bindings(&*check.0) {
+                tracing::warn!(
+                    "suspending the binding '{}' of exchange '{}' in vhost '{}': its owner {} has \
+                     lost Read on the exchange",
+                    binding.key,
+                    binding.source,
+                    binding.vhost,
+                    binding.owner.as_ref().map_or("", |it| it.name.as_str())
+                );
+            }
+        }
+        self.read()
     }
 
     /// Waits until this node knows every change that any node has completed.

@@ -114,12 +114,19 @@ impl Client {
         self.check_link(&link).await?;
         let (catalog, _lock) = (&self.node.catalog, self.node.lock_name(link.source).await);
         catalog.sync().await?;
-        let change = Change::binding(&self.resolve(&link)?);
+        let mut binding = self.resolve(&link)?;
         self.check_target_owner(&link)?;
-        if catalog.read().has_key(&change) {
+        if catalog.reviewed().has_valid_owner(&binding) {
             return Ok(());
         }
-        catalog.check_room(&self.vhost)?;
+        binding.owner = Box::pin(self.binding_owner(link.source)).await?.map(Box::new);
+        let change = Change::binding(&binding);
+        let exists = catalog.read().has_key(&change);
+        if !exists {
+            catalog.check_room(&self.vhost)?;
+        } else if binding.owner.is_none() {
+            return Ok(());
+        }
         catalog.write(vec![change]).await
     }
 

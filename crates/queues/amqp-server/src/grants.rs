@@ -1,7 +1,7 @@
 //! What a publisher may do, and with whose account each copy of its message is written.
 //!
-//! Write on an exchange reaches every queue that is bound to it, since each binding was authorized when
-//! it was made. The default exchange has no such bindings, so there the queue's own ACLs decide.
+//! Write on an exchange reaches every queue that is bound to it, since each binding is authorized by
+//! itself. The default exchange has no such bindings, so there the queue's own ACLs decide.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -135,7 +135,8 @@ impl Client {
         message: &Message,
         properties: &Properties<'_>,
     ) -> Result<Route> {
-        let (topology, vhost, name) = (self.node.catalog.read(), &self.vhost, &message.exchange);
+        let (topology, vhost, name) =
+            (self.node.catalog.reviewed(), &self.vhost, &message.exchange);
         let exchange =
             topology.exchange(vhost, name).ok_or_else(|| not_found("exchange", vhost, name))?;
         if exchange.internal {

@@ -22,6 +22,8 @@ const TICK: Duration = Duration::from_millis(250);
 /// In ticks: how often nodes and retired groups are looked at, and how often everything else.
 const NODES_PERIOD: u64 = 8;
 const SWEEP_PERIOD: u64 = 60;
+/// In ticks: how long the permissions of the bindings' owners are trusted.
+const REVIEW_PERIOD: u64 = 16;
 /// A deleted queue's group is removed after this time, when its members have left.
 const RETIRE_AFTER_MS: i64 = 3_000;
 /// A group that still has members after this time keeps them.
@@ -77,6 +79,9 @@ impl Janitor {
                 () = self.node.cleanup.sweep.notified() => true,
                 () = self.node.env.sleep(TICK) => false,
             };
+            if tick % REVIEW_PERIOD == 0 {
+                self.node.catalog.expire_review();
+            }
             log(self.expire_queues().await);
             if tick % NODES_PERIOD == 0 {
                 log(self.remove_dead_nodes().await);

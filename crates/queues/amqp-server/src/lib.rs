@@ -5,6 +5,7 @@
 //! node replays. `amqp_core` makes the decisions, and this crate does the I/O.
 
 mod account;
+mod binding_owners;
 mod bridge;
 mod catalog;
 mod certificates;
@@ -32,5 +33,6 @@ mod ticket;
 mod topics;
 
 pub use amqp_core::definitions::Definitions;
+pub use binding_owners::ReadCheck;
 pub use management::Management;
 pub use server::{Access, Config, Server};

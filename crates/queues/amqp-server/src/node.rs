@@ -74,7 +74,7 @@ impl Node {
         Self {
             incarnation: Incarnation { node: config.node_id, run: env.random().u64() as i64 },
             system: Account::new(system),
-            catalog: Catalog::new(system),
+            catalog: Catalog::new(system, config.read_check.clone()),
             statistics: Statistics::default(),
             budget: Budget::new(config.temporary_bytes_max),
             unacked_budget: Budget::new(env.memory_budget(UNACKED_BYTES_MAX)),

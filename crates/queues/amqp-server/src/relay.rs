@@ -95,7 +95,7 @@ pub(crate) fn text<'a>(record: &'a ConsumedRecord, name: &str) -> Option<&'a str
 
 /// Routes a message through an exchange that may not exist.
 pub(crate) fn route(node: &Node, vhost: &str, exchange: &str, message: &Message) -> Route {
-    let (topology, message) = (node.catalog.read(), message.as_routed());
+    let (topology, message) = (node.catalog.reviewed(), message.as_routed());
     let Some(exchange) = topology.exchange(vhost, exchange) else { return Route::default() };
     let route = |message: &Message| {
         topology.route(vhost, exchange, &message.routing_key, &message.properties())

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::account::Account;
+use crate::binding_owners::ReadCheck;
 use crate::dead_letters::DeadLetter;
 use crate::error::{OrException, Result};
 use crate::janitor::Janitor;
@@ -49,6 +50,8 @@ pub struct Config {
     pub min_insync_replicas: i16,
     /// The most unacknowledged messages of a queue.
     pub record_locks_max: i32,
+    /// Without it, bindings have no owners and are never suspended.
+    pub read_check: Option<ReadCheck>,
 }
 
 /// How clients' operations reach the brokers.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use amqp_codec::{Table, Value};
 use wire::{Str, Uuid};
 
+use super::BindingOwner;
 use crate::arguments::{self, Settings, shown};
 use crate::bridge::{self, Bridge};
 use crate::{Code, Exception};
@@ -245,6 +246,8 @@ pub struct Binding {
     pub key: Str,
     /// Sorted by name, so that equal bindings have equal records.
     pub(super) arguments: Table,
+    /// `None` if nobody's permissions can suspend it.
+    pub owner: Option<Box<BindingOwner>>,
 }
 
 impl Binding {
@@ -257,7 +260,7 @@ impl Binding {
     ) -> Self {
         arguments.0.sort_by(|(a, _), (b, _)| a.cmp(b));
         let (source, key) = (Str::copy_from(source), Str::copy_from(key));
-        Self { vhost, source, destination, key, arguments }
+        Self { vhost, source, destination, key, arguments, owner: None }
     }
 
     /// Returns whether all headers must match rather than any, and whether those that begin with

@@ -41,7 +41,7 @@ impl Topology {
     pub fn bindings_of(&self, vhost: &str) -> impl Iterator<Item = BindingDefinition> {
         let all = self.host(vhost).by_destination.values().flat_map(|it| it.values());
         all.filter_map(|binding| {
-            let Binding { vhost, source, destination, key, arguments } = (**binding).clone();
+            let Binding { vhost, source, destination, key, arguments, .. } = (**binding).clone();
             let (destination, is_to_queue) = match destination {
                 Destination::Exchange(name) => (name, false),
                 Destination::Queue(id) => (self.queue_by_id(id)?.name.clone(), true),

@@ -10,6 +10,7 @@ mod policies;
 mod record;
 mod removal;
 mod route;
+mod suspension;
 #[cfg(test)]
 pub(crate) mod tests;
 mod trie;
@@ -27,6 +28,7 @@ pub use entities::{
 };
 pub use record::{Change, Unreadable};
 pub use route::Route;
+pub use suspension::{BindingOwner, MayRead};
 
 use crate::policy::Policy;
 use record::Entry;
@@ -75,6 +77,8 @@ pub struct Topology {
     /// See [`take_outdated`](Self::take_outdated).
     outdated: BTreeSet<Uuid>,
     presences: BTreeMap<Uuid, BTreeMap<Incarnation, Presence>>,
+    /// Not stored: each node [reviews](Self::review_bindings) the bindings itself.
+    suspended: BTreeSet<suspension::Suspension>,
     /// The size of each record in force, by its key.
     sizes: BTreeMap<Bytes, usize>,
     bytes: usize,

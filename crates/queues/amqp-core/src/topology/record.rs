@@ -9,6 +9,7 @@ use bytes::Bytes;
 use java_compat::Regex;
 use wire::{Str, Uuid};
 
+use super::BindingOwner;
 use super::entities::{
     Binding, Declaration, Destination, Exchange, Home, HostSettings, Incarnation, Presence, Queue,
 };
@@ -128,7 +129,13 @@ impl Change {
         }
         key.set("key", Value::text(&binding.key));
         key.set("arguments", opaque(&binding.arguments));
-        Self::new(&key, &[("bound", Value::Bool(true))].into())
+        let mut value = Table::from([("bound", Value::Bool(true))]);
+        if let Some(owner) = &binding.owner {
+            value.set("owner", Value::text(&owner.name));
+            value.set("identity", Value::text(&owner.identity));
+            value.set("address", Value::text(&owner.address.to_string()));
+        }
+        Self::new(&key, &value)
     }
 
     /// Without consumers this is a removal, which still counts as a use of the queue.
@@ -159,7 +166,7 @@ impl Change {
                 Entry::Exchange(key.text("vhost")?, key.text("name")?, exchange)
             }
             "queue" => Entry::Queue(key.id()?, value.map(|it| queue(&key, &it)).transpose()?),
-            "binding" => Entry::Binding(binding(&key)?, value.is_some()),
+            "binding" => Entry::Binding(binding(&key, value.as_ref())?, value.is_some()),
             "consumers" => {
                 let presence = value.as_ref().map(presence).transpose()?;
                 Entry::Presence(key.id()?, key.incarnation()?, presence)
@@ -224,7 +231,15 @@ fn queue(key: &Fields, value: &Fields) -> Result<Queue, Unreadable> {
         .map_err(unreadable)
 }
 
-fn binding(key: &Fields) -> Result<Binding, Unreadable> {
+fn binding_owner(value: &Fields) -> Option<BindingOwner> {
+    Some(BindingOwner {
+        name: value.text("owner").ok()?,
+        identity: value.text("identity").ok()?,
+        address: value.text("address").ok()?.parse().ok()?,
+    })
+}
+
+fn binding(key: &Fields, value: Option<&Fields>) -> Result<Binding, Unreadable> {
     Ok(Binding {
         vhost: key.text("vhost")?,
         source: key.text("name")?,
@@ -232,6 +247,7 @@ fn binding(key: &Fields) -> Result<Binding, Unreadable> {
             .or_else(|_| key.text("exchange").map(Destination::Exchange))?,
         key: key.text("key")?,
         arguments: key.table("arguments")?,
+        owner: value.and_then(binding_owner).map(Box::new),
     })
 }
 

@@ -96,6 +96,9 @@ impl Topology {
                 route.replies.extend(replies.filter(|(_, id)| names::reply_id(vhost, *id) == *id));
             }
             host.matching(current, keys(), properties, &mut |binding| {
+                if self.is_suspended(binding) {
+                    return;
+                }
                 is_matched = true;
                 match &binding.destination {
                     _ if waits => {}

@@ -156,7 +156,7 @@ fn route(worker: &Worker, record: ConsumedRecord, all: &mut Vec<Transfer>) -> Re
     let message = Message::from_record(&bridge.topic, key, value, &headers);
     let message =
         Message { exchange: bridge.exchange.clone(), routing_key, routing: None, ..message };
-    let topology = node.catalog.read();
+    let topology = node.catalog.reviewed();
     let exchange = topology.exchange(&bridge.vhost, &bridge.exchange);
     // A later exchange of this name may belong to somebody who must not see the records.
     let exchange = exchange.filter(|it| it.bridge.as_ref().is_some_and(|it| it.id == bridge.id));

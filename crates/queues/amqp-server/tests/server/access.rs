@@ -2,10 +2,12 @@
 
 use amqp_codec::{Method, Properties, Table, Value, id};
 use wire::Str;
-use wire::messages::CreateAclsRequest;
 use wire::messages::create_acls_request::AclCreation;
+use wire::messages::delete_acls_request::DeleteAclsFilter;
+use wire::messages::{CreateAclsRequest, DeleteAclsRequest};
 
 use crate::bridge::exchange;
+use crate::peer::Peer;
 use crate::world::{Plan, World, run, seconds};
 
 const TOPIC: i8 = 2;
@@ -108,5 +110,57 @@ fn a_new_secret_must_be_that_of_the_same_user() {
             let update = Method::ConnectionUpdateSecret { secret, reason: "" };
             assert_eq!(ann.call(update).await.map(|it| it.id), reply);
         }
+    });
+}
+
+async fn revoke(world: &World, prefix: &'static str) {
+    const ANY: i8 = 1;
+    let filter = DeleteAclsFilter {
+        resource_type_filter: TOPIC,
+        resource_name_filter: Some(prefix.into()),
+        pattern_type_filter: ANY,
+        principal_filter: None,
+        host_filter: None,
+        operation: ANY,
+        permission_type: ANY,
+        ..DeleteAclsFilter::default()
+    };
+    let request = DeleteAclsRequest { filters: vec![filter], ..Default::default() };
+    world.kafka.call(&request).await.expect("a response");
+}
+
+/// Whether a message reaches `bob.q`, once changed ACLs apply.
+async fn is_routed(world: &World, ann: &mut Peer) -> bool {
+    world.env.sleep(seconds(10)).await;
+    ann.publish_with(("events", ""), Properties::default(), "event").await;
+    assert_eq!(ann.next().await.id, id::BASIC_ACK);
+    !ann.drain("bob.q").await.is_empty()
+}
+
+#[test]
+fn a_binding_is_suspended_while_its_owner_may_read_only_its_destination() {
+    run(Plan { has_users: true, ..Plan::default() }, async |world| {
+        let mut ann = world.log_in(1, "ann", "annann", "/").await.unwrap();
+        let mut bob = world.log_in(1, "bob", "bobbob", "/").await.unwrap();
+        allow(world, "ann", ALL, TOPIC, "amqp.").await;
+        allow(world, "ann", READ, GROUP, "amqp.").await;
+        allow(world, "bob", ALL, TOPIC, "amqp.bob").await;
+        allow(world, "bob", READ, TOPIC, "amqp.events").await;
+        exchange(&mut ann, "events", &[]).await.unwrap();
+        bob.queue("bob.q").await;
+        bob.bind("bob.q", "events", "").await.unwrap();
+        ann.confirms().await;
+        assert!(is_routed(world, &mut ann).await);
+        revoke(world, "amqp.events").await;
+        assert!(!is_routed(world, &mut ann).await);
+        allow(world, "bob", READ, TOPIC, "amqp.events").await;
+        assert!(is_routed(world, &mut ann).await);
+        revoke(world, "amqp.events").await;
+        revoke(world, "amqp.bob").await;
+        assert!(is_routed(world, &mut ann).await);
+        allow(world, "bob", READ, TOPIC, "amqp.bob").await;
+        assert!(!is_routed(world, &mut ann).await);
+        ann.bind("bob.q", "events", "").await.unwrap();
+        assert!(is_routed(world, &mut ann).await);
     });
 }

@@ -4,11 +4,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use amqp_server::{Access, Config, Definitions, Server};
+use amqp_server::{Access, Config, Definitions, ReadCheck, Server};
 use client_core::{ClientConfig, Cluster, UserLogins};
 use config::{Origin, ServerConfig, StaticConfig};
 use env::{Env, ListenOptions, Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
+use security::{Operation, Resource};
 use tokio::sync::Notify;
 
 use crate::peer::Peer;
@@ -149,6 +150,13 @@ fn node_config(plan: &Plan, id: usize) -> ServerConfig {
     ServerConfig::new(settings).expect("a configuration")
 }
 
+fn read_check(node: &Node) -> ReadCheck {
+    let view = node.broker_view().expect("a broker");
+    ReadCheck::new(move |owner, address, topic| {
+        view.check_job((owner, address), Operation::Read, Resource::Topic(topic))
+    })
+}
+
 async fn live(
     env: Env,
     plan: Plan,
@@ -187,6 +195,7 @@ async fn live(
         min_insync_replicas: 2,
         record_locks_max: 4_000,
         certificate_logins: false,
+        read_check: plan.has_users.then(|| read_check(&node)),
     };
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, PORT));
     let port = env.network().bind(address, &ListenOptions::default()).expect("a free port");
