@@ -29,7 +29,8 @@ pub type Lookup<'a> = Pin<Box<dyn Future<Output = Option<Route>> + Send + 'a>>;
 pub trait Nodes: fmt::Debug + Send + Sync {
     fn by_id(&self, node: i32) -> Lookup<'_>;
 
-    /// Finds the node whose service calls itself `address`, a `host:port`.
+    /// Finds the node whose service calls itself `address`, a `host:port`. A node that is down or
+    /// starting keeps its address, with a route that fails.
     fn by_address<'a>(&'a self, address: &'a str) -> Lookup<'a>;
 }
 

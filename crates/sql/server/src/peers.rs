@@ -46,8 +46,6 @@ pub(crate) struct Peers {
 struct Peer {
     idle: Vec<Client>,
     failed: Option<Instant>,
-    /// Whether a node has offered this address, at which nothing may be listening.
-    is_node: bool,
 }
 
 impl Peers {
@@ -89,11 +87,8 @@ impl Peers {
             None => None,
         };
         let is_trusted = self.trusted.as_ref().is_none_or(|it| it.lock().contains(&name));
-        let was_node = self.known.lock().get(address).is_some_and(|peer| peer.is_node);
         let (response, client) = if let Some(route) = route {
             (route.send(request, TIMEOUT).await, None)
-        } else if was_node {
-            return Err(ApiError::new(Code::NotReady, format!("the node of {name} is down")));
         } else if is_trusted {
             let idle = self.known.lock().get_mut(address).and_then(|peer| peer.idle.pop());
             let mut client = idle.unwrap_or_else(|| {
@@ -108,7 +103,6 @@ impl Peers {
         };
         let mut known = self.known.lock();
         let peer = known.entry(address.clone()).or_default();
-        peer.is_node |= client.is_none();
         peer.failed = response.is_err().then(|| self.env.now());
         if response.is_ok() && peer.idle.len() < IDLE_MAX {
             peer.idle.extend(client);

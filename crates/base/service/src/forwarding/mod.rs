@@ -1,7 +1,7 @@
 //! Carries HTTP requests between the nodes' instances of a service, over the inter-broker listener.
 //!
-//! The sender needs ClusterAction. That only admits the request: the service authenticates the user
-//! in its headers, as it does at a listener.
+//! The sender needs ClusterAction. That only admits the request: a listener's handler still
+//! authenticates the user in its headers.
 
 mod nodes;
 
@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use client_core::UserLogins;
 use config::endpoint::{SecurityProtocol, is_loopback};
+use env::Env;
 use security::{Operation, Resource};
 use web::client::ClientRequest;
 use web::header::{HeaderName, HeaderValue};
-use web::{HeaderMap, Nodes, Route};
+use web::{Handler, HeaderMap, Nodes, Route};
 use wire::extension::Extension as _;
 use wire::extension::tag::SERVICE;
 use wire::extensions::{ServiceRequest, ServiceResponse};
@@ -53,6 +54,17 @@ impl Forwarding<'_> {
     /// unless that would send passwords in clear text which otherwise have TLS.
     pub fn start(self, host: Host<'_>, running: &Running) -> Option<Arc<dyn Nodes>> {
         let (env, handler) = running.served.as_ref()?;
+        self.start_with(host, running, env, handler)
+    }
+
+    /// The same with a handler that no listener has. It serves until it is dropped.
+    pub fn start_with(
+        self,
+        host: Host<'_>,
+        running: &Running,
+        env: &Env,
+        handler: &Arc<dyn Handler>,
+    ) -> Option<Arc<dyn Nodes>> {
         if self.loses_tls(host, running) {
             tracing::info!(
                 "{} reaches other nodes at their HTTP listeners, because listener {} has no TLS",
@@ -70,11 +82,11 @@ impl Forwarding<'_> {
         host.view.add_command(
             SERVICE,
             Box::new(move |sender, bytes| {
-                let request = decode(bytes).filter(|it| {
-                    it.service.as_str() == name
-                        && sender.may(Operation::ClusterAction, Resource::Cluster)
-                        && (it.method.is_empty() || it.target.starts_with(paths))
-                });
+                let is_admitted =
+                    is_for(name, bytes) && sender.may(Operation::ClusterAction, Resource::Cluster);
+                let request = if is_admitted { decode(bytes) } else { None };
+                let request =
+                    request.filter(|it| it.method.is_empty() || it.target.starts_with(paths));
                 let route = Route::local(env.clone(), handler.clone(), sender.client_address);
                 let address = address.clone();
                 Box::pin(async move { serve(request, route, address).await.unwrap_or_default() })
@@ -91,6 +103,14 @@ impl Forwarding<'_> {
             && !matches!(protocol, Some(SecurityProtocol::Ssl | SecurityProtocol::SaslSsl))
             && NodeHost::of(host).is_some()
     }
+}
+
+/// Reads only the first field of a request, since every service is asked. A name is so short that
+/// its length, plus one, takes one byte.
+fn is_for(service: &str, request: &[u8]) -> bool {
+    request.split_first().is_some_and(|(length, rest)| {
+        usize::from(*length) == service.len() + 1 && rest.starts_with(service.as_bytes())
+    })
 }
 
 fn decode(bytes: &[u8]) -> Option<ServiceRequest> {

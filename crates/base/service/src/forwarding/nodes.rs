@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client_core::{Connection, Dialing};
@@ -25,6 +25,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// After this time a node that did not offer the service is probed again.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// A node that has not offered the service for this long is not just starting it.
+const START_GRACE: Duration = Duration::from_secs(15);
 /// How long a response may still take once its node is fenced.
 const FENCING_GRACE: Duration = Duration::from_millis(500);
 /// Open connections to one node that are kept for the next request.
@@ -50,7 +52,10 @@ struct Peer {
     incarnation: Uuid,
     host: Str,
     port: u16,
+    /// The address that an earlier incarnation offered.
+    former: Option<Str>,
     probed: Mutex<Option<(Offer, Instant)>>,
+    absent_since: OnceLock<Instant>,
     /// A connection has one request at a time, because its responses come in order.
     idle: Mutex<Vec<Connection>>,
 }
@@ -70,6 +75,27 @@ impl Peer {
 
     fn error(&self, reason: impl fmt::Display) -> Unreachable {
         Unreachable::Broken { host: self.name(), reason: reason.to_string() }
+    }
+
+    /// Whether it is known if this incarnation has the service.
+    fn has_started(&self) -> bool {
+        match &*self.probed.lock() {
+            Some((Offer::Address(_), _)) => true,
+            Some((Offer::Absent, at)) => {
+                self.absent_since.get().is_some_and(|since| *since + START_GRACE <= *at)
+            }
+            Some((Offer::Unknown, _)) | None => false,
+        }
+    }
+
+    /// The address that the node offers, or is expected to offer again.
+    fn address(&self) -> Option<Str> {
+        let probed = self.probed.lock().clone();
+        match probed {
+            Some((Offer::Address(address), _)) => Some(address),
+            _ if self.has_started() => None,
+            _ => self.former.clone(),
+        }
     }
 
     fn take_idle(&self) -> Option<Connection> {
@@ -115,7 +141,9 @@ impl OtherNodes {
             incarnation: broker.incarnation_id,
             host: at.host.clone(),
             port: at.port,
+            former: known.get(&id).and_then(|earlier| earlier.address()),
             probed: Mutex::default(),
+            absent_since: OnceLock::new(),
             idle: Mutex::default(),
         });
         known.retain(|id, _| brokers.contains_key(id));
@@ -146,6 +174,9 @@ impl OtherNodes {
             },
             () = env.sleep(PROBE_TIMEOUT) => Offer::Unknown,
         };
+        if offer == Offer::Absent {
+            _ = peer.absent_since.set(env.now());
+        }
         *peer.probed.lock() = Some((offer.clone(), env.now()));
         offer
     }
@@ -158,7 +189,11 @@ impl OtherNodes {
         let (shared, to) = (Arc::clone(&self.0), Arc::clone(peer));
         let opening = async move { shared.dialing.open(&to.host, to.port).await };
         let opened = self.0.dialing.env.spawn("forwarding", opening).await;
-        opened.map_err(|it| peer.error(it))?.map_err(|it| peer.error(it))
+        opened.map_err(|it| peer.error(it))?.map_err(|it| Unreachable::Address {
+            host: peer.host.to_string(),
+            port: peer.port,
+            reason: it.to_string(),
+        })
     }
 
     /// Returns `None` if the node does not serve the request.
@@ -219,15 +254,15 @@ impl OtherNodes {
         Route::new(peer.name(), move |request| nodes.clone().send(Arc::clone(&to), request))
     }
 
-    /// Finds a node on the host of `address` that is down or starting. Nothing listens at its address,
-    /// so a user's password must not be sent there.
+    /// Finds a node that is down or starting, and that had `address` or may get it. Another program
+    /// may listen there, so a user's password must not be sent to it.
     fn silent_at(&self, address: &str) -> Option<Arc<Peer>> {
         let host = address.rsplit_once(':')?.0.trim_matches(['[', ']']);
-        let image = self.0.view.image().filter(|_| self.0.is_private && !is_loopback(host))?;
+        let (image, is_private) = (self.0.view.image()?, self.0.is_private && !is_loopback(host));
         let others = image.cluster.brokers.keys().filter(|id| **id != self.0.own_id);
         others.filter_map(|id| self.peer(*id)).find(|peer| {
-            let is_other = matches!(&*peer.probed.lock(), Some((Offer::Address(it), _)) if it.as_str() != address);
-            peer.host.as_str() == host && !is_other
+            peer.address().as_deref() == Some(address)
+                || (is_private && peer.host.as_str() == host && !peer.has_started())
         })
     }
 

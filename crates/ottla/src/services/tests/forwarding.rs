@@ -1,13 +1,15 @@
 //! On three hosts whose services listen only on localhost, each service works through any node.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Security};
+use client_core::{Admin, ClientConfig, Cluster, ConfigChange, Security, UserLogins};
 use env::{Env, Sim};
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
+use service::{Forwarding, Host, NodeHost, Running, Service, Services};
 use web::client::{Client, ClientRequest, StreamedResponse};
-use web::{Authorization, Credentials, HeaderMap, Method};
+use web::{Authorization, Credentials, Handler, HeaderMap, Method, Nodes};
 use wire::Str;
 use wire::extension::Extension as _;
 use wire::extensions::{ServiceRequest, ServiceResponse};
@@ -316,5 +318,72 @@ fn forwarding_needs_cluster_action_and_does_not_replace_the_login() {
             Security::new("SASL_PLAINTEXT", tls::Settings::default(), "PLAIN", "", login);
         let eve = ClientConfig { security: security.unwrap(), ..node.config().clone() };
         assert_eq!(forward(&Cluster::new(&worlds[0].env, eve), "/connectors").await, None);
+    });
+}
+
+/// A service with logins and without a listener, which calls itself `HOST:1`.
+static PRIVATE: Service = Service {
+    declaration: &system_topics::EVICTION,
+    needs: &[],
+    is_required: true,
+    start: |host, running| Box::pin(start_private(host, running)),
+};
+/// Passes the result of its start to the one test that uses it.
+static STARTED: Mutex<Option<Arc<dyn Nodes>>> = Mutex::new(None);
+
+struct Empty;
+
+impl Handler for Empty {
+    fn answer(&self, _: web::Request) -> web::Answering {
+        web::ready(web::Response::empty())
+    }
+}
+
+async fn start_private(host: Host<'_>, running: &mut Running) -> Result<(), node::StartError> {
+    let logins = UserLogins {
+        protocol: "SASL_PLAINTEXT".to_owned(),
+        tls: tls::Settings::default(),
+        mechanisms: Vec::new(),
+        subject_claim: None,
+        node: None,
+    };
+    let address = format!("{}:1", NodeHost::of(host).unwrap().name);
+    let handler: Arc<dyn Handler> = Arc::new(Empty);
+    let forwarding = Forwarding { address: &address, paths: "/", logins: Some(&logins) };
+    *STARTED.lock().unwrap() = forwarding.start_with(host, running, host.env, &handler);
+    running.api = Some(handler);
+    Ok(())
+}
+
+async fn host_private(world: &World) -> (Services, Arc<dyn Nodes>) {
+    static ALL: [&Service; 1] = [&PRIVATE];
+    let (config, loggers) =
+        (world.node.broker_view().unwrap().config().unwrap(), node::Loggers::none());
+    let services =
+        Box::pin(Services::start(&ALL, &world.env, &config, &world.node, &loggers)).await;
+    (services.expect("the service starts"), STARTED.lock().unwrap().take().unwrap())
+}
+
+#[test]
+fn a_node_keeps_its_address_until_it_runs_without_the_service() {
+    on_three_hosts(&[], async |mut worlds, reboot| {
+        let (env, (_first, nodes)) = (worlds[0].env.clone(), host_private(&worlds[0]).await);
+        let is_node = async |address: &str| {
+            env.sleep(Duration::from_secs(2)).await;
+            nodes.by_address(address).await.is_some()
+        };
+        assert!(is_node("second:2").await, "a starting node may get any address on its host");
+        assert!(!is_node("elsewhere:1").await);
+        let (second, _) = host_private(&worlds[1]).await;
+        assert!(is_node("second:1").await && !is_node("second:2").await);
+        let World { services, node, .. } = worlds.remove(1);
+        second.stop().await;
+        services.stop().await;
+        node.stop().await;
+        assert!(is_node("second:1").await, "it is down");
+        let _downgraded = start_host(reboot(1), 1, &[]).await;
+        assert!(is_node("second:1").await, "it may be starting");
+        env.sleep(Duration::from_secs(15)).await;
+        assert!(!is_node("second:1").await);
     });
 }
