@@ -9,8 +9,8 @@ use client_core::{Cluster, Users};
 use config::StaticConfig;
 use env::Env;
 use node::{BrokerView, StartError, settings};
-use registry::{Registry, Settings};
-use service::{Access, Hold, Host, LoggedIn, REALM, Running, Service, start_error};
+use registry::{ForwardedWrites, Registry, Settings};
+use service::{Access, Forwarding, Hold, Host, LoggedIn, REALM, Running, Service, start_error};
 use service_config::RegistryConfig;
 use web::{Answering, Handler, Request};
 use wire::Str;
@@ -159,9 +159,16 @@ async fn start(host: Host<'_>, started: &mut Running) -> Result<(), StartError> 
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&[], &[]), &handler).await?;
     announce(&registry, &running);
     running.api = Some(Arc::new(ForServices { registry: registry.clone(), has_tenants }));
+    let forwarded: Arc<dyn Handler> = Arc::new(ForwardedWrites(registry.clone()));
+    // A leader is found by its node's ID, and gets no user's login.
+    let forwarding = Forwarding { address: "", paths: "/", logins: None };
+    if let Some(nodes) = forwarding.start_with(host, &running, &own, &forwarded) {
+        registry.forwards_over(nodes);
+    }
     let stopping = registry.clone();
     running.on_stop(|| async move {
         _ = tokio::time::timeout(RESIGN_WAIT_MAX, stopping.resign()).await;
+        drop(forwarded);
     });
     running.also(own.spawn("schemas", follow_topics(host.view.clone(), registry)));
     *started = running;

@@ -22,5 +22,6 @@ mod store;
 mod stored;
 mod subject;
 
+pub use api::ForwardedWrites;
 pub use registry::Registry;
 pub use settings::Settings;

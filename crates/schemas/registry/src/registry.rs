@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::{Cluster, node_of_classic_member};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, RwLock, RwLockReadGuard};
-use web::{Answering, Handler, Request};
+use web::{Answering, Handler, Nodes, Request, Route};
 use wire::{Str, Uuid};
 
 use crate::api;
@@ -38,6 +38,8 @@ struct Inner {
     deleted_id: AtomicI32,
     /// `None` for a registry that takes no part in the leader election.
     listener: OnceLock<Listener>,
+    /// `None` outside a node.
+    nodes: OnceLock<Arc<dyn Nodes>>,
     election: OnceCell<Election>,
     /// Shared by writes in flight; see [`Registry::delay_handover`].
     writes: Arc<RwLock<()>>,
@@ -78,6 +80,7 @@ impl Registry {
             store: Mutex::default(),
             deleted_id: AtomicI32::new(0),
             listener: OnceLock::new(),
+            nodes: OnceLock::new(),
             writes: Arc::default(),
             election: OnceCell::new(),
             exporters: Arc::default(),
@@ -123,7 +126,26 @@ impl Registry {
             // It is not advertised, which would also run exporters.
             _ = registry.inner.listener.set(*listener);
         }
+        if let Some(nodes) = self.inner.nodes.get() {
+            registry.forwards_over(Arc::clone(nodes));
+        }
         registry.clone()
+    }
+
+    /// This registry or a tenant's, whichever has this group.
+    pub(crate) fn in_group(&self, group_id: &str) -> Option<Self> {
+        let of_tenants = self.inner.of_tenants.lock();
+        let mut all = std::iter::once(self).chain(of_tenants.values());
+        all.find(|it| it.settings().group_id == group_id).cloned()
+    }
+
+    /// Sends writes directly to a leader whose node serves [`ForwardedWrites`](crate::ForwardedWrites).
+    pub fn forwards_over(&self, nodes: Arc<dyn Nodes>) {
+        _ = self.inner.nodes.set(nodes);
+    }
+
+    pub(crate) async fn route_to(&self, leader: &OtherLeader) -> Option<Route> {
+        self.inner.nodes.get()?.by_id(node_of_classic_member(&leader.member_id)?).await
     }
 
     /// Drops what a tenant's registry has read, because its topic may have been rewritten.

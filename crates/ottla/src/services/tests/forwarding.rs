@@ -127,6 +127,20 @@ async fn use_each_node(worlds: &[World], user: &str) {
     }
 }
 
+/// Each node's REST Proxy registers a schema, which two of the three registries must forward.
+async fn produce_through_each_node(worlds: &[World], user: &str) {
+    let topics = format!("POST /v3/clusters/{}/topics", worlds[0].node.cluster_id());
+    for (world, host) in worlds.iter().zip(HOSTS) {
+        call(world, "rest", user, &topics, json!({"topic_name": host})).await;
+        world.env.sleep(Duration::from_secs(1)).await;
+        let record = json!({"value": {"type": "AVRO", "schema": "\"string\"", "data": "a"}});
+        let produced = call(world, "rest", user, &format!("{topics}/{host}/records"), record).await;
+        assert_eq!(produced["offset"], 0, "{produced}");
+        let subjects = call(world, "schemas", user, "GET /subjects", Value::Null).await;
+        assert!(subjects.to_string().contains(&format!("{host}-value")), "{subjects}");
+    }
+}
+
 #[test]
 fn with_default_listeners_users_and_tenants_use_any_node() {
     on_three_hosts(&[], async |worlds, _| {
@@ -137,6 +151,11 @@ fn with_default_listeners_users_and_tenants_use_any_node() {
         admin.alter_configs(4, &Str::new(), changes.into()).await.unwrap();
         use_each_node(&worlds, NODE).await;
         use_each_node(&worlds, ACME).await;
+        produce_through_each_node(&worlds, NODE).await;
+        produce_through_each_node(&worlds, ACME).await;
+        let relay = [(Str::from_static(system_topics::SCHEMA_REQUESTS), 0)];
+        let ends = admin.offsets(relay.into_iter().collect(), -1, false).await.unwrap();
+        assert!(ends.into_iter().all(|(_, end)| matches!(end, Ok(0))), "the relay topic was used");
         for world in &worlds {
             let (status, _) =
                 world.ask(8083, Some("eve:pw"), (Method::DELETE, "/connectors/c"), "").await;

@@ -1,17 +1,17 @@
-//! Executes a write on the leader: here, or forwarded over HTTP or over the relay topic.
+//! Executes a write on the leader: here, or forwarded to its node, over HTTP or over the relay topic.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use web::api::{Found, find};
-use web::client::ClientRequest;
+use web::client::{ClientRequest, Unreachable};
 use web::header::{HeaderName, HeaderValue};
 use web::url::Query;
 use web::{Body, HeaderMap, Method, Request, Response, header};
 use wire::ErrorCode;
 
-use super::{Action, Call, Context, MEDIA_TYPE, ROUTES, error_response};
+use super::{Action, Call, Context, MEDIA_TYPE, ROUTES, between_nodes, error_response};
 use crate::error::Error;
 use crate::exporters;
 use crate::leader::OtherLeader;
@@ -25,6 +25,8 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 /// How long the response of a former leader is still waited for, if the request cannot be repeated.
 const HANDOVER_GRACE: Duration = Duration::from_secs(2);
+/// A larger body may exceed what brokers accept in a request between nodes.
+const NODE_BYTES_MAX: usize = 4 << 20;
 const NO_RESPONSE: &str = "the leader did not respond; the request may have been executed";
 
 /// The parts of a request that are forwarded with its body.
@@ -61,6 +63,16 @@ impl Head {
         }
     }
 
+    fn relayed(&self, call: &Call) -> RelayedRequest {
+        RelayedRequest {
+            method: self.method.to_string(),
+            path: self.segments.clone(),
+            arguments: call.arguments.clone(),
+            query: self.query.clone(),
+            accepts_unknown_properties: call.tells_all,
+        }
+    }
+
     /// Whether executing the request twice has the same result as executing it once.
     fn is_idempotent(&self) -> bool {
         match self.method {
@@ -85,10 +97,7 @@ pub(super) async fn to_leader(
         let response = match registry.leader_elsewhere().await? {
             None => execute(registry, action, &call).await?,
             Some(_) if head.headers.contains_key(&FORWARDED) => break,
-            Some(leader) if relay::is_used_by(&leader.member_id) => {
-                over_topic(registry, &leader, head, &call).await?
-            }
-            Some(leader) => over_http(registry, &leader, head, &call).await?,
+            Some(leader) => Box::pin(forward(registry, &leader, head, &call)).await?,
         };
         match response {
             Some(response) => return Ok(response),
@@ -122,6 +131,38 @@ async fn execute(
     match task.await.unwrap_or_else(|error| Err(Error::TimedOut(error.to_string()))) {
         Err(Error::UnknownLeader) => Ok(None),
         result => result.map(Some),
+    }
+}
+
+/// Prefers the leader's node. A standalone leader and an earlier release need the other ways.
+async fn forward(
+    registry: &Registry,
+    leader: &OtherLeader,
+    head: &Head,
+    call: &Call,
+) -> Result<Option<Response>, Error> {
+    if call.body.len() <= NODE_BYTES_MAX
+        && let Some(route) = registry.route_to(leader).await
+    {
+        let (env, group_id) = (registry.cluster().env(), &registry.settings().group_id);
+        let sent = tokio::select! {
+            biased;
+            sent = between_nodes::send(&route, group_id, head.relayed(call), &call.body) => sent,
+            () = leader_replaced(registry, leader, head) => Ok(None),
+            () = env.sleep(RETRY_TIMEOUT) => Ok(None),
+        };
+        match sent {
+            Ok(Some((outcome, body))) => return response_of(registry, outcome, body).await,
+            // The request was not sent.
+            Err(Unreachable::Address { .. }) => {}
+            _ if head.is_idempotent() => return Ok(None),
+            _ => return Err(Error::Forwarding(NO_RESPONSE.to_owned())),
+        }
+    }
+    if relay::is_used_by(&leader.member_id) {
+        Box::pin(over_topic(registry, leader, head, call)).await
+    } else {
+        Box::pin(over_http(registry, leader, head, call)).await
     }
 }
 
@@ -178,13 +219,7 @@ async fn over_topic(
     head: &Head,
     call: &Call,
 ) -> Result<Option<Response>, Error> {
-    let request = RelayedRequest {
-        method: head.method.to_string(),
-        path: head.segments.clone(),
-        arguments: call.arguments.clone(),
-        query: head.query.clone(),
-        accepts_unknown_properties: call.tells_all,
-    };
+    let request = head.relayed(call);
     let failed = |why: &dyn std::fmt::Display| {
         Error::Forwarding(format!("over the topic {}: {why}", relay::TOPIC))
     };
@@ -209,16 +244,24 @@ async fn over_topic(
         },
         () = env.sleep(RETRY_TIMEOUT) => None,
     };
-    match response {
-        Some((Outcome::Executed { status, applied }, body)) => {
+    let (outcome, body) = response.ok_or_else(|| failed(&NO_RESPONSE))?;
+    response_of(registry, outcome, body).await
+}
+
+async fn response_of(
+    registry: &Registry,
+    outcome: Outcome,
+    body: Bytes,
+) -> Result<Option<Response>, Error> {
+    match outcome {
+        Outcome::Executed { status, applied } => {
             // The client may read its write here at once. The write stands even if this registry lags.
             let mut local = registry.store().await?.applied();
             let caught_up = local.wait_for(|local| *local >= applied);
             _ = tokio::time::timeout(registry.settings().write_timeout, caught_up).await;
             Ok(Some(Response::new(status, MEDIA_TYPE, body)))
         }
-        Some((Outcome::NotLeader, _)) => Ok(None),
-        None => Err(failed(&NO_RESPONSE)),
+        Outcome::NotLeader => Ok(None),
     }
 }
 
@@ -241,17 +284,26 @@ pub(crate) async fn serve_relayed(
     request: RelayedRequest,
     body: Bytes,
 ) {
-    let executed = execute_relayed(&registry, request, body).await;
-    let (outcome, body) = match executed.unwrap_or_else(|error| Some(error_response(&error))) {
+    let (outcome, body) = outcome_of(&registry, request, body).await;
+    if let Err(error) = registry.relay().respond(id, outcome, body).await {
+        tracing::warn!("cannot respond to a forwarded request: {error}");
+    }
+}
+
+/// Executes a request that a follower has authorized.
+pub(super) async fn outcome_of(
+    registry: &Registry,
+    request: RelayedRequest,
+    body: Bytes,
+) -> (Outcome, Bytes) {
+    let executed = execute_relayed(registry, request, body).await;
+    match executed.unwrap_or_else(|error| Some(error_response(&error))) {
         Some(Response { status, body, .. }) => {
             let applied = registry.applied();
             let body = if let Body::Full(body) = body { body } else { Bytes::new() };
             (Outcome::Executed { status, applied }, body)
         }
         None => (Outcome::NotLeader, Bytes::new()),
-    };
-    if let Err(error) = registry.relay().respond(id, outcome, body).await {
-        tracing::warn!("cannot respond to a forwarded request: {error}");
     }
 }
 

@@ -3,6 +3,7 @@
 mod access;
 mod answers;
 mod audit;
+mod between_nodes;
 mod call;
 mod compatibility;
 mod contexts;
@@ -27,6 +28,7 @@ use crate::registry::Registry;
 use crate::settings::Settings;
 use crate::state::State;
 use crate::stored::{Record, to_string};
+pub use between_nodes::ForwardedWrites;
 pub(crate) use call::Call;
 use call::{Context, follow_alias};
 use forward::Head;
