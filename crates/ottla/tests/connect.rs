@@ -462,3 +462,26 @@ fn a_task_whose_worker_was_cut_off_writes_nothing_more() {
         assert_each_once(&committed(&broker).await);
     });
 }
+
+#[test]
+fn restarting_the_task_of_an_unreachable_worker_is_a_server_error_as_in_kafka() {
+    let sim = Sim::new(1);
+    let (broker, first, second) = (sim.node("broker"), sim.node("one"), sim.node("two"));
+    sim.block_on(async {
+        let _broker = support::start_with(&broker.start(), BROKER).await;
+        let one = worker(&first, "one", &[]).await;
+        let _two = worker(&second, "two", &[]).await;
+        let config = r#"{"connector.class":"test.Away","topics":"lines","tasks.max":"2"}"#;
+        one.env.sleep(Duration::from_secs(20)).await;
+        assert!(one.ask("PUT /connectors/c/config", config).await.starts_with("201 "));
+        one.env.sleep(Duration::from_secs(20)).await;
+        second.kill();
+        // The host refuses connections.
+        let _rebooted = second.start();
+        let mut responses = Vec::new();
+        for task in 0..2 {
+            responses.push(one.ask(&format!("POST /connectors/c/tasks/{task}/restart"), "").await);
+        }
+        assert!(responses.iter().any(|it| it.starts_with("500 ")), "{responses:?}");
+    });
+}

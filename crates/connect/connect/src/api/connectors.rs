@@ -198,6 +198,7 @@ pub(super) async fn restart_task(call: Call) -> Answer {
     if let Some(peer) = call.herder.owner_elsewhere(&id).await? {
         let path = format!("/connectors/{}/tasks/{}/restart", encode(&id.connector), id.task);
         let request = (Method::POST, path.as_str(), call.query.clone());
+        let is_in_node = call.herder.worker().settings().nodes.is_some();
         return super::forward(
             &call.herder,
             &peer,
@@ -205,8 +206,8 @@ pub(super) async fn restart_task(call: Call) -> Answer {
             (call.forwarded_headers.clone(), Bytes::new()),
         )
         .await
-        // A rebalance follows the loss of a worker, and a restart is safe to repeat.
-        .map_err(|error| ApiError::new(409, error.message));
+        // A rebalance soon follows the loss of a node, and a restart is safe to repeat.
+        .map_err(|error| if is_in_node { ApiError::new(409, error.message) } else { error });
     }
     call.herder.restart_task(&id).await?;
     Ok(empty(204))
