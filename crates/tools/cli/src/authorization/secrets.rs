@@ -11,8 +11,16 @@ use super::{Rights, Settings, acls_of, groups_of};
 
 /// Returns the principals who would lose Read on such a topic if these were protected.
 pub(crate) async fn readers(admin: &Admin) -> Result<BTreeSet<String>, Error> {
-    let (acls, settings) = (acls_of(admin).await?, Settings::read(admin).await?);
-    if settings.secrets.is_some() || admin.cluster().tenant().await?.is_some() {
+    if admin.cluster().tenant().await?.is_some() {
+        return Ok(BTreeSet::new());
+    }
+    let acls = match acls_of(admin).await {
+        // There is no authorizer.
+        Err(Error::Refused(_)) => return Ok(BTreeSet::new()),
+        acls => acls?,
+    };
+    let settings = Settings::read(admin).await?;
+    if settings.secrets.is_some() {
         return Ok(BTreeSet::new());
     }
     Ok(by_wildcard(Rights::new(acls, settings)?))

@@ -31,10 +31,15 @@ struct Access<'a> {
     tenants: Vec<TenantDescription>,
 }
 
-pub(super) async fn look(admin: &Admin, broker: i32, local: Option<&ServerConfig>) -> Vec<Finding> {
+fn of_secrets(readers: Result<BTreeSet<String>, Error>) -> Findings {
     let mut secrets = Findings::of("secrets");
-    // Without an authorizer, or the permission to see the ACLs, there is nobody to name.
-    let readers = Box::pin(secret_readers(admin)).await.unwrap_or_default();
+    let readers = readers.unwrap_or_else(|error| {
+        secrets.warning(
+            format!("cannot check who reads the topics with secrets: {error}"),
+            "Run the command on a broker, or with the --config of a super user.",
+        );
+        BTreeSet::new()
+    });
     secrets.affected(
         "an ACL for all topics gives the passwords of connectors and other stored secrets to",
         readers.iter().map(String::as_str),
@@ -44,6 +49,11 @@ pub(super) async fn look(admin: &Admin, broker: i32, local: Option<&ServerConfig
             system_topics::PROTECT_SECRETS
         ),
     );
+    secrets
+}
+
+pub(super) async fn look(admin: &Admin, broker: i32, local: Option<&ServerConfig>) -> Vec<Finding> {
+    let secrets = of_secrets(Box::pin(secret_readers(admin)).await);
     let Some(config) = local else { return secrets.all };
     let (mut of_ldap, mut findings) = (Findings::of("ldap"), Findings::of("upgrade"));
     let directory = directory::read(admin.cluster().env(), config, &mut of_ldap).await;
@@ -146,5 +156,17 @@ impl Findings {
         if !some.is_empty() {
             self.warning(format!("{what}: {}{more}", some.join(", ")), remedy);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_readers_of_secrets_are_a_warning() {
+        assert!(of_secrets(Ok(BTreeSet::new())).all.is_empty());
+        let found = of_secrets(Err(Error::Io(std::io::ErrorKind::TimedOut.into()))).all;
+        assert!(found[0].text.starts_with("cannot check who reads"));
     }
 }
