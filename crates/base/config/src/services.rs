@@ -5,7 +5,7 @@ use system_topics::{DECLARATIONS, Declaration};
 use crate::endpoint::{is_loopback, parse_host_port};
 use crate::static_config::{Origin, StaticConfig};
 
-pub(crate) const ENABLED: &str = "services.enabled";
+pub const ENABLED: &str = "services.enabled";
 pub(crate) const EXPOSE: &str = "services.expose";
 
 /// The names of the services that have listeners.
@@ -26,7 +26,12 @@ pub(crate) const NAMES: &[&str] = {
 
 /// Whether `services.enabled` names the service; `None` without that setting.
 pub fn is_named(settings: &StaticConfig, service: &Declaration) -> Option<bool> {
-    Some(settings.get(ENABLED)?.split(',').any(|name| name.trim() == service.name))
+    Some(is_in(settings.get(ENABLED)?, service))
+}
+
+/// Whether a value of `services.enabled` names the service.
+pub fn is_in(enabled: &str, service: &Declaration) -> bool {
+    enabled.split(',').any(|name| name.trim() == service.name)
 }
 
 /// Gives each enabled service its usual port on `host`, unless its listeners are set.

@@ -1,7 +1,6 @@
 //! How to authenticate and whom to trust, whichever server the shell talks to.
 
-use std::collections::BTreeMap;
-
+use cli::client_file::{self, Properties};
 use cli::discovery::Service;
 use env::Env;
 use sql_client::Server;
@@ -15,7 +14,7 @@ use crate::{Arguments, Error};
 const LOCAL_URLS: [&str; 2] = [LOCAL_URL, "https://localhost:8088"];
 
 pub(crate) struct Access {
-    properties: BTreeMap<String, String>,
+    properties: Properties,
     credentials: Option<Credentials>,
     /// The login is the one that `ottla start --secure` saved, which no other server may see.
     is_saved: bool,
@@ -26,17 +25,14 @@ pub(crate) struct Access {
 impl Access {
     pub(crate) fn new(env: &Env, arguments: &Arguments) -> Result<Self, Error> {
         let given = arguments.user.clone().zip(arguments.password.clone());
+        let given = given.map(|(name, password)| Credentials { name, password });
         let file = arguments.config_file.as_ref().map(|path| path.to_string_lossy());
         if arguments.url.is_none()
             && let Some(own) = Service::on_this_host(env, file.as_deref(), &system_topics::SQL)
         {
-            let mut properties = BTreeMap::new();
-            let pairs = own.properties.pairs();
-            properties.extend(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
             let is_saved = file.is_none() && given.is_none();
-            let given = given.map(|(name, password)| Credentials { name, password });
             let credentials = given.or(own.login);
-            return Ok(Access { properties, credentials, is_saved, url: own.url });
+            return Ok(Access { properties: own.properties, credentials, is_saved, url: own.url });
         }
         let url = arguments.url.as_deref().unwrap_or(LOCAL_URL);
         let saved = config::data_dir(|name| std::env::var(name).ok()).join("client.properties");
@@ -44,21 +40,16 @@ impl Access {
             && arguments.config_file.is_none()
             && arguments.user.is_none()
             && env.files().exists(&saved).unwrap_or(false);
-        let mut properties = BTreeMap::new();
+        let mut properties = Properties::default();
         if let Some(path) = arguments.config_file.as_ref().or_else(|| is_saved.then_some(&saved)) {
             let bytes =
                 env.files().read(path).map_err(|error| Error::file(path.display(), &error))?;
             let parsed = config::properties::parse(&bytes)
                 .map_err(|error| Error::file(path.display(), &error))?;
-            properties.extend(parsed.into_iter().map(|property| (property.name, property.value)));
+            parsed.into_iter().for_each(|property| properties.set(&property.name, property.value));
         }
-        let login = given.or_else(|| jaas_login(properties.get("sasl.jaas.config")?));
-        Ok(Access {
-            properties,
-            is_saved,
-            url: url.to_owned(),
-            credentials: login.map(|(name, password)| Credentials { name, password }),
-        })
+        let credentials = given.or_else(|| client_file::credentials(&properties));
+        Ok(Access { properties, credentials, is_saved, url: url.to_owned() })
     }
 
     pub(crate) fn server(&self, env: &Env, url: &str) -> Result<Server, Error> {
@@ -66,7 +57,7 @@ impl Access {
         let invalid =
             || Error::Usage("the server's URL must have the form http://host:port".to_owned());
         let target = Target::parse(&url).filter(|_| !url.contains('@')).ok_or_else(invalid)?;
-        let settings = tls::Settings::new(|name| self.properties.get(name).cloned());
+        let settings = client_file::tls_settings(&self.properties);
         let tls = target.is_tls.then(|| tls::Connector::checked(env.files(), settings));
         let tls = tls.transpose().map_err(|error| Error::Usage(error.to_string()))?;
         let credentials = self
@@ -75,9 +66,4 @@ impl Access {
             .filter(|_| !self.is_saved || url == self.url || LOCAL_URLS.contains(&url.as_str()));
         Ok(Server::new(env, &target, tls, credentials.map(Into::into)))
     }
-}
-
-fn jaas_login(line: &str) -> Option<(String, String)> {
-    let module = authentication::LoginModule::parse(line).ok()?;
-    Some((module.option("username")?.to_owned(), module.option("password")?.to_owned()))
 }

@@ -4,7 +4,7 @@ use client_core::ClientConfig;
 use env::Env;
 use kafka_tools::connect::client_config;
 use kafka_tools::error::Error;
-use kafka_tools::properties::Properties;
+pub use kafka_tools::properties::Properties;
 use security::LoginModule;
 use web::Credentials;
 

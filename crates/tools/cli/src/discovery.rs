@@ -2,6 +2,7 @@
 
 use client_core::{Admin, Cluster, ConfigEntry};
 use config::endpoint::{is_loopback, parse_host_port};
+use config::services;
 use env::Env;
 use kafka_tools::properties::Properties;
 use sorting::SharedSort as _;
@@ -61,10 +62,9 @@ impl Service {
         brokers.shared_sort_by_key(|it| (!it.0, !it.1));
         for (is_local, _, broker) in brokers {
             let settings = broker_settings(admin, broker.node_id).await?;
-            let enabled = settings.iter().find(|it| &*it.name == "services.enabled");
+            let enabled = settings.iter().find(|it| &*it.name == services::ENABLED);
             let enabled = enabled.and_then(|it| it.value.as_deref());
-            let is_on =
-                enabled.is_none_or(|all| all.split(',').any(|it| it.trim() == service.name));
+            let is_on = enabled.is_none_or(|all| services::is_in(all, service));
             // Ottla lists a setting of its own only if somebody has set it.
             let urls = match settings.iter().find(|it| &*it.name == listener.setting) {
                 Some(setting) => setting.value.as_deref().unwrap_or_default(),
