@@ -132,7 +132,7 @@ class RabbitMq(Server):
         (self.folder / "rabbitmq.conf").write_text("".join(f"{k} = {v}\n" for k, v in self.settings.items()))
         (self.folder / "plugins").write_text(f"[{plugins}].")
         home = rabbitmq_home()
-        environment = {
+        self.environment = {
             "HOME": self.folder,
             "PATH": f"{home / 'bin'}:{os.environ['PATH']}",
             "ERL_EPMD_ADDRESS": "127.0.0.1",
@@ -147,10 +147,14 @@ class RabbitMq(Server):
             "RABBITMQ_LOG_BASE": self.folder / "logs",
             "RABBITMQ_PID_FILE": self.folder / "pid",
         }
-        with (self.folder / "server.log").open("wb") as log:
+        self.launch()
+
+    def launch(self) -> None:
+        """Starts the process, also again after `shut_down`."""
+        with (self.folder / "server.log").open("ab") as log:
             self.process = subprocess.Popen(
-                [home / "lib" / "rabbitmq" / "sbin" / "rabbitmq-server"],
-                env={**os.environ, **{name: str(value) for name, value in environment.items()}},
+                [rabbitmq_home() / "lib" / "rabbitmq" / "sbin" / "rabbitmq-server"],
+                env={**os.environ, **{name: str(value) for name, value in self.environment.items()}},
                 cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -161,6 +165,11 @@ class RabbitMq(Server):
     def is_ready(self) -> bool:
         assert self.process.poll() is None, f"RabbitMQ ended, see {self.folder / 'server.log'}"
         return is_listening(self.amqp_port)
+
+    def shut_down(self) -> None:
+        """The script passes SIGTERM on to Erlang, and waits for it."""
+        self.process.terminate()
+        self.process.wait(TIMEOUT_SECONDS)
 
     def stop(self) -> None:
         """Erlang is a child of the script that was started."""

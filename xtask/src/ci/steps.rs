@@ -335,6 +335,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("amqp", "queues/test_amqp.py", "amqp-server node crates/ottla/src/services/").takes(18).seeded(100, "AMQP_SEED_OFFSET={from}"),
     suite("amqp-access", "queues/test_amqp_access.py", "amqp-server node crates/ottla/src/services/").takes(2),
     suite("amqp-groups", "queues/test_amqp_groups.py", "amqp-server node").takes(2),
+    suite("amqp-restarts", "queues/test_amqp_restarts.py", "amqp-server node").takes(7),
     suite("amqp-topics", "queues/test_amqp_topics.py", "amqp-server node").takes(2),
     suite("amqp-sessions", "queues/test_amqp_sessions.py", "amqp-server node").takes(3),
     suite("amqp-management", "queues/test_management.py", "amqp-server console cli").takes(3),
