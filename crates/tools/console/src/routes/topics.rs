@@ -2,7 +2,7 @@
 
 use web::api::Route;
 
-use super::{change, get};
+use super::{asking, change, get, text};
 use crate::api::{policies, settings, tables, topics};
 use crate::call::Action;
 
@@ -26,10 +26,11 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         |call| Box::pin(topics::show(call)),
         "Get a topic with its partitions and consumer groups",
     ),
-    get(
+    asking(
         "/api/topic-dependents",
         |call| Box::pin(topics::dependents(call)),
-        "List the jobs and groups that depend on the comma-separated `topics`",
+        "List the jobs and groups that depend on topics",
+        &[text("topics", "their names, separated by commas")],
     ),
     change(
         ("DELETE", TOPIC),
