@@ -184,7 +184,7 @@ impl Topics {
                 let is_fixed = it.read_only
                     || it.is_sensitive
                     || it.name == *system_topics::settings::MIRROR_LINK
-|| it.name == *system_topics::settings::PROTECTION
+                    || it.name == *system_topics::settings::PROTECTION
                     // The copy has other offsets, and Apache Kafka would reject these settings.
                     || system_topics::jobs::is_topic_setting(&it.name);
                 if is_fixed
