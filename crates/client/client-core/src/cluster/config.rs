@@ -36,6 +36,11 @@ pub fn node_of_member(id: &str) -> Option<i32> {
     id.rsplit_once(NODE_SUFFIX)?.1.parse().ok()
 }
 
+/// The same for the member id in a classic group: the client id, and the five parts of a UUID.
+pub fn node_of_classic_member(member_id: &str) -> Option<i32> {
+    node_of_member(member_id.rsplitn(6, '-').nth(5)?)
+}
+
 impl ClientConfig {
     /// Creates settings with the timeouts of the Java client.
     ///

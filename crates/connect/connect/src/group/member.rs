@@ -219,7 +219,7 @@ impl Protocol {
                 is_member: true,
                 is_leader,
                 leader_url: assignment.leader_url.clone(),
-                leader_node: node_of(&assignment.leader),
+                leader_node: client_core::node_of_classic_member(&assignment.leader),
                 generation: membership.generation_id(),
                 units: state.units.clone(),
                 owners: if is_leader { state.owners.clone() } else { BTreeMap::new() },
@@ -306,11 +306,6 @@ impl GroupProtocol for Protocol {
         });
         assignments.collect()
     }
-}
-
-/// A member ID is the client ID, which names the member's node, and the five parts of a UUID.
-fn node_of(member_id: &str) -> Option<i32> {
-    client_core::node_of_member(member_id.rsplitn(6, '-').nth(5)?)
 }
 
 /// The addresses of the workers that run something after a round.

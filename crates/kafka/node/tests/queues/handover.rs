@@ -113,7 +113,9 @@ fn a_stopping_leader_waits_for_a_kafka_consumer_and_gives_it_nothing_new() {
         let working = Box::pin(async {
             world.env.sleep(seconds(2)).await;
             world.send_values(&["b"]).await;
-            // This poll accepts the first record.
+            consumer.commit().await.expect("acknowledged");
+            assert!(consumer.take_acknowledged().iter().all(|it| it.result.is_ok()));
+            // If the stopping leader delivered this one, it would be held for too long.
             assert_eq!(values(&consumer.poll(seconds(60)).await.expect("records")), ["b"]);
             world.env.sleep(seconds(10)).await;
             consumer.commit().await.expect("acknowledged");

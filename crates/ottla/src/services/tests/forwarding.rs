@@ -153,9 +153,9 @@ fn with_default_listeners_users_and_tenants_use_any_node() {
         use_each_node(&worlds, ACME).await;
         produce_through_each_node(&worlds, NODE).await;
         produce_through_each_node(&worlds, ACME).await;
-        let relay = [(Str::from_static(system_topics::SCHEMA_REQUESTS), 0)];
-        let ends = admin.offsets(relay.into_iter().collect(), -1, false).await.unwrap();
-        assert!(ends.into_iter().all(|(_, end)| matches!(end, Ok(0))), "the relay topic was used");
+        let relay = vec![(Str::from_static(system_topics::SCHEMA_REQUESTS), 0)];
+        let ends = admin.offsets(relay, -1, false).await.unwrap();
+        assert!(ends.values().all(|end| matches!(end, Ok(0))), "the relay topic was used");
         for world in &worlds {
             let (status, _) =
                 world.ask(8083, Some("eve:pw"), (Method::DELETE, "/connectors/c"), "").await;
@@ -341,7 +341,7 @@ fn forwarding_needs_cluster_action_and_does_not_replace_the_login() {
 }
 
 /// A service with logins and without a listener, which calls itself `HOST:1`.
-static PRIVATE: Service = Service {
+const PRIVATE: Service = Service {
     declaration: &system_topics::EVICTION,
     needs: &[],
     is_required: true,
@@ -375,11 +375,10 @@ async fn start_private(host: Host<'_>, running: &mut Running) -> Result<(), node
 }
 
 async fn host_private(world: &World) -> (Services, Arc<dyn Nodes>) {
-    static ALL: [&Service; 1] = [&PRIVATE];
     let (config, loggers) =
         (world.node.broker_view().unwrap().config().unwrap(), node::Loggers::none());
     let services =
-        Box::pin(Services::start(&ALL, &world.env, &config, &world.node, &loggers)).await;
+        Box::pin(Services::start(&[PRIVATE], &world.env, &config, &world.node, &loggers)).await;
     (services.expect("the service starts"), STARTED.lock().unwrap().take().unwrap())
 }
 
