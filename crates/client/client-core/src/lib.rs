@@ -13,6 +13,7 @@ mod ignored_properties;
 mod impersonation;
 mod import;
 mod kerberos;
+pub mod lag;
 mod lease;
 mod membership;
 mod permissions;

@@ -32,6 +32,7 @@ use crate::api_kind::is_lookup;
 use crate::connection::{Connection, Dialing, Outgoing, decode};
 use crate::consumer::TopicPartition;
 use crate::error::{Error, check};
+use crate::lag::LagMeter;
 use crate::retry_log::RetryLog;
 
 /// The endpoint type of controllers in DescribeCluster.
@@ -57,6 +58,7 @@ struct Inner {
     connections: Pool,
     multiplexer: Multiplexer,
     sender: OnceLock<Sender>,
+    lag_meter: LagMeter,
 }
 
 /// This client's identity, as the brokers report it. Apache Kafka reports neither field.
@@ -95,6 +97,7 @@ impl Cluster {
             connections: Pool::default(),
             multiplexer: Multiplexer::default(),
             sender: OnceLock::new(),
+            lag_meter: LagMeter::default(),
         }))
     }
 
@@ -111,6 +114,7 @@ impl Cluster {
             connections: self.0.connections.separate(),
             multiplexer: Multiplexer::default(),
             sender: OnceLock::new(),
+            lag_meter: LagMeter::default(),
         }))
     }
 
@@ -133,6 +137,11 @@ impl Cluster {
     /// Returns whether the cluster is known to have more than one broker.
     pub(crate) fn has_several_brokers(&self) -> bool {
         self.0.servers.broker_count().is_some_and(|count| count > 1)
+    }
+
+    /// The meter whose cache all users of this client share.
+    pub fn lag_meter(&self) -> &LagMeter {
+        &self.0.lag_meter
     }
 
     pub fn env(&self) -> &Env {

@@ -17,7 +17,7 @@ const NO_COMPLETE_RECORD: &str = "Failed to make progress reading messages. Rece
 
 /// The fetched data of one partition. Only one batch at a time is decompressed.
 #[derive(Debug)]
-pub(super) struct Fetched {
+pub(crate) struct Fetched {
     bytes: Bytes,
     /// The aborted transactions. The one with the highest first offset comes first.
     aborted: Vec<AbortedTransaction>,
@@ -36,7 +36,7 @@ pub(super) struct Fetched {
 }
 
 impl Fetched {
-    pub(super) fn new(
+    pub(crate) fn new(
         bytes: Bytes,
         position: i64,
         aborted: Option<Vec<AbortedTransaction>>,
@@ -67,7 +67,7 @@ impl Fetched {
     }
 
     /// Returns the next record, and the offset after it. Without a record, all have been returned.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         (topic, partition): (&Str, i32),
         config: &ConsumerConfig,

@@ -6,7 +6,7 @@ mod config;
 mod events;
 mod fetch;
 mod fetch_session;
-mod fetched;
+pub(crate) mod fetched;
 mod group;
 mod joining;
 pub(crate) mod offsets;

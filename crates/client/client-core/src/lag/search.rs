@@ -1,0 +1,194 @@
+//! Fetches the next record of each group from one leader.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use parking_lot::Mutex;
+use sorting::CollectMap as _;
+use wire::messages::fetch_response::PartitionData;
+use wire::offset_spec::{EARLIEST, LATEST};
+use wire::{ApiKey, ErrorCode, Uuid};
+
+use super::log_times::LogTimes;
+use crate::consumer::fetched::Fetched;
+use crate::{
+    Admin, Cluster, ConsumerConfig, Error, Isolation, Partitions, TopicPartition, raw_fetch,
+};
+
+/// The last version of Fetch with topic names.
+const BY_NAME: i16 = 12;
+/// A search begins with few bytes, and asks for 16 times as many whenever it finds no record.
+const FIRST_BYTES: i32 = 4 << 10;
+const RESPONSE_BYTES_MAX: i32 = 1 << 20;
+const PARTITIONS_MAX: usize = 128;
+/// After this many bytes, records that have just arrived are not read. That bounds the cost of the
+/// groups that keep up, whose offsets are new in every measurement.
+const RECENT_BYTES_MAX: usize = 1 << 20;
+/// Each denied fetch is an event in the audit log.
+const DENIED_PAUSE_MS: i64 = 600_000;
+
+/// A partition in one measurement.
+#[derive(Debug, Default)]
+pub(super) struct Lookup {
+    /// The offsets of the groups.
+    pub(super) offsets: BTreeSet<i64>,
+    /// The topic ID and the leader epoch.
+    pub(super) identity: (Uuid, i32),
+    pub(super) high_watermark: Option<i64>,
+    /// The offsets that a consumer can read; `None` unless the leader has reported them.
+    pub(super) readable: Option<Range<i64>>,
+}
+
+struct Search {
+    /// The offset of the group.
+    from: i64,
+    fetch_offset: i64,
+    bytes_max: i32,
+    is_recent: bool,
+}
+
+/// Keeps each result at once, so a measurement that times out is continued by the next one.
+pub(super) struct LeaderSearch<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) leader: i32,
+    pub(super) lookups: Partitions<&'a mut Lookup>,
+    pub(super) logs: &'a Mutex<Partitions<LogTimes>>,
+}
+
+impl LeaderSearch<'_> {
+    pub(super) async fn run(mut self) -> Result<(), Error> {
+        self.list_offsets().await?;
+        let (mut pending, mut bytes_read) = (self.searches(), 0);
+        loop {
+            pending.retain(|_, searches| {
+                searches.retain(|search| !search.is_recent || bytes_read < RECENT_BYTES_MAX);
+                !searches.is_empty()
+            });
+            // A request can name a partition only once.
+            let mut round = Vec::new();
+            for (at, searches) in pending.iter_mut().take(PARTITIONS_MAX) {
+                round.extend(searches.pop().map(|search| (at.clone(), search)));
+            }
+            if round.is_empty() {
+                return Ok(());
+            }
+            let mut responses = self.fetch(&round).await?;
+            let bytes: usize = responses.values().map(|it| raw_fetch::batches(it).len()).sum();
+            bytes_read += bytes;
+            for (place, (at, search)) in round.into_iter().enumerate() {
+                let Some(data) = responses.remove(&at) else { continue };
+                let Some(next) = self.read(&at, &search, data) else { continue };
+                // The first partition gets a batch of any size, unless it waits for tiered storage
+                // and the records of others end that wait.
+                if place > 0 || bytes > 0 {
+                    let bytes_max = (search.bytes_max * 16).min(RESPONSE_BYTES_MAX);
+                    let search = Search { fetch_offset: next, bytes_max, ..search };
+                    pending.entry(at).or_default().insert(0, search);
+                }
+            }
+        }
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.cluster.env().clock().wall_ms()
+    }
+
+    async fn list_offsets(&mut self) -> Result<(), Error> {
+        let admin = Admin::new(self.cluster);
+        let [earliest, latest] = [EARLIEST, LATEST]
+            .map(|spec| self.lookups.keys().map(|at| (at.clone(), spec)).collect_map());
+        let starts = admin.list_offsets_at(self.leader, earliest, false).await?;
+        let ends = admin.list_offsets_at(self.leader, latest, false).await?;
+        for (at, lookup) in &mut self.lookups {
+            if let (Some(Ok(start)), Some(Ok(end))) = (starts.get(at), ends.get(at)) {
+                lookup.high_watermark = Some(end.offset);
+                lookup.readable = Some(start.offset..end.offset);
+            }
+        }
+        Ok(())
+    }
+
+    fn searches(&self) -> Partitions<Vec<Search>> {
+        let (mut logs, now_ms) = (self.logs.lock(), self.now_ms());
+        let mut pending = Partitions::new();
+        for (at, lookup) in &self.lookups {
+            let Some(readable) = &lookup.readable else { continue };
+            let log = log_of(&mut logs, at);
+            log.set_identity(lookup.identity);
+            log.add_end(readable.end, now_ms);
+            if log.denied_ms.is_some_and(|time| now_ms - time < DENIED_PAUSE_MS) {
+                continue;
+            }
+            let searches = lookup.offsets.iter().filter_map(|&from| {
+                let fetch_offset = log.fetch_offset(from, readable, now_ms)?;
+                let is_recent = log.recent(fetch_offset, now_ms).is_some();
+                Some(Search { from, fetch_offset, bytes_max: FIRST_BYTES, is_recent })
+            });
+            pending.insert(at.clone(), searches.collect());
+        }
+        pending
+    }
+
+    async fn fetch(
+        &self,
+        round: &[(TopicPartition, Search)],
+    ) -> Result<Partitions<PartitionData>, Error> {
+        // A broker still waits for tiered storage.
+        let mut request = raw_fetch::request(0);
+        request.max_bytes = RESPONSE_BYTES_MAX;
+        request.isolation_level = Isolation::ReadCommitted.code();
+        for ((topic, index), search) in round {
+            let position = raw_fetch::position(*index, search.fetch_offset, search.bytes_max);
+            raw_fetch::add(&mut request, topic.clone(), Uuid::ZERO, position);
+        }
+        let connection = self.cluster.broker(self.leader).await?;
+        let version = connection.version(ApiKey::Fetch, BY_NAME)?;
+        let timeout = self.cluster.config().request_timeout;
+        let mut responses = Partitions::new();
+        for topic in connection.call_version(&request, version, timeout).await?.responses {
+            for data in topic.partitions {
+                responses.insert((topic.topic.clone(), data.partition_index), data);
+            }
+        }
+        Ok(responses)
+    }
+
+    /// Keeps what a response shows. Returns where to continue, unless the search has ended.
+    fn read(&mut self, at: &TopicPartition, search: &Search, data: PartitionData) -> Option<i64> {
+        let now_ms = self.now_ms();
+        if data.error_code == ErrorCode::TopicAuthorizationFailed.code() {
+            log_of(&mut self.logs.lock(), at).denied_ms = Some(now_ms);
+        }
+        if data.error_code != 0 {
+            return None;
+        }
+        let readable = self.lookups.get_mut(at)?.readable.as_mut()?;
+        if data.last_stable_offset >= 0 {
+            readable.end = readable.end.min(data.last_stable_offset);
+        }
+        let (bytes, mut offset) = (raw_fetch::batches(&data), search.fetch_offset);
+        let has_batch = records::batches(&bytes).next().is_some();
+        if has_batch {
+            let config =
+                ConsumerConfig { isolation: Isolation::ReadCommitted, ..ConsumerConfig::default() };
+            let mut fetched = Fetched::new(bytes, offset, data.aborted_transactions);
+            let (record, next) = fetched.next((&at.0, at.1), &config).ok()?;
+            offset = record.as_ref().map_or(next, |record| record.offset);
+            let timestamp = record.map(|record| record.timestamp);
+            log_of(&mut self.logs.lock(), at).add_read(search.from, offset, timestamp, now_ms);
+            if timestamp.is_some() {
+                return None;
+            }
+        }
+        (offset < readable.end).then_some(offset)
+    }
+}
+
+/// Returns a partition's entry, whose key does not keep a response in memory.
+pub(super) fn log_of<'a>(
+    logs: &'a mut Partitions<LogTimes>,
+    at: &TopicPartition,
+) -> &'a mut LogTimes {
+    let key = if logs.contains_key(at) { at.clone() } else { (at.0.detach(), at.1) };
+    logs.entry(key).or_default()
+}
