@@ -1,16 +1,16 @@
-//! Consumer group lag, in records and in time.
+//! Consumer group lag in offsets. Time lag is measured by `client_core::lag`.
 //!
-//! Lag is measured on demand, for a client or `/metrics`. Shards return their offsets in pages, so
-//! that other requests can run in between. A record's timestamp is looked up once per new offset.
+//! Lag is measured on demand, for `/metrics`. Shards return their offsets in pages, so that other
+//! requests can run in between.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use coordination::Status;
 use group::{Survey, SurveyPage, SurveyedGroup};
-use replication::{Partition, Replicas};
-use wire::{Str, Uuid};
+use replication::Replicas;
+use wire::Str;
 
 use crate::state::Broker;
 
@@ -31,14 +31,7 @@ pub struct PartitionLag {
     pub committed_offset: i64,
     /// Records up to the high watermark; `None` if the partition's leader did not report it.
     pub records: Option<i64>,
-    /// Milliseconds between the timestamp of the record at the committed offset and that of the
-    /// last one; 0 at the end, else `None` where this broker does not lead the partition.
-    pub time_ms: Option<i64>,
 }
-
-/// Timestamps by topic, partition and offset. Only those that the last measurement used are kept,
-/// so at most two for each committed offset.
-pub(crate) type KnownTimes = HashMap<(Uuid, i32, i64), Option<i64>>;
 
 /// High watermarks by topic and partition.
 type EndOffsets = BTreeMap<(Str, i32), i64>;
@@ -107,25 +100,18 @@ impl Broker {
     }
 
     fn measure(&self, groups: Vec<SurveyedGroup>, remote_ends: &EndOffsets) -> Vec<GroupLag> {
-        let mut known = self.known_times.lock();
-        let (replicas, now) = (&*self.replicas, KnownTimes::new());
-        let mut look = Look { replicas, remote_ends, before: &known, now };
-        let lags = groups.into_iter().map(|group| look.group(group)).collect();
-        let now = look.now;
-        *known = now;
-        lags
+        let look = Look { replicas: &self.replicas, remote_ends };
+        groups.into_iter().map(|group| look.group(group)).collect()
     }
 }
 
 struct Look<'a> {
     replicas: &'a Replicas,
     remote_ends: &'a EndOffsets,
-    before: &'a KnownTimes,
-    now: KnownTimes,
 }
 
 impl Look<'_> {
-    fn group(&mut self, group: SurveyedGroup) -> GroupLag {
+    fn group(&self, group: SurveyedGroup) -> GroupLag {
         let SurveyedGroup { group_id, members, topics } = group;
         let topics = topics.into_iter().map(|(topic, offsets)| {
             let lags = offsets.into_iter().map(|(index, offset)| self.one(&topic, index, offset));
@@ -135,38 +121,16 @@ impl Look<'_> {
         GroupLag { group_id, members, topics: topics.collect() }
     }
 
-    fn one(&mut self, topic: &Str, index: i32, committed_offset: i64) -> PartitionLag {
+    fn one(&self, topic: &Str, index: i32, committed_offset: i64) -> PartitionLag {
         let local = self.replicas.get(topic, index).ok();
         let lag_to = |end: i64| {
             let jumps = local.iter().flat_map(|replica| replica.jumps(committed_offset..end));
             (end - committed_offset - jumps.map(|jump| jump.end - jump.start).sum::<i64>()).max(0)
         };
-        let led = local.clone().filter(|replica| replica.is_leader());
-        let Some(replica) = led else {
-            let records = self.remote_ends.get(&(topic.clone(), index)).map(|end| lag_to(*end));
-            let time_ms = records.filter(|records| *records == 0);
-            return PartitionLag { index, committed_offset, records, time_ms };
+        let end = match local.as_ref().filter(|replica| replica.is_leader()) {
+            Some(replica) => Some(replica.high_watermark()),
+            None => self.remote_ends.get(&(topic.clone(), index)).copied(),
         };
-        let high_watermark = replica.high_watermark();
-        let records = lag_to(high_watermark);
-        let time_ms = match records {
-            0 => Some(0),
-            _ => self.time_between(&replica, committed_offset, high_watermark - 1),
-        };
-        PartitionLag { index, committed_offset, records: Some(records), time_ms }
-    }
-
-    fn time_between(&mut self, replica: &Partition, from: i64, to: i64) -> Option<i64> {
-        let (from, to) = (self.time_at(replica, from)?, self.time_at(replica, to)?);
-        // Clients choose timestamps, so a later record may have an earlier one.
-        Some((to - from).max(0))
-    }
-
-    fn time_at(&mut self, replica: &Partition, offset: i64) -> Option<i64> {
-        let key = (replica.topic_id(), replica.index(), offset);
-        let known = self.now.get(&key).or_else(|| self.before.get(&key)).copied();
-        let time = known.unwrap_or_else(|| replica.time_at(offset));
-        self.now.insert(key, time);
-        time
+        PartitionLag { index, committed_offset, records: end.map(lag_to) }
     }
 }

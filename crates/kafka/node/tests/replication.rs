@@ -437,6 +437,11 @@ fn the_lag_of_a_group_is_known_where_another_broker_leads_the_partition() {
         let labels = format!("{{consumergroup=\"{group}\",topic=\"t\",partition=\"0\"}}");
         let lag = format!("kafka_consumergroup_lag{labels} 3\n");
         assert!(page.contains(&lag), "{page}");
+        env.sleep(Duration::from_secs(10)).await;
+        let (_, page) = http::get(&env, addresses[0], "/metrics").await;
+        let name = format!("kafka_consumergroup_lag_ms{labels} ");
+        let ms = page.lines().find_map(|line| line.strip_prefix(&name)?.parse::<i64>().ok());
+        assert!(ms > Some(9_000), "{page}");
     });
 }
 

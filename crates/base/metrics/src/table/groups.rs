@@ -22,11 +22,11 @@ metrics! {
     LAG: Gauge "kafka_consumergroup_lag" in "records" ["consumergroup", "topic", "partition"];
     /// Total lag of a group in a topic, over the partitions where it is known.
     LAG_SUM: Gauge "kafka_consumergroup_lag_sum" in "records" ["consumergroup", "topic"];
-    /// Time lag: timestamp difference between the last record and the one at the committed offset;
-    /// 0 if caught up, -1 if unknown.
+    /// Time lag: how long the next record that the group would get has waited;
+    /// 0 if there is none, -1 if unknown.
     LAG_MS: Gauge "kafka_consumergroup_lag_ms" in "ms" ["consumergroup", "topic", "partition"];
     /// Time lag in seconds; omitted if unknown.
     LAG_SECONDS: Gauge "kafka_consumer_lag_seconds" in "s" ["consumergroup", "topic", "partition"];
-    /// Maximum time lag of a group in a topic.
+    /// Maximum time lag of a group in a topic; -1 instead of 0 if that of a partition is unknown.
     LAG_MS_MAX: Gauge "kafka_consumergroup_lag_ms_max" in "ms" ["consumergroup", "topic"];
 }

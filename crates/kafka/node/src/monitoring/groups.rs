@@ -28,29 +28,23 @@ struct InTopic<'a> {
 struct Sums {
     offsets: i64,
     records: i64,
-    time_ms: i64,
 }
 
 type Of<T> = fn(&T) -> i64;
 
-const OF_OFFSETS: [(&Metric<3>, Of<PartitionLag>); 3] = [
+const OF_OFFSETS: [(&Metric<3>, Of<PartitionLag>); 2] = [
     (&table::GROUP_OFFSET, |lag| lag.committed_offset),
     (&table::LAG, |lag| lag.records.unwrap_or(-1)),
-    (&table::LAG_MS, |lag| lag.time_ms.unwrap_or(-1)),
 ];
 
-const OF_TOPICS: [(&Metric<2>, Of<Sums>); 3] = [
-    (&table::GROUP_OFFSET_SUM, |sums| sums.offsets),
-    (&table::LAG_SUM, |sums| sums.records),
-    (&table::LAG_MS_MAX, |sums| sums.time_ms),
-];
+const OF_TOPICS: [(&Metric<2>, Of<Sums>); 2] =
+    [(&table::GROUP_OFFSET_SUM, |sums| sums.offsets), (&table::LAG_SUM, |sums| sums.records)];
 
 fn in_topic<'a>(group: &'a str, topic: &'a str, lags: &[PartitionLag]) -> InTopic<'a> {
     let sum = |of: fn(&PartitionLag) -> i64| lags.iter().map(of).fold(0, i64::saturating_add);
     let figures = Sums {
         offsets: sum(|lag| lag.committed_offset),
         records: sum(|lag| lag.records.unwrap_or(0)),
-        time_ms: lags.iter().filter_map(|lag| lag.time_ms).max().unwrap_or(-1),
     };
     InTopic { group, topic, figures }
 }
@@ -93,11 +87,7 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut Lef
         let sample = |lag: &PartitionLag| figure(lag).into();
         page.each(metric, &single, |o| Some(([o.group, o.topic, &o.index], sample(&o.lag)))).await;
     }
-    let seconds = |lag: &PartitionLag| lag.time_ms.map(|ms| (ms as f64 / 1000.0).into());
-    page.each(&table::LAG_SECONDS, &single, |o| {
-        Some(([o.group, o.topic, &o.index], seconds(&o.lag)?))
-    })
-    .await;
+    super::time_lag::write(sources, shown, page).await;
 }
 
 fn write_shards(shards: &[(i32, Status)], text: &mut Text) {

@@ -23,6 +23,7 @@ mod routes;
 mod sources;
 mod tenants;
 mod tiered;
+mod time_lag;
 mod topics;
 mod window;
 

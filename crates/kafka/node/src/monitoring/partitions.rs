@@ -44,7 +44,7 @@ struct Replica {
     is_shown: bool,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Led {
     leader: i32,
     replicas: usize,
@@ -90,14 +90,18 @@ const OF_LED: [(&Metric<2>, Of<Led>); 5] = [
 ];
 
 /// What kafka_exporter tells of each partition, except of those of internal topics.
-const EXPORTED: [(&Metric<2>, Of<(Led, PartitionFigures)>); 7] = [
-    (&table::CURRENT_OFFSET, |(_, figures)| figures.high_watermark),
-    (&table::OLDEST_OFFSET, |(_, figures)| figures.log_start_offset),
-    (&table::PARTITION_LEADER, |(led, _)| led.leader.into()),
-    (&table::PARTITION_REPLICAS, |(led, _)| saturating(led.replicas)),
-    (&table::PARTITION_IN_SYNC_REPLICA, |(led, _)| saturating(led.in_sync)),
-    (&table::PARTITION_LEADER_IS_PREFERRED, |(led, _)| led.is_preferred.into()),
-    (&table::TOPIC_PARTITION_UNDER_REPLICATED, |(led, _)| led.is_under_replicated().into()),
+const EXPORTED_OFFSETS: [(&Metric<2>, Of<PartitionFigures>); 2] = [
+    (&table::CURRENT_OFFSET, |figures| figures.high_watermark),
+    (&table::OLDEST_OFFSET, |figures| figures.log_start_offset),
+];
+
+/// What it also reports of an offline partition.
+const EXPORTED: [(&Metric<2>, Of<Led>); 5] = [
+    (&table::PARTITION_LEADER, |led| led.leader.into()),
+    (&table::PARTITION_REPLICAS, |led| saturating(led.replicas)),
+    (&table::PARTITION_IN_SYNC_REPLICA, |led| saturating(led.in_sync)),
+    (&table::PARTITION_LEADER_IS_PREFERRED, |led| led.is_preferred.into()),
+    (&table::TOPIC_PARTITION_UNDER_REPLICATED, |led| led.is_under_replicated().into()),
 ];
 
 /// Replicas looked at before others of the thread have their turn.
@@ -141,6 +145,41 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut Lef
     write_topics(&image, node_id, selection.entities_max, page).await;
     replicas.retain(|replica| replica.is_shown);
     write_each(&replicas, page).await;
+    let mut exported = offline_partitions(&image, node_id);
+    exported.retain(|(topic, ..)| selection.has_partitions_of(topic));
+    exported.truncate(selection.entities_max);
+    for replica in replicas {
+        if let Some(led) = replica.led.filter(|led| !led.is_internal) {
+            exported.push((replica.topic, replica.index, led));
+        }
+    }
+    for (metric, value) in EXPORTED {
+        page.each(metric, &exported, |it| Some(([&*it.0, &*it.1], value(&it.2).into()))).await;
+    }
+}
+
+/// The active broker with the lowest ID reports the partitions that have no leader to do so.
+fn reports_offline(image: &Image, node_id: i32) -> bool {
+    image.cluster.brokers.keys().find(|id| image.cluster.is_active(**id)) == Some(&node_id)
+}
+
+fn offline_partitions(image: &Image, node_id: i32) -> Vec<(Str, String, Led)> {
+    let mut offline = Vec::new();
+    if !reports_offline(image, node_id) {
+        return offline;
+    }
+    for topic in image.topics.sorted_by_name().into_iter().filter(|it| !is_internal(&it.name)) {
+        for (index, known) in topic.partitions().filter(|(_, it)| !it.has_leader()) {
+            let led = Led {
+                leader: known.leader,
+                replicas: known.replicas.len(),
+                in_sync: known.isr.len(),
+                ..Led::default()
+            };
+            offline.push((topic.name.clone(), index.to_string(), led));
+        }
+    }
+    offline
 }
 
 fn saturating(value: impl TryInto<i64>) -> i64 {
@@ -185,8 +224,12 @@ fn write_sums(replicas: &[Replica], offline: usize, text: &mut Text) {
 }
 
 async fn write_topics(image: &Image, node_id: i32, max: usize, page: &mut Page) {
-    let led =
-        |topic: &metadata::Topic| topic.partition(0).is_some_and(|first| first.leader == node_id);
+    let with_offline = reports_offline(image, node_id);
+    let led = |topic: &metadata::Topic| {
+        topic
+            .partition(0)
+            .is_some_and(|it| it.leader == node_id || (with_offline && !it.has_leader()))
+    };
     let topics = image.topics.sorted_by_name();
     let topics: Vec<_> = topics
         .into_iter()
@@ -217,10 +260,10 @@ async fn write_each(replicas: &[Replica], page: &mut Page) {
         r.led.map(|_| ([&*r.topic, &*r.index], lag.into()))
     })
     .await;
-    for (metric, value) in EXPORTED {
+    for (metric, value) in EXPORTED_OFFSETS {
         page.each(metric, replicas, |r| {
-            let led = r.led.filter(|led| !led.is_internal)?;
-            Some(([&*r.topic, &*r.index], value(&(led, r.figures.clone())).into()))
+            r.led.filter(|led| !led.is_internal)?;
+            Some(([&*r.topic, &*r.index], value(&r.figures).into()))
         })
         .await;
     }

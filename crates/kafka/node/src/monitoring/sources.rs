@@ -1,6 +1,6 @@
 //! What is looked at.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use broker::Broker;
@@ -37,6 +37,8 @@ pub(crate) struct Sources {
     pub(crate) parts: Parts,
     pub(crate) selection: Selection,
     pub(crate) unclean_elections: Arc<Counter>,
+    /// Created by the first scrape that finds a group.
+    pub(super) lag_client: OnceLock<client_core::Cluster>,
     earlier: Mutex<Earlier>,
 }
 
@@ -76,7 +78,14 @@ impl Sources {
             judged: None,
         };
         let earlier = Mutex::new(earlier);
-        Self { env: env.clone(), parts, selection, unclean_elections, earlier }
+        Self {
+            env: env.clone(),
+            parts,
+            selection,
+            unclean_elections,
+            lag_client: OnceLock::new(),
+            earlier,
+        }
     }
 
     pub(crate) fn earlier(&self) -> MutexGuard<'_, Earlier> {
