@@ -1,22 +1,30 @@
 //! Computes the lag of any job that has a group, with the caller's permissions.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client_core::{Admin, BoxFuture};
+use client_core::lag::{GroupLag, list_groups};
+use client_core::{Admin, BoxFuture, Cluster};
 use futures_util::future::join_all;
 use wire::Str;
 use wire::offset_spec::{EARLIEST, LATEST};
 
 use crate::{Endpoint, JobStatus};
 
-/// For all jobs together.
+/// For each of the two lags, of all jobs together.
 const TIMEOUT: Duration = Duration::from_secs(5);
+const LIST_TIMEOUT: Duration = Duration::from_millis(1_500);
 const CONCURRENT_JOBS: usize = 32;
 
 /// Fills in the lags that the brokers did not report. Those that cannot be read stay unknown.
 pub fn add_lag<'a>(admin: &'a Admin, jobs: &'a mut [JobStatus]) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         let env = admin.cluster().env();
+        tokio::select! {
+            biased;
+            () = add_time_lag(admin.cluster(), jobs) => {}
+            () = env.sleep(TIMEOUT) => {}
+        }
         let deadline = env.now() + TIMEOUT;
         for chunk in jobs.chunks_mut(CONCURRENT_JOBS) {
             let mut requests = Vec::new();
@@ -32,6 +40,44 @@ pub fn add_lag<'a>(admin: &'a Admin, jobs: &'a mut [JobStatus]) -> BoxFuture<'a,
             }
         }
     })
+}
+
+async fn add_time_lag(cluster: &Cluster, jobs: &mut [JobStatus]) {
+    let (mut ids, mut topics) = (BTreeSet::new(), BTreeSet::new());
+    for job in jobs.iter().filter(|job| job.lag_ms.is_none()) {
+        if let Some(id) = job.group() {
+            ids.insert(Str::copy_from(id));
+            topics.extend(job.reads.iter().filter_map(Endpoint::topic).map(Str::copy_from));
+        }
+    }
+    if topics.is_empty() {
+        return;
+    }
+    let topics: Vec<Str> = topics.into_iter().collect();
+    let Ok(snapshot) = cluster.snapshot(Some(&topics[..])).await else { return };
+    let (brokers, wanted) = (snapshot.broker_ids(), |id: &str| ids.contains(id));
+    let (listed, _) = list_groups(cluster, &brokers, &wanted, LIST_TIMEOUT).await;
+    let (mut measured, mut groups) = (Vec::new(), Vec::new());
+    for job in jobs.iter_mut().filter(|job| job.lag_ms.is_none()) {
+        let Some(id) = job.group() else { continue };
+        let reads = |topic: &str| job.reads.iter().any(|it| it.topic() == Some(topic));
+        let partitions = snapshot.partitions(&reads);
+        if partitions.is_empty() || snapshot.errors.keys().any(|topic| reads(topic.as_str())) {
+            continue;
+        }
+        // Without a group, the lag is unknown unless the topics are empty.
+        let mut group: GroupLag = listed.iter().find(|it| it.id == id).cloned().unwrap_or_default();
+        for at in partitions {
+            group.partitions.entry(at).or_default();
+        }
+        groups.push(group);
+        measured.push(job);
+    }
+    cluster.lag_meter().measure(cluster, &mut groups).await;
+    let now_ms = cluster.env().clock().wall_ms();
+    for (job, group) in measured.into_iter().zip(groups) {
+        job.lag_ms = group.time().ms(now_ms);
+    }
 }
 
 async fn lag(admin: &Admin, job: &JobStatus) -> Option<i64> {

@@ -1,19 +1,20 @@
 //! `ottla group`.
 
 use clap::Subcommand;
+use client_core::lag::{GroupLag, TimeLag};
 use client_core::{Admin, Error as ClientError};
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
 
-use super::Context;
-use super::lag::positions;
+use super::lag::{positions, span};
 use super::show::{Cell, Tint, number, table};
 use super::topic::{END, offsets};
+use super::{Context, Format};
 
 /// The commands for groups.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
-    /// Lists all groups with their type, state and lag. This is the default command.
+    /// Lists all groups with their type, state, lag and time lag. This is the default command.
     List,
     /// Shows the committed offset (for a share group, the start offset) and lag of each partition.
     #[command(visible_alias = "describe")]
@@ -57,6 +58,26 @@ fn behind(lag: Option<i64>) -> Cell {
     number(lag).tinted(is_behind.then_some(Tint::Warning))
 }
 
+fn time_header(context: &Context<'_>) -> &'static str {
+    if context.format == Format::Json { "lag_ms" } else { "time lag" }
+}
+
+fn time_cell(context: &Context<'_>, time: Option<TimeLag>) -> Cell {
+    let time = time.unwrap_or(TimeLag::UNKNOWN);
+    match time.ms(context.admin.cluster().env().clock().wall_ms()) {
+        None => Cell::Unknown,
+        Some(ms) if context.format == Format::Json => Cell::Number(ms),
+        Some(ms) if time.is_unknown => Cell::Measure(format!("at least {}", span(ms))),
+        Some(ms) => Cell::Measure(span(ms)),
+    }
+}
+
+/// Measures the time lag of these groups, or of all. They are ordered by id.
+async fn time_lags(admin: &Admin, only: Option<&[Str]>) -> Result<Vec<GroupLag>, Error> {
+    let cluster = admin.cluster();
+    Ok(cluster.lag_meter().groups(cluster, only).await?.groups)
+}
+
 /// The progress of a group in a partition.
 struct Progress {
     partition: (Str, i32),
@@ -90,20 +111,24 @@ async fn progress(admin: &Admin, group: &Str, group_type: &str) -> Result<Vec<Pr
 
 async fn list(context: &mut Context<'_>) -> Result<(), Error> {
     let groups = context.admin.list_groups(&[], &[]).await?;
+    let times = time_lags(&context.admin, None).await?;
     let mut rows = Vec::new();
     for group in groups {
         let partitions = progress(&context.admin, &group.group_id, &group.group_type).await.ok();
         let lag = partitions.and_then(|partitions| {
             partitions.iter().filter(|it| it.offset.is_some()).map(|it| it.lag).sum()
         });
+        let place = times.binary_search_by(|it| it.id.cmp(&group.group_id)).ok();
         rows.push(vec![
             Cell::from(&*group.group_id),
             Cell::Text(group.group_type.to_lowercase()),
             state(&group.group_state),
             behind(lag),
+            time_cell(context, place.map(|place| times[place].time())),
         ]);
     }
-    table(context, &["group", "type", "state", "lag"], rows)
+    let header = ["group", "type", "state", "lag", time_header(context)];
+    table(context, &header, rows)
 }
 
 async fn show(context: &mut Context<'_>, group: &Str) -> Result<(), Error> {
@@ -111,6 +136,8 @@ async fn show(context: &mut Context<'_>, group: &Str) -> Result<(), Error> {
     let listed = known.iter().find(|listed| listed.group_id == *group);
     let listed = listed.ok_or_else(|| no_such_group(group))?;
     let partitions = progress(&context.admin, group, &listed.group_type).await?;
+    let times = time_lags(&context.admin, Some(std::slice::from_ref(group))).await?.pop();
+    let times = times.unwrap_or_default().partitions;
     let rows = partitions.iter().map(|progress| {
         let (topic, partition) = &progress.partition;
         vec![
@@ -119,10 +146,12 @@ async fn show(context: &mut Context<'_>, group: &Str) -> Result<(), Error> {
             number(progress.offset),
             number(progress.end),
             behind(progress.lag),
+            time_cell(context, times.get(&progress.partition).map(|it| it.time)),
         ]
     });
     let rows = rows.collect();
-    table(context, &["topic", "partition", "offset", "end", "lag"], rows)
+    let header = ["topic", "partition", "offset", "end", "lag", time_header(context)];
+    table(context, &header, rows)
 }
 
 async fn delete(context: &mut Context<'_>, group: &str) -> Result<(), Error> {

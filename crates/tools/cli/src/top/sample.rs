@@ -10,7 +10,7 @@ use wire::Str;
 use super::scrape::{Page, Scraper};
 use crate::Context;
 use crate::client_file::{has_tls, tls_settings};
-use crate::lag::{GroupPosition, Times, positions};
+use crate::lag::{GroupPosition, positions};
 use crate::topic::{END, offsets};
 
 /// The state of a group at one moment.
@@ -39,7 +39,6 @@ pub(super) struct Sample {
 pub(super) struct Sampler {
     env: Env,
     admin: Admin,
-    times: Times,
     scraper: Scraper,
 }
 
@@ -53,7 +52,7 @@ impl Sampler {
         let tls = has_tls(properties).then(|| tls::Connector::new(tls_settings(properties)));
         let env = admin.cluster().env().clone();
         let scraper = Scraper::new(&env, admin.cluster().config(), metrics, tls)?;
-        Ok(Self { env, admin: admin.clone(), times: Times::default(), scraper })
+        Ok(Self { env, admin: admin.clone(), scraper })
     }
 
     /// Collects a sample.
@@ -74,17 +73,11 @@ impl Sampler {
             let state = group.group_state.to_string();
             groups.insert(group.group_id, GroupAt { state, positions, behind_ms: None });
         }
-        let all: Vec<GroupPosition> =
-            groups.values().filter_map(|group| group.positions.clone()).flatten().collect();
-        self.times.look_up(&self.admin, &all).await?;
-        let now = self.env.clock().wall_ms();
-        for group in groups.values_mut() {
-            let Some(positions) = &group.positions else { continue };
-            group.behind_ms =
-                match positions.iter().map(|position| position.lag()).sum::<Option<i64>>() {
-                    Some(0) => Some(0),
-                    _ => self.times.oldest(positions).map(|oldest| (now - oldest).max(0)),
-                };
+        let cluster = self.admin.cluster();
+        for lag in cluster.lag_meter().groups(cluster, None).await?.groups {
+            if let Some(group) = groups.get_mut(&lag.id) {
+                group.behind_ms = lag.time().ms(self.env.clock().wall_ms());
+            }
         }
         let brokers: Vec<String> =
             answer.brokers.iter().map(|it| format!("{}:{}", it.host, it.port)).collect();
