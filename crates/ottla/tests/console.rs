@@ -541,6 +541,40 @@ fn a_share_group_has_one_lag_without_its_finished_records() {
 }
 
 #[test]
+fn only_records_that_a_group_would_get_are_time_lag() {
+    let settings =
+        [("transaction.state.log.replication.factor", "1"), ("transaction.state.log.min.isr", "1")];
+    with_console(&settings, async |console, cluster| {
+        support::create_topic(cluster, "1").await;
+        let config = ProducerConfig { transactional_id: Some("shop".into()), ..Default::default() };
+        let producer = Producer::new(cluster, config);
+        producer.init_transactions().await.expect("an id");
+        let write = async || {
+            producer.begin_transaction().expect("begun");
+            producer.send(record()).await.expect("sent").settled().await.expect("written");
+        };
+        let lag = async || {
+            cluster.env().sleep(Duration::from_secs(10)).await;
+            let page = json(console, "GET /api/groups/new", "").await;
+            ["lag", "lag_ms"].map(|name| page["group"][name].as_i64().expect("a known lag"))
+        };
+        let reset = r#"{"to": "earliest", "topic": "t"}"#;
+        json(console, "POST /api/groups/new/offsets", reset).await;
+        write().await;
+        producer.abort_transaction().await.expect("aborted");
+        write().await;
+        assert_eq!(lag().await, [3, 0], "an aborted record, a marker and an open transaction");
+        producer.commit_transaction().await.expect("committed");
+        assert!(matches!(lag().await, [4, 20_000..30_000]));
+        let admin = client_core::Admin::new(cluster);
+        admin.delete_records([((support::TOPIC, 0), 3)].into()).await.expect("deleted");
+        assert_eq!(lag().await, [4, 0], "only the marker is left");
+        assert_eq!(transcript::ask(console, "DELETE /api/groups/new/offsets/t", "").await, "204");
+        assert!(admin.group_offsets(&"new".into(), None).await.expect("no offsets").is_empty());
+    });
+}
+
+#[test]
 fn a_group_named_like_a_parent_directory_can_be_opened() {
     with_console(&[], async |console, cluster| {
         support::create_topic(cluster, "1").await;

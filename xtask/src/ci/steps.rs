@@ -356,6 +356,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("console-apache", "console/test_console.py -k not ottla", "console").takes(5),
     suite("console-operations", "console/test_operations.py", "console backup mirror").takes(2),
     suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
+    suite("time-lag", "console/test_time_lag.py", "console client-core node").takes(2),
     suite("console-tables", "console/test_tables.py", "console lakehouse"),
     suite("prometheus", "console/test_prometheus.py", "metrics deploy/ node").takes(2),
     suite("kubernetes", "kubernetes -k not test_day_two and not test_faults", "operator deploy/ crates/ottla/src/launch/ docs/guide/kubernetes-platform.md").takes(30),

@@ -15,8 +15,16 @@ pub(super) struct Part {
     pub(super) lag: Option<i64>,
     /// When the next record to read was written.
     pub(super) waiting_since_ms: Option<i64>,
+    /// An older record than that may wait.
+    pub(super) lag_unknown: bool,
     pub(super) member: Option<String>,
     pub(super) client: Option<String>,
+}
+
+impl Part {
+    fn is_late(&self) -> bool {
+        self.waiting_since_ms.is_some() || (self.lag_unknown && self.lag > Some(0))
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -31,14 +39,41 @@ const GROWTH: f64 = 0.5;
 const COMMIT_INTERVAL_MS: i64 = 30_000;
 
 pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64) -> Reason {
+    let unknown: Vec<&Part> = parts.iter().filter(|part| part.lag_unknown).collect();
+    let Some(first) = unknown.first() else { return known_reason(group, parts, members, now_ms) };
+    let why = match (first.end, first.committed, first.waiting_since_ms) {
+        (None, ..) => "The partition is offline, or its leader does not respond.",
+        (_, None, _) => {
+            "The group has never committed there: it is stuck at its first record, or began at \
+             the end."
+        }
+        (_, _, Some(_)) => "The timestamp of the next record is missing or in the future.",
+        _ => "The next record could not be read, which needs Read on the topic.",
+    };
+    let more =
+        if unknown.len() > 1 { format!(" and {} more", unknown.len() - 1) } else { String::new() };
+    let Part { topic, partition, .. } = first;
+    let mut text = format!("Time lag is unknown in partition {partition} of {topic}{more}. {why}");
+    if parts.iter().any(Part::is_late) {
+        text = format!("{} {text}", known_reason(group, parts, members, now_ms).text);
+    }
+    Reason { is_good: false, text }
+}
+
+fn known_reason(group: &Group, parts: &[Part], members: usize, now_ms: i64) -> Reason {
     let good = |text: String| Reason { is_good: true, text };
     let bad = |text: String| Reason { is_good: false, text };
-    let late: Vec<&Part> = parts.iter().filter(|part| part.lag.unwrap_or(0) > 0).collect();
+    let late: Vec<&Part> = parts.iter().filter(|part| part.is_late()).collect();
     let lag: i64 = late.iter().filter_map(|part| part.lag).sum();
     let all = count(parts.len(), "partition", "partitions");
     let place = match late[..] {
         [] if parts.iter().all(|part| part.committed.is_none()) => {
             return good("This group has not committed any offsets.".to_owned());
+        }
+        [] if parts.iter().any(|part| part.lag > Some(0)) => {
+            let text = "No record is waiting. The lag in offsets counts only transaction markers, \
+                        aborted, uncommitted or deleted records, or topics that the group has left.";
+            return good(text.to_owned());
         }
         [] => return good("No lag: the group has consumed all records.".to_owned()),
         [part] => format!("in partition {} of {}", part.partition, part.topic),
@@ -48,7 +83,10 @@ pub(super) fn reason(group: &Group, parts: &[Part], members: usize, now_ms: i64)
     let age = |oldest: i64| duration(u64::try_from(now_ms - oldest).unwrap_or(0));
     let since = oldest.map_or(String::new(), |at| format!("; the oldest has waited {}", age(at)));
     let about = if late.iter().any(|part| part.committed.is_none()) { "About " } else { "" };
-    let behind = format!("{about}{} behind {place}{since}.", count(lag, "record", "records"));
+    let behind = match lag {
+        0 => format!("Records are waiting for the group's first commit {place}{since}."),
+        _ => format!("{about}{} behind {place}{since}.", count(lag, "record", "records")),
+    };
     if members == 0 && !group.is_of_amqp() {
         let why = "The group has no active members. Start its application.";
         return bad(format!("{behind} {why}"));
@@ -132,6 +170,7 @@ mod tests {
             end: Some(*lag),
             lag: Some(*lag),
             waiting_since_ms: (*lag > 0).then_some(1_000),
+            lag_unknown: false,
             member: (members > 0).then(|| "m".to_owned()),
             client: None,
         };

@@ -1,14 +1,15 @@
-//! Moves a group to other offsets, or shows what that would do.
+//! Moves a group to other offsets, shows what that would do, or deletes its offsets in a topic.
 
 use std::collections::BTreeMap;
 
 use client_core::{Admin, GroupOffset, OffsetResult, TopicPartition};
 use serde::Deserialize;
 use serde_json::json;
+use sorting::CollectMap as _;
 use web::Response;
 use wire::Str;
 
-use super::groups::{committed, group_id, look_up};
+use super::groups::group_id;
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 use crate::survey::Group;
@@ -47,8 +48,13 @@ pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
     let reset: Reset = call.json().await?;
     let id = group_id(&call);
     let view = call.console.survey().after_change().await?;
-    let unknown = || Error::not_found(format!("Group {id} does not exist"));
-    let group = view.snapshot.group(&id).ok_or_else(unknown)?;
+    // The first commit creates a group. Its coordinator rejects it if there are members after all.
+    let new = Group { id: id.clone(), state: "Empty".into(), ..Group::default() };
+    let group = match view.snapshot.group(&id) {
+        Some(group) => group,
+        None if reset.topic.is_some() => &new,
+        None => return Err(Error::not_found(format!("Group {id} does not exist"))),
+    };
     let admin = call.admin();
     let mut before = committed(&admin, group).await?;
     if let Some(topic) = &reset.topic {
@@ -64,7 +70,17 @@ pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
     });
     let ends = look_up(&admin, before.keys(), END).await?;
     let after = targets(&admin, &reset.to, &before, &ends).await?;
+    // A deleted topic has no offsets.
+    let mut unknown = Vec::new();
+    for at in before.keys().filter(|at| !after.contains_key(*at)) {
+        if view.snapshot.topic(&at.0).is_some() {
+            unknown.push(json!({"topic": &*at.0, "partition": at.1}));
+        }
+    }
     if !reset.preview {
+        if after.is_empty() && !unknown.is_empty() {
+            return Err(Error::new(503, "No offset was reset: the partitions are unavailable"));
+        }
         apply(&admin, group, &after).await?;
         call.console.survey().after_change().await?;
     }
@@ -81,7 +97,50 @@ pub(crate) async fn reset(mut call: Call) -> Result<Response, Error> {
         "is_done": !reset.preview,
         "has_members": group.has_members(),
         "changes": changes.collect::<Vec<_>>(),
+        "unknown": unknown,
     }))
+}
+
+pub(crate) async fn delete_offsets(call: Call) -> Result<Response, Error> {
+    let (id, topic, admin) = (group_id(&call), Str::copy_from(call.argument(1)), call.admin());
+    let view = call.console.survey().after_change().await?;
+    let results: Vec<_> = if view.snapshot.group(&id).is_some_and(|group| group.kind == "share") {
+        admin.delete_share_group_offsets(&id, &[topic]).await?.into_values().collect()
+    } else {
+        let offsets = admin.group_offsets(&id, None).await?;
+        let partitions: Vec<_> = offsets.into_keys().filter(|at| at.0 == topic).collect();
+        // Also without partitions, so that the coordinator checks the permission and the group.
+        let results = admin.delete_group_offsets(&id, &partitions).await?;
+        if partitions.is_empty() {
+            return Err(Error::not_found(format!("Group {id} has no offsets in topic {topic}")));
+        }
+        results.into_values().collect()
+    };
+    results.into_iter().collect::<Result<(), client_core::Error>>()?;
+    call.console.survey().after_change().await?;
+    Ok(Response::empty())
+}
+
+/// The committed offsets of a group, or the start offsets of a share group.
+async fn committed(admin: &Admin, group: &Group) -> Result<BTreeMap<TopicPartition, i64>, Error> {
+    if group.kind == "share" {
+        let found = admin.share_group_offsets(&group.id).await?.into_iter();
+        return Ok(found.filter_map(|(at, it)| Some((at, it?.start_offset))).collect_map());
+    }
+    let found = admin.group_offsets(&group.id, None).await?.into_iter();
+    Ok(found.map(|(at, it)| (at, it.offset)).collect_map())
+}
+
+/// Looks offsets up by a time, or by Kafka's numbers for the start and the end. Partitions whose
+/// lookup fails are left out.
+async fn look_up(
+    admin: &Admin,
+    partitions: impl Iterator<Item = &TopicPartition>,
+    timestamp: i64,
+) -> Result<BTreeMap<TopicPartition, OffsetResult>, Error> {
+    let asked = partitions.map(|at| (at.clone(), timestamp)).collect();
+    let found = admin.list_offsets(asked, false).await?;
+    Ok(found.into_iter().filter_map(|(at, result)| Some((at, result.ok()?))).collect_map())
 }
 
 /// Where a group goes on in each partition, within what is there.
@@ -104,11 +163,12 @@ async fn targets(
             Target::Earliest => start,
             Target::Latest => end,
             Target::Offset(offset) => *offset,
-            // Nothing may be that new.
-            Target::Time(_) => times.get(at).map_or(end, |found| match found.offset {
-                ..0 => end,
-                offset => offset,
-            }),
+            Target::Time(_) => match times.get(at).map(|found| found.offset) {
+                None => continue,
+                // No record is that new.
+                Some(..0) => end,
+                Some(offset) => offset,
+            },
             Target::Shift(by) => (*old).max(start).saturating_add(*by),
         };
         after.insert(at.clone(), wanted.clamp(start, end.max(start)));

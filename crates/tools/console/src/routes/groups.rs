@@ -32,6 +32,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         Some("OffsetReset"),
         "Response",
     ),
+    change(
+        ("DELETE", "/api/groups/{group}/offsets/{topic}"),
+        |call| Box::pin(reset::delete_offsets(call)),
+        "Delete a group's offsets in a topic that it does not subscribe to",
+        None,
+        "",
+    ),
     get(
         "/api/queues",
         |call| Box::pin(queues::list(call)),

@@ -1,28 +1,18 @@
 //! Lists groups with their members, offsets and lag.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client_core::Cluster;
+use client_core::lag::{GroupLag, LagMeter, TimeLag, list_groups};
+use client_core::{Cluster, TopicPartition};
 use sorting::SharedSort as _;
-use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use wire::messages::list_groups_response::ListedGroup;
-use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use wire::messages::{DescribeShareGroupOffsetsRequest, ListGroupsRequest, OffsetFetchRequest};
-use wire::{ApiKey, Str};
+use wire::ErrorCode;
 
-use super::lag::{self, Position, Positions};
-use super::members;
+use super::lag;
 use super::snapshot::{ClusterSnapshot, Group};
 use crate::connectors::Connector;
 use crate::error::Error;
 
-/// The last version with names of topics, and the first with several groups.
-const OFFSETS_BY_NAME: i16 = 9;
-const OFFSETS_OF_GROUPS: i16 = 8;
-/// Groups in one request.
-const GROUPS_MAX: usize = 200;
-const DENIED: i16 = wire::ErrorCode::GroupAuthorizationFailed.code();
+const LIST_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a denied group is left alone. Each attempt is an event in the audit log.
 const DENIED_PAUSE: Duration = Duration::from_mins(10);
 
@@ -31,170 +21,92 @@ pub(super) async fn survey(
     snapshot: &ClusterSnapshot,
     before: Option<&ClusterSnapshot>,
     connectors: &[Connector],
+    meter: &LagMeter,
 ) -> Result<Vec<Group>, Error> {
-    let mut all = Vec::new();
-    for broker in &snapshot.brokers {
-        let connection = cluster.broker(broker.id).await?;
-        let response = connection.call(&ListGroupsRequest::default()).await?;
-        client_core::check(response.error_code, None)?;
-        // Each broker lists the groups that it coordinates.
-        let mut groups: Vec<Group> =
-            response.groups.into_iter().map(|listed| group(&listed, broker.id)).collect();
-        // Whoever may describe the cluster gets all groups listed, even without any topic.
-        all.extend(groups.extract_if(.., |group| {
-            let denied = before.and_then(|it| it.group(&group.id)?.denied);
-            group.denied =
-                denied.filter(|at| snapshot.began.saturating_duration_since(*at) < DENIED_PAUSE);
-            group.denied.is_some() || snapshot.topics.is_empty()
-        }));
-        groups.shared_sort_by(|a, b| a.kind.cmp(&b.kind));
-        for of_kind in groups.chunk_by_mut(|a, b| a.kind == b.kind) {
-            for batch in of_kind.chunks_mut(GROUPS_MAX) {
-                complete(cluster, batch, snapshot, connectors).await?;
-            }
-        }
-        all.extend(groups);
+    let denied = |id: &str| {
+        let denied = before?.group(id)?.denied;
+        denied.filter(|at| snapshot.began.saturating_duration_since(*at) < DENIED_PAUSE)
+    };
+    // Whoever may describe the cluster gets all groups listed, even without any topic.
+    let wanted = |id: &str| denied(id).is_none() && !snapshot.topics.is_empty();
+    let brokers: Vec<i32> = snapshot.brokers.iter().map(|broker| broker.id).collect();
+    let (mut listed, failure) = list_groups(cluster, &brokers, &wanted, LIST_TIMEOUT).await;
+    let known = before.and_then(|before| before.groups.as_deref()).unwrap_or_default();
+    if let Some(error) = failure.as_ref().filter(|_| known.is_empty()) {
+        return Err(error.into());
     }
-    all.shared_sort_by(|a, b| a.id.cmp(&b.id));
-    // While a coordinator moves, two brokers may list a group.
-    all.dedup_by(|a, b| a.id == b.id);
+    for group in listed.iter_mut().filter(|group| group.error.is_none()) {
+        add_expected(group, snapshot, connectors);
+        for (at, position) in &mut group.partitions {
+            position.end = bounds(snapshot, at).1;
+        }
+    }
+    meter.measure(cluster, &mut listed).await;
+    let mut all = Vec::new();
+    for found in &listed {
+        let is_denied = matches!(
+            found.error,
+            Some(client_core::Error::Refused { code: ErrorCode::GroupAuthorizationFailed, .. })
+        );
+        let denied = if is_denied { Some(snapshot.began) } else { denied(found.id.as_str()) };
+        let has_failed = found.error.is_some() && !is_denied && wanted(found.id.as_str());
+        all.push(match before.and_then(|before| before.group(&found.id)) {
+            Some(known) if has_failed => unavailable(known),
+            _ => Group { denied, ..group(found, snapshot) },
+        });
+    }
+    let shards = snapshot.topic("__consumer_offsets");
+    if failure.is_some() || shards.is_some_and(|topic| topic.without_leader() > 0) {
+        // The sort is stable, so only the groups that no broker lists are added.
+        all.extend(known.iter().map(unavailable));
+        all.shared_sort_by(|a, b| a.id.cmp(&b.id));
+        all.dedup_by(|a, b| a.id == b.id);
+    }
     Ok(all)
 }
 
-/// Adds members and lag to groups of one type that have the same coordinator.
-async fn complete(
-    cluster: &Cluster,
-    groups: &mut [Group],
-    snapshot: &ClusterSnapshot,
-    connectors: &[Connector],
-) -> Result<(), Error> {
-    let Some(Group { coordinator, kind, .. }) = groups.first().cloned() else { return Ok(()) };
-    let ids: Vec<Str> = groups.iter().map(|group| group.id.clone()).collect();
-    let mut offsets = match kind.as_str() {
-        "share" => share_offsets(cluster, coordinator, &ids).await?,
-        _ => committed(cluster, coordinator, &ids).await?,
-    };
-    let active: Vec<Str> =
-        groups.iter().filter(|group| group.has_members()).map(|group| group.id.clone()).collect();
-    let mut described = BTreeMap::new();
-    if !active.is_empty() {
-        // Committed offsets are worth showing even if the members are unknown.
-        let found = members::describe(cluster, (coordinator, &kind), active).await;
-        described.extend(found.unwrap_or_default());
-    }
-    for group in groups {
-        let members = described.get(&group.id).and_then(|members| members.as_ref().ok());
-        group.members = if group.has_members() { members.map(Vec::len) } else { Some(0) };
-        group.denied = (!offsets.contains_key(&group.id)).then_some(snapshot.began);
-        let mut positions = offsets.remove(&group.id).unwrap_or_default();
-        let is_sink = add_expected(
-            &mut positions,
-            (&group.id, members.map(Vec::as_slice).unwrap_or_default()),
-            snapshot,
-            connectors,
-        );
-        let bounds = |(topic, index): &client_core::TopicPartition| {
-            let partition = snapshot.topic(topic).and_then(|topic| topic.partition(*index));
-            partition.map_or((None, None), |partition| (partition.start, partition.end))
-        };
-        group.topics = lag::by_topic(&lag::by_partition(&positions, is_sink, bounds));
-    }
-    Ok(())
-}
-
-/// Adds the partitions that a group is expected to consume: those assigned to its members, and all
-/// of a sink connector's topics. Returns whether it is the group of a sink.
+/// Adds all partitions of a sink connector's topics to its group, and removes the assigned
+/// partitions that the user may not describe.
 pub(crate) fn add_expected(
-    positions: &mut Positions,
-    (id, members): (&str, &[members::Member]),
+    group: &mut GroupLag,
     snapshot: &ClusterSnapshot,
     connectors: &[Connector],
-) -> bool {
-    for at in members.iter().flat_map(|member| &member.partitions) {
-        positions.entry(at.clone()).or_default();
-    }
-    let sink = connectors.iter().find(|connector| connector.group.as_deref() == Some(id));
+) {
+    group.partitions.retain(|at, it| it.offset.is_some() || snapshot.topic(&at.0).is_some());
+    let sink = connectors.iter().find(|it| it.group.as_deref() == Some(group.id.as_str()));
     let topics = sink.map(|sink| sink.topics_in(snapshot)).unwrap_or_default();
     for topic in topics.into_iter().filter_map(|name| snapshot.topic(name)) {
         for partition in &topic.partitions {
-            positions.entry((topic.name.clone(), partition.index)).or_default();
+            group.partitions.entry((topic.name.clone(), partition.index)).or_default();
         }
     }
-    sink.is_some()
+    group.is_sink |= sink.is_some();
 }
 
-fn group(listed: &ListedGroup, coordinator: i32) -> Group {
-    let kind = listed.group_type.to_lowercase();
+fn bounds(snapshot: &ClusterSnapshot, at: &TopicPartition) -> (Option<i64>, Option<i64>) {
+    let partition = snapshot.topic(&at.0).and_then(|topic| topic.partition(at.1));
+    partition.map_or((None, None), |partition| (partition.start, partition.end))
+}
+
+fn group(found: &GroupLag, snapshot: &ClusterSnapshot) -> Group {
+    let lags = lag::by_partition(&found.partitions, found.is_sink, |at| bounds(snapshot, at));
     Group {
-        id: listed.group_id.detach(),
-        kind: if kind.is_empty() { "classic".into() } else { kind.into() },
-        protocol: listed.protocol_type.detach(),
-        state: listed.group_state.detach(),
-        coordinator,
+        id: found.id.clone(),
+        kind: found.kind.clone(),
+        protocol: found.protocol.clone(),
+        state: found.state.clone(),
+        coordinator: found.coordinator,
+        members: found.members.as_ref().filter(|_| found.error.is_none()).map(Vec::len),
+        topics: lag::by_topic(&lags),
         ..Group::default()
     }
 }
 
-async fn committed(
-    cluster: &Cluster,
-    coordinator: i32,
-    ids: &[Str],
-) -> Result<BTreeMap<Str, Positions>, Error> {
-    let connection = cluster.broker(coordinator).await?;
-    let version = connection.version(ApiKey::OffsetFetch, OFFSETS_BY_NAME)?;
-    if version < OFFSETS_OF_GROUPS {
-        return Err(Error::new(501, "lag requires Apache Kafka 3.0 or later"));
+/// A group whose coordinator does not respond keeps its last known offsets.
+fn unavailable(known: &Group) -> Group {
+    let mut group = Group { members: None, ..known.clone() };
+    for progress in group.topics.values_mut() {
+        progress.time = TimeLag::UNKNOWN;
     }
-    let group = |id: &Str| OffsetFetchRequestGroup {
-        group_id: id.clone(),
-        member_epoch: -1,
-        topics: None,
-        ..OffsetFetchRequestGroup::default()
-    };
-    let request = OffsetFetchRequest {
-        groups: ids.iter().map(group).collect(),
-        ..OffsetFetchRequest::default()
-    };
-    let timeout = cluster.config().request_timeout;
-    let response = connection.call_version(&request, version, timeout).await?;
-    let mut groups: BTreeMap<Str, Positions> = BTreeMap::new();
-    for found in response.groups.into_iter().filter(|it| it.error_code != DENIED) {
-        let positions = groups.entry(found.group_id).or_default();
-        for topic in found.topics {
-            for partition in topic.partitions.iter().filter(|found| found.committed_offset >= 0) {
-                let position = Position { offset: Some(partition.committed_offset), lag: None };
-                positions.insert((topic.name.clone(), partition.partition_index), position);
-            }
-        }
-    }
-    Ok(groups)
-}
-
-async fn share_offsets(
-    cluster: &Cluster,
-    coordinator: i32,
-    ids: &[Str],
-) -> Result<BTreeMap<Str, Positions>, Error> {
-    let group = |id: &Str| DescribeShareGroupOffsetsRequestGroup {
-        group_id: id.clone(),
-        topics: None,
-        ..DescribeShareGroupOffsetsRequestGroup::default()
-    };
-    let request = DescribeShareGroupOffsetsRequest {
-        groups: ids.iter().map(group).collect(),
-        ..DescribeShareGroupOffsetsRequest::default()
-    };
-    let response = cluster.broker(coordinator).await?.call(&request).await?;
-    let mut groups: BTreeMap<Str, Positions> = BTreeMap::new();
-    for found in response.groups.into_iter().filter(|it| it.error_code != DENIED) {
-        let positions = groups.entry(found.group_id).or_default();
-        for topic in found.topics {
-            for partition in topic.partitions.iter().filter(|found| found.start_offset >= 0) {
-                let lag = Some(partition.lag).filter(|lag| *lag >= 0);
-                let position = Position { offset: Some(partition.start_offset), lag };
-                positions.insert((topic.topic_name.clone(), partition.partition_index), position);
-            }
-        }
-    }
-    Ok(groups)
+    group
 }

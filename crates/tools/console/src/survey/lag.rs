@@ -1,20 +1,12 @@
-//! The one definition of a group's lag, for lists and for the group's own page.
+//! A group's lag by partition and by topic, for lists and for the group's own page.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use client_core::TopicPartition;
+use client_core::lag::{Position, TimeLag};
 use wire::Str;
 
-use super::snapshot::Progress;
-
-/// Where a group is in a partition.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Position {
-    /// The committed offset, or a share group's start offset.
-    pub(crate) offset: Option<i64>,
-    /// The lag as the broker reports it. A share group may have finished records after its offset.
-    pub(crate) lag: Option<i64>,
-}
+use super::snapshot::{Group, Progress};
 
 /// The partitions in which a group has an offset, or that it is expected to consume.
 pub(crate) type Positions = BTreeMap<TopicPartition, Position>;
@@ -25,6 +17,7 @@ pub(crate) struct PartitionLag {
     pub(crate) committed: Option<i64>,
     pub(crate) end: Option<i64>,
     pub(crate) lag: Option<i64>,
+    pub(crate) time: TimeLag,
     /// It has records, but no committed offset.
     is_uncommitted: bool,
 }
@@ -47,7 +40,8 @@ pub(crate) fn by_partition(
             position.offset.or_else(|| start.filter(|_| is_sink || committing.contains(&at.0)));
         let lag = position.lag.or_else(|| Some((end? - from?).max(0)));
         let is_uncommitted = position.offset.is_none() && end > start;
-        PartitionLag { at: at.clone(), committed: position.offset, end, lag, is_uncommitted }
+        let Position { offset: committed, time, .. } = *position;
+        PartitionLag { at: at.clone(), committed, end, lag, time, is_uncommitted }
     });
     lags.collect()
 }
@@ -61,10 +55,20 @@ pub(crate) fn by_topic(partitions: &[PartitionLag]) -> BTreeMap<Str, Progress> {
             progress.partitions += 1;
             progress.uncommitted += u32::from(partition.is_uncommitted);
             progress.lag += partition.lag.unwrap_or(0);
+            progress.time = progress.time.merge(partition.time);
             progress.committed += partition.committed.unwrap_or(0);
         }
     }
     topics
+}
+
+impl Group {
+    /// How long the oldest record that the group would get has waited.
+    pub(crate) fn time_lag(&self) -> TimeLag {
+        let is_unknown = self.members.is_none() && self.topics.is_empty();
+        let own = TimeLag { since_ms: None, is_unknown };
+        self.topics.values().map(|progress| progress.time).fold(own, TimeLag::merge)
+    }
 }
 
 #[cfg(test)]
@@ -74,8 +78,9 @@ mod tests {
     /// The lag and the uncommitted partitions in a topic whose partitions hold offsets 10 to 100.
     fn lag(positions: &[(Option<i64>, Option<i64>)], is_sink: bool) -> (i64, u32) {
         let numbered = (0..).zip(positions);
-        let positions =
-            numbered.map(|(index, &(offset, lag))| (("t".into(), index), Position { offset, lag }));
+        let positions = numbered.map(|(index, &(offset, lag))| {
+            (("t".into(), index), Position { offset, lag, ..Position::default() })
+        });
         let lags = by_partition(&positions.collect(), is_sink, |_| (Some(10), Some(100)));
         let progress = by_topic(&lags).into_values().next().unwrap();
         (progress.lag, progress.uncommitted)

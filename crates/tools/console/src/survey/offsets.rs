@@ -14,19 +14,27 @@ use crate::error::Error;
 const PARTITIONS_MAX: usize = 10_000;
 
 /// Fills in the end offsets, and the start offsets that are unknown; all of those `with_starts`.
+/// A broker that fails does not hide the offsets of the others.
 pub(super) async fn survey(
     cluster: &Cluster,
     snapshot: &mut ClusterSnapshot,
     with_starts: bool,
 ) -> Result<(), Error> {
     let (admin, places) = (Admin::new(cluster), places(snapshot));
+    let mut failures: BTreeMap<i32, client_core::Error> = BTreeMap::new();
     for spec in [LATEST, EARLIEST] {
         for (broker, led) in by_leader(snapshot, spec == LATEST || with_starts) {
             for some in led.chunks(PARTITIONS_MAX) {
+                if failures.contains_key(&broker) {
+                    break;
+                }
                 let requested = some.iter().map(|key| (key.clone(), spec)).collect();
-                for ((name, index), found) in
-                    admin.list_offsets_at(broker, requested, false).await?
-                {
+                let listed = admin.list_offsets_at(broker, requested, false).await;
+                let listed = listed.unwrap_or_else(|error| {
+                    failures.insert(broker, error);
+                    BTreeMap::new()
+                });
+                for ((name, index), found) in listed {
                     if let Some(topic) =
                         places.get(&name).and_then(|at| snapshot.topics.get_mut(*at))
                         && let Ok(at) = topic.partitions.binary_search_by_key(&index, |it| it.index)
@@ -40,7 +48,7 @@ pub(super) async fn survey(
             }
         }
     }
-    Ok(())
+    failures.into_values().next().map_or(Ok(()), |error| Err(error.into()))
 }
 
 /// Returns all partitions with a leader, or only those without a start offset.

@@ -22,7 +22,6 @@ use crate::shown::{Shown, without_schema};
 use format::Reader;
 
 pub(crate) use export::{export, export_listed};
-pub(super) use one::read;
 pub(crate) use one::{copy, download, show};
 pub(crate) use scan::stream;
 

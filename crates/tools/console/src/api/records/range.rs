@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client_core::{OffsetResult, TopicPartition};
-use sorting::CollectMap as _;
+use client_core::TopicPartition;
 use web::url::Query;
 use wire::Str;
 
@@ -57,6 +56,17 @@ pub(super) async fn ranges(
     partition: Option<i32>,
     from: From,
 ) -> Result<Ranges, Error> {
+    let (ranges, failures) = available_ranges(call, topic, partition, from).await?;
+    failures.into_values().next().map_or(Ok(ranges), Err)
+}
+
+/// Like [`ranges`], but fails only if no partition can be read, and returns the others' errors.
+pub(super) async fn available_ranges(
+    call: &Call,
+    topic: &Str,
+    partition: Option<i32>,
+    from: From,
+) -> Result<(Ranges, BTreeMap<i32, Error>), Error> {
     let partitions = call.cluster().partitions(topic, false).await?;
     let all = partitions.iter().map(|known| known.partition_index);
     let wanted: Vec<i32> = all.filter(|index| partition.is_none_or(|one| one == *index)).collect();
@@ -65,27 +75,34 @@ pub(super) async fn ranges(
         return Err(Error::not_found(format!("topic {topic} has no partition {which}")));
     }
     let admin = call.admin();
-    let look_up = async |timestamp: i64| {
-        let asked = wanted.iter().map(|index| ((topic.clone(), *index), timestamp)).collect();
-        let found = admin.list_offsets(asked, true).await?;
-        let found = found.into_iter().map(|(at, result)| Ok((at, result?)));
-        found.collect::<Result<BTreeMap<TopicPartition, OffsetResult>, Error>>()
-    };
-    let ends = look_up(END).await?;
+    let keys: Vec<TopicPartition> = wanted.iter().map(|index| (topic.clone(), *index)).collect();
+    let ends = admin.offsets(keys.clone(), END, true).await?;
     let starts = match from {
         From::Live => ends.clone(),
-        From::Time(time) => look_up(time.max(0)).await?,
-        From::Earliest | From::Latest | From::Offset(_) => look_up(START).await?,
+        From::Time(time) => admin.offsets(keys, time.max(0), true).await?,
+        From::Earliest | From::Latest | From::Offset(_) => admin.offsets(keys, START, true).await?,
     };
-    let ranges = ends.into_iter().map(|(at, end)| {
-        let end = end.offset;
-        let start = starts.get(&at).map_or(end, |start| match (from, start.offset) {
-            (From::Offset(offset), start) => offset.clamp(start, end.max(start)),
+    let (mut ranges, mut failures) = (Ranges::new(), BTreeMap::new());
+    for ((at, end), start) in ends.into_iter().zip(starts.into_values()) {
+        let range = match (from, start, end) {
+            (_, Err(error), _) | (_, _, Err(error)) => {
+                let Error { status, message } = error.into();
+                failures.insert(at.1, Error::new(status, format!("{topic}-{}: {message}", at.1)));
+                continue;
+            }
+            (From::Offset(offset), Ok(start), Ok(end)) => {
+                (offset.clamp(start, end.max(start)), end)
+            }
             // Nothing is that new.
-            (_, ..0) => end,
-            (_, start) => start,
-        });
-        (at, (start, end))
-    });
-    Ok(ranges.collect_map())
+            (_, Ok(..0), Ok(end)) => (end, end),
+            (_, Ok(start), Ok(end)) => (start, end),
+        };
+        ranges.insert(at, range);
+    }
+    if ranges.is_empty()
+        && let Some((_, error)) = failures.pop_first()
+    {
+        return Err(error);
+    }
+    Ok((ranges, failures))
 }

@@ -17,7 +17,7 @@ use super::criteria::Criteria;
 use super::cursor::{Cursor, Incomplete, NO_END};
 use super::format::Reader;
 use super::hidden::hidden;
-use super::range::{From, Ranges, ranges};
+use super::range::{From, Ranges, available_ranges};
 use super::{gap, line, size};
 use crate::call::Call;
 use crate::console::Console;
@@ -46,7 +46,9 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
     };
     let criteria = Criteria::read(&call, from)?;
     let topic = Str::copy_from(call.argument(0));
-    let ranges = ranges(&call, &topic, call.query_number("partition")?, from).await?;
+    let partition = call.query_number("partition")?;
+    let (ranges, failures) = available_ranges(&call, &topic, partition, from).await?;
+    let unavailable: Vec<i32> = failures.into_keys().collect();
     let total = ranges.values().map(|(start, end)| end - start).sum::<i64>();
     // Brokers before 2.8 cannot tell; the records are shown all the same.
     let hidden = hidden(&call, &ranges).await.unwrap_or_default();
@@ -55,6 +57,9 @@ pub(crate) async fn stream(call: Call) -> Result<Response, Error> {
         if let Some(hidden) = hidden {
             // The next send notices if nobody reads.
             let _ = sender.send(format!("{}\n", json!({"hidden": hidden})).into()).await;
+        }
+        if !unavailable.is_empty() {
+            let _ = sender.send(format!("{}\n", json!({"unavailable": unavailable})).into()).await;
         }
         let mut scan = Scan {
             console: &console,

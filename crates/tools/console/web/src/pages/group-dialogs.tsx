@@ -1,4 +1,4 @@
-// Dialogs that reset a consumer group's offsets and delete groups.
+// Dialogs that set and delete a consumer group's offsets, and delete groups.
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -42,37 +42,63 @@ function Changes({ changes }: { changes: Change[] }): JSX.Element {
   );
 }
 
-export function ResetOffsets({ group, ...handlers }: { group: GroupRow } & Handlers): JSX.Element {
+/** Without a group, it sets the first offsets of one that the user names. */
+export function ResetOffsets({ group, ...handlers }: { group?: GroupRow } & Handlers): JSX.Element {
+  const [id, setId] = useState(group?.id ?? "");
   const [strategy, setStrategy] = useState<Strategy>("latest");
-  const [topic, setTopic] = useState(group.topics.length === 1 ? (group.topics[0]?.[0] ?? "") : "");
+  const [topic, setTopic] = useState(group?.topics.length === 1 ? (group.topics[0]?.[0] ?? "") : "");
   const [partition, setPartition] = useState("");
   const [when, setWhen] = useState(timeInput(Date.now() - 3_600_000));
   const [number, setNumber] = useState("0");
   const amount = strategy === "time" ? new Date(when).getTime() : Number.parseInt(number, 10);
   const isPlain = strategy === "earliest" || strategy === "latest";
   const scope = { topic: topic || undefined, partition: topic && partition ? Number(partition) : undefined };
-  const request = isPlain || Number.isFinite(amount) ? { to: isPlain ? strategy : { [strategy]: amount }, ...scope } : undefined;
-  const path = `${groupPath(group.id)}/offsets`;
-  const { preview, problem } = usePreview<{ has_members: boolean; changes: Change[] }>(path, request);
+  const isNamed = group !== undefined || (id !== "" && topic !== "");
+  const request = isNamed && (isPlain || Number.isFinite(amount)) ? { to: isPlain ? strategy : { [strategy]: amount }, ...scope } : undefined;
+  const path = `${groupPath(id)}/offsets`;
+  const { preview, problem } = usePreview<{ has_members: boolean; changes: Change[]; unknown: Pick<Change, "topic" | "partition">[] }>(path, request);
   const canReset = preview && !preview.has_members && preview.changes.some(({ before, after }) => before !== after);
   return (
-    <FormDialog title={`Reset offsets of ${group.id}`} verb="Reset offsets" danger disabled={!canReset} action={() => send("POST", path, request)} success={`Reset the offsets of ${group.id}`} {...handlers}>
+    <FormDialog title={group ? `Reset offsets of ${id}` : "Set offsets of a new group"} verb={group ? "Reset offsets" : "Set offsets"} danger disabled={!canReset} action={() => send("POST", path, request)} success={`${group ? "Reset" : "Set"} the offsets of ${id}`} {...handlers}>
+      {!group && <label>Group ID<input required value={id} onInput={(event) => setId(event.currentTarget.value)} /></label>}
       <div class="field">Reset to<span><Segmented label="Reset to" options={STRATEGIES} value={strategy} onChange={setStrategy} /></span></div>
       {strategy === "time" && <label>Local time<input type="datetime-local" step="1" required value={when} onInput={(event) => setWhen(event.currentTarget.value)} /></label>}
       {(strategy === "offset" || strategy === "shift") && <label>{strategy === "offset" ? "Offset" : "Records (negative to rewind)"}<input type="number" required value={number} onInput={(event) => setNumber(event.currentTarget.value)} /></label>}
       <div class="pair">
         <label>
           Topic
-          <select value={topic} onChange={(event) => setTopic(event.currentTarget.value)}>
-            <option value="">All topics of the group</option>
-            {group.topics.map(([name]) => <option key={name} value={name}>{name}</option>)}
-          </select>
+          {group && group.topics.length > 0 ? (
+            <select value={topic} onChange={(event) => setTopic(event.currentTarget.value)}>
+              <option value="">All topics of the group</option>
+              {group.topics.map(([name]) => <option key={name} value={name}>{name}</option>)}
+            </select>
+          ) : <input required value={topic} onInput={(event) => setTopic(event.currentTarget.value)} />}
         </label>
         <label>Partition<input type="number" min="0" placeholder="All partitions" disabled={topic === ""} value={partition} onInput={(event) => setPartition(event.currentTarget.value)} /></label>
       </div>
       {preview && <Changes changes={preview.changes} />}
+      {preview && preview.unknown.length > 0 && (
+        <Notice tone="warn">{plural(preview.unknown.length, "partition is", "partitions are")} unavailable and will not be reset: {preview.unknown.slice(0, ROWS_MAX).map((it) => `${it.topic}-${it.partition}`).join(", ")}.</Notice>
+      )}
       {preview?.has_members && <Notice tone="warn">The group has active members. Stop its consumers before you reset offsets.</Notice>}
       {problem && <Notice tone="bad">{problem}</Notice>}
+    </FormDialog>
+  );
+}
+
+export function DeleteOffsets({ id, topics, ...handlers }: { id: string; topics: string[] } & Handlers): JSX.Element {
+  const [topic, setTopic] = useState("");
+  const path = `${groupPath(id)}/offsets/${encodeURIComponent(topic)}`;
+  return (
+    <FormDialog title={`Delete offsets of ${id}`} verb="Delete offsets" danger disabled={topic === ""} action={() => send("DELETE", path)} success={`Deleted the offsets in ${topic}`} {...handlers}>
+      <label>
+        Topic
+        <select value={topic} onChange={(event) => setTopic(event.currentTarget.value)}>
+          <option value="">Select a topic</option>
+          {topics.map((name) => <option key={name} value={name}>{name}</option>)}
+        </select>
+      </label>
+      <p>Permanently deletes the group's offsets in this topic. No member may subscribe to it. Consumers that return start from their auto.offset.reset.</p>
     </FormDialog>
   );
 }

@@ -1,9 +1,9 @@
 // A consumer group: its lag and the cause, its partitions and its members.
 
 import type { JSX } from "preact";
-import { Button, Card, Chart, type Column, count, duration, exact, Facts, go, Heading, lazy, Notice, rate, setQuery, Share, Table, Title, to, Trouble, useAddress, useData, useMetrics, utc, Waiting } from "../ui";
-import { DeleteGroups, groupPath, ResetOffsets } from "./group-dialogs";
-import { type GroupRow, GroupState, groupType, Lag, LagTrend } from "./lag";
+import { Button, Card, Chart, type Column, count, exact, Facts, go, Heading, lazy, Notice, rate, setQuery, Share, Table, Title, to, Trouble, useAddress, useData, useMetrics, utc, Waiting } from "../ui";
+import { DeleteGroups, DeleteOffsets, groupPath, ResetOffsets } from "./group-dialogs";
+import { type GroupRow, GroupState, groupType, Lag, LagTrend, TimeLag } from "./lag";
 import { MetricsHeading } from "./traffic";
 
 const StreamsTopology = lazy(async () => (await import("./topology/streams")).StreamsTopology);
@@ -15,6 +15,7 @@ interface Part {
   end: number | null;
   lag: number | null;
   waiting_since_ms: number | null;
+  lag_unknown: boolean;
   member: string | null;
   client: string | null;
 }
@@ -46,7 +47,7 @@ function partColumns({ group, partitions, time_ms }: Group): Column<Part>[] {
     { id: "member", title: "Assigned to", wide: true, by: ({ client }) => client ?? "", show: ({ member, client }) => (member === null ? <span class="quiet">Unassigned</span> : <span title={member}>{client}</span>) },
     { id: "committed", title: group.kind === "share" ? "Start offset" : "Committed offset", number: true, wide: true, by: (part) => part.committed ?? -1, show: committed },
     { id: "end", title: "End offset", number: true, wide: true, by: ({ end }) => end ?? -1, show: ({ end }) => (end === null ? "–" : exact(end)) },
-    { id: "since", title: "Time lag", hint: "The age of the next record to consume", number: true, wide: true, by: ({ waiting_since_ms }) => -(waiting_since_ms ?? Infinity), show: ({ waiting_since_ms: since }) => (since ? <span title={utc(since)}>{duration(time_ms - since)}</span> : "–") },
+    { id: "since", title: "Time lag", hint: "The age of the next record to consume", number: true, wide: true, by: ({ waiting_since_ms }) => -(waiting_since_ms ?? Infinity), show: ({ waiting_since_ms: since, lag_unknown }) => <span title={since ? utc(since) : undefined}><TimeLag lag_ms={since && Math.max(0, time_ms - since)} lag_unknown={lag_unknown} /></span> },
     { id: "lag", title: "Lag", number: true, by: ({ lag }) => lag ?? -1, show: ({ lag, committed }) => <Share value={lag ?? 0} most={most} tone="warn">{lag === null ? "–" : <Lag lag={lag} uncommitted={committed === null && lag > 0 ? 1 : 0} />}</Share> },
   ];
 }
@@ -66,7 +67,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
   if (!data) return <><Title above={above}><Heading text={id} /></Title><Waiting error={error} /></>;
   const { group, reason, members, partitions } = data;
   const close = (): void => setQuery({ ask: null });
-  const oldest = partitions.reduce((min, part) => Math.min(min, part.waiting_since_ms ?? Infinity), Infinity);
+  const committedTopics = [...new Set(partitions.filter(({ committed }) => committed !== null).map(({ topic }) => topic))];
   return (
     <>
       <Title above={above}>
@@ -74,6 +75,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
         <GroupState state={group.state} />
         <span class="spacer" />
         <Button icon="reset" onClick={() => setQuery({ ask: "move" })}>Reset offsets</Button>
+        {committedTopics.length > 0 && <Button onClick={() => setQuery({ ask: "delete-offsets" })}>Delete offsets</Button>}
         <Button icon="trash" variant="danger" label="Delete group" onClick={() => setQuery({ ask: "delete" })} />
       </Title>
       <Trouble error={error} has />
@@ -82,7 +84,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
         <Facts
           facts={[
             { name: "Lag", value: group.topics.length === 0 ? "–" : <Lag {...group} />, note: <LagTrend group={group} /> },
-            { name: "Time lag", value: Number.isFinite(oldest) ? duration(data.time_ms - oldest) : "–", note: "Oldest waiting record" },
+            { name: "Time lag", value: <TimeLag {...group} />, note: "Oldest waiting record" },
             { name: "Consumed", value: rate(group.rate), note: "By committed offsets" },
             { name: "Members", value: members.length, note: `Type: ${groupType(group)}` },
             { name: "Coordinator", value: <a href={to("brokers", group.coordinator)}>Broker {group.coordinator}</a> },
@@ -102,6 +104,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
         </Card>
       </div>
       {ask === "move" && <ResetOffsets group={group} onClose={close} onDone={() => { close(); reload(); }} />}
+      {ask === "delete-offsets" && <DeleteOffsets id={group.id} topics={committedTopics} onClose={close} onDone={() => { close(); reload(); }} />}
       {ask === "delete" && <DeleteGroups groups={[group]} onClose={close} onDone={() => go("/groups")} />}
     </>
   );

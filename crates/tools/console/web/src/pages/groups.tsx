@@ -1,14 +1,18 @@
 import { useState } from "preact/hooks";
 import { Button, type Column, count, EmptyState, Filter, go, Heading, type Metrics, Notice, rate, setQuery, Sparkline, Table, Tag, Title, to, Trouble, useAddress, useBootstrapServer, useData, useFilter, useMetrics, Waiting } from "../ui";
-import { DeleteGroups } from "./group-dialogs";
-import { type GroupRow, GroupState, groupType, Lag, LagTrend, needsAttention } from "./lag";
+import { DeleteGroups, ResetOffsets } from "./group-dialogs";
+import { type GroupRow, GroupState, groupType, Lag, LagTrend, needsAttention, TimeLag } from "./lag";
+import "./groups.css";
 
-const TOPICS_SHOWN = 2;
+const TOPICS_SHOWN = 1;
+
+/** The groups of SQL and other services begin with an underscore, and come after those of users. */
+const usersFirst = ({ id, internal }: GroupRow): string => `${internal || id.startsWith("_") ? 1 : 0}${id.toLowerCase()}`;
 
 function columns(trends: Metrics | undefined): Column<GroupRow>[] {
   const trend = (id: string) => (trends && Object.hasOwn(trends.series, id) ? trends.series[id] : undefined);
   return [
-    { id: "id", title: "Consumer group", main: true, by: ({ id }) => id.toLowerCase(), show: ({ id, internal }) => <><a class="name" href={to("groups", id)} title={id}>{id}</a> {internal && <Tag>internal</Tag>}</> },
+    { id: "id", title: "Consumer group", main: true, by: usersFirst, show: (group) => <><a class="name" href={to("groups", group.id)} title={group.id}>{group.id}</a> {group.internal && <Tag>internal</Tag>}</> },
     { id: "state", title: "State", by: ({ state }) => state, show: ({ state }) => <GroupState state={state} /> },
     { id: "kind", title: "Type", extra: true, by: groupType, show: (group) => <span class="quiet">{groupType(group)}</span> },
     { id: "members", title: "Members", number: true, wide: true, by: ({ members }) => members ?? -1, show: ({ members }) => count(members) },
@@ -18,13 +22,14 @@ function columns(trends: Metrics | undefined): Column<GroupRow>[] {
       wide: true,
       show: ({ topics }) => (
         <span class="chips">
-          {topics.slice(0, TOPICS_SHOWN).map(([topic]) => <a key={topic} class="chip" href={to("topics", topic)}>{topic}</a>)}
+          {topics.slice(0, TOPICS_SHOWN).map(([topic]) => <a key={topic} class="chip" href={to("topics", topic)} title={topic}>{topic}</a>)}
           {topics.length > TOPICS_SHOWN && <span class="quiet">+{topics.length - TOPICS_SHOWN}</span>}
         </span>
       ),
     },
     { id: "rate", title: "Consumed", hint: "How fast the committed offsets advance", number: true, extra: true, by: (group) => group.rate ?? -1, show: (group) => rate(group.rate) },
     { id: "lag", title: "Lag", number: true, by: ({ lag }) => lag, show: (group) => <span class="trend">{group.topics.length === 0 ? "–" : <Lag {...group} />}<Sparkline values={trend(group.id)} color={needsAttention(group) ? 4 : 6} /></span> },
+    { id: "time", title: "Time lag", hint: "How long the oldest record that the group would get has waited", number: true, wide: true, by: ({ lag_ms }) => lag_ms ?? Infinity, show: (group) => <TimeLag {...group} /> },
     { id: "growth", title: "Lag trend", hint: "Over the last minute", wide: true, by: (group) => -(group.growth ?? 0), show: (group) => <LagTrend group={group} /> },
   ];
 }
@@ -35,9 +40,10 @@ export function GroupsPage() {
   const { data, error, reload } = useData<{ groups: GroupRow[]; failure: string | null; missing: string[] }>("groups", 3000);
   const trends = useMetrics({ by: "group", metric: "lag", range: 300 });
   const [deleting, setDeleting] = useState<{ groups: GroupRow[]; clear: () => void }>();
+  const [isSetting, setIsSetting] = useState(false);
   const rows = (data?.groups ?? []).filter(({ internal }) => showsInternal || !internal);
   const shown = useFilter(rows, ({ id, topics }) => `${id} ${topics.map(([topic]) => topic).join(" ")}`);
-  const title = <Title><Heading text="Consumer groups" /></Title>;
+  const title = <Title><Heading text="Consumer groups" /><span class="spacer" /><Button icon="reset" onClick={() => setIsSetting(true)}>Set offsets</Button></Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   const empty = rows.length > 0 ? <EmptyState icon="search" title="No matching consumer groups" /> : (
     <EmptyState icon="group" title="No consumer groups yet" command={`ottla kafka-console-consumer --bootstrap-server ${server} --topic orders --group my-group`}>
@@ -65,6 +71,7 @@ export function GroupsPage() {
         onRowClick={({ id }) => go(to("groups", id))}
         bulk={(groups, clear) => <Button icon="trash" variant="danger" onClick={() => setDeleting({ groups, clear })}>Delete</Button>}
       />
+      {isSetting && <ResetOffsets onClose={() => setIsSetting(false)} onDone={() => { setIsSetting(false); reload(); }} />}
       {deleting && <DeleteGroups groups={deleting.groups} onClose={() => setDeleting(undefined)} onDone={() => { deleting.clear(); setDeleting(undefined); reload(); }} />}
     </>
   );

@@ -7,7 +7,7 @@ const DEBOUNCE_MS = 150;
 
 /** Only the response to the current `request` is returned, however late earlier ones arrive. */
 export function usePreview<Preview>(path: string, request: object | undefined): { preview?: Preview; problem?: string } {
-  const key = JSON.stringify(request);
+  const key = JSON.stringify([path, request]);
   const [state, setState] = useState<{ key: string; preview?: Preview; problem?: string }>();
   useEffect(() => {
     if (!request) return;

@@ -147,6 +147,7 @@ export function Records({ topic, partitions }: { topic: string; partitions: numb
       {scan.end?.reason === "error" && <Notice tone="bad">{scan.end.message}</Notice>}
       {scan.end?.reason === "silence" && <Notice tone="warn">The brokers stopped sending records, so some may be missing.</Notice>}
       {scan.end?.undecoded && <Notice tone="warn">{plural(scan.end.undecoded.count, "key or value", "keys or values")} could not be decoded, so matches may be missing: {scan.end.undecoded.problem}</Notice>}
+      {scan.unavailable && <Notice tone="warn">The records of {plural(scan.unavailable.length, "unavailable partition")} are missing: {scan.unavailable.join(", ")}.</Notice>}
       {scan.hidden && <OpenTransaction topic={topic} hidden={scan.hidden} />}
       {linked && linked === open && !isListed && (scan.end || view.from === "live") && (
         <div class="card linked-record">

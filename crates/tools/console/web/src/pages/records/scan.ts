@@ -22,6 +22,8 @@ export interface Scan {
   records: RecordLine[];
   progress?: Progress;
   hidden?: Hidden;
+  /** The partitions that could not be read. */
+  unavailable?: number[];
   end?: { reason: "end" | "limit" | "silence" | "stopped" | "error"; message?: string; undecoded?: { count: number; problem: string } };
 }
 
@@ -45,7 +47,7 @@ export function useScan(topic: string, query: string, limit: number, round: numb
     let next: Scan = { records: [] };
     const take = (lines: Line[]): void => {
       const found = lines.flatMap(({ record }) => record ?? []);
-      for (const { progress = next.progress, hidden = next.hidden, end = next.end } of lines) next = { ...next, progress, hidden, end };
+      for (const { progress = next.progress, hidden = next.hidden, unavailable = next.unavailable, end = next.end } of lines) next = { ...next, progress, hidden, unavailable, end };
       if (found.length > 0) next.records = isLive ? [...found.reverse(), ...next.records].slice(0, LIVE_MAX) : [...next.records, ...found];
       if (!controller.signal.aborted) setScan(next.end || next.records.length >= kept.length ? next : { ...next, records: kept });
     };
