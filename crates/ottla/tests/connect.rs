@@ -469,8 +469,14 @@ fn restarting_the_task_of_an_unreachable_worker_is_a_server_error_as_in_kafka() 
     let (broker, first, second) = (sim.node("broker"), sim.node("one"), sim.node("two"));
     sim.block_on(async {
         let _broker = support::start_with(&broker.start(), BROKER).await;
-        let one = worker(&first, "one", &[]).await;
-        let _two = worker(&second, "two", &[]).await;
+        let group = [
+            ("group.id", "workers"),
+            ("config.storage.replication.factor", "1"),
+            ("offset.storage.replication.factor", "1"),
+            ("status.storage.replication.factor", "1"),
+        ];
+        let one = worker(&first, "one", &group).await;
+        let _two = worker(&second, "two", &group).await;
         let config = r#"{"connector.class":"test.Away","topics":"lines","tasks.max":"2"}"#;
         one.env.sleep(Duration::from_secs(20)).await;
         assert!(one.ask("PUT /connectors/c/config", config).await.starts_with("201 "));

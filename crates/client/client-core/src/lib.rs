@@ -37,7 +37,7 @@ pub use admin::{
     Reassignments, ResourcePattern, ScramChange, ShareOffset, TOPIC_RESOURCE, TenantDescription,
     TopicDescription, TransactionFilter,
 };
-pub use cluster::{ClientConfig, Cluster, node_of_member};
+pub use cluster::{ClientConfig, Cluster, node_of_classic_member, node_of_member};
 pub use connection::{Connection, Dialing};
 pub use consumer::{
     AcknowledgeType, Acknowledged, CommittedOffset, CommittedOffsets, ConsumedRecord, Consumer,

@@ -19,7 +19,7 @@ use wire::messages::{
 use wire::{ApiKey, ApiRequest, Bytes, ErrorCode, Str};
 
 use config::NODE_SUFFIX;
-pub use config::{ClientConfig, node_of_member};
+pub use config::{ClientConfig, node_of_classic_member, node_of_member};
 use lookups::CoordinatorKey;
 pub(crate) use multiplexer::Carrier;
 use multiplexer::Multiplexer;
