@@ -25,7 +25,6 @@ use crate::extensions::Holds;
 use crate::fetch_session::FetchSessions;
 use crate::groups;
 use crate::history::HistoryStore;
-use crate::lag::KnownTimes;
 use crate::loggers::Loggers;
 use crate::other_brokers::RemoteRequests;
 use crate::producer_ids::ProducerIds;
@@ -119,7 +118,6 @@ pub struct Broker {
     pub(crate) metadata_log_id: MetadataLogId,
     /// Notified when the controller should get a heartbeat before the next one is due.
     pub(crate) heartbeat_due: Notify,
-    pub(crate) known_times: Mutex<KnownTimes>,
     /// Fetches that wait for data.
     pub(crate) waiting_fetches: Level,
     /// Produce requests that wait for replicas or the disk.
@@ -183,7 +181,6 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             heartbeat_due: Notify::new(),
             codecs: CodecPool::default(),
-            known_times: Mutex::default(),
             txn_rejections: Mutex::default(),
             waiting_fetches: Level::default(),
             waiting_produces: Level::default(),
