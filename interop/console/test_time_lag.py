@@ -187,8 +187,8 @@ def check_offline_partition(nodes: list[Ottla]) -> None:
     assert scrape(nodes).count('kafka_topic_partition_replicas{topic="plain",partition="2"} 1\n') == 1
 
 
-def test_three_nodes(tmp_path: Path) -> None:
-    cluster = LocalCluster(Ottla, tmp_path, 3, {**SETTINGS, "offsets.topic.replication.factor": 3})
+def test_three_nodes(directory: Path) -> None:
+    cluster = LocalCluster(Ottla, directory, 3, {**SETTINGS, "offsets.topic.replication.factor": 3})
     for node in cluster.nodes:
         node.settings |= {f"{name}.listeners": f"http://127.0.0.1:{free_port()}" for name in ("metrics", "console")}
     with cluster:
@@ -203,9 +203,9 @@ def test_three_nodes(tmp_path: Path) -> None:
 
 
 @pytest.mark.requires("Apache Kafka")
-def test_apache_kafka(tmp_path: Path) -> None:
+def test_apache_kafka(directory: Path) -> None:
     with ExitStack() as stack:
-        node = start(stack, Apache(tmp_path, dict(SETTINGS)))
+        node = start(stack, Apache(directory, dict(SETTINGS)))
         scenario = Scenario(node.bootstrap, [1, 1, 1])
         scenario.commit()
         scenario.compare(lambda: of_command(node))

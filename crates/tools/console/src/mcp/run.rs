@@ -130,13 +130,18 @@ async fn read(console: &Console, body: Body) -> (Vec<u8>, bool) {
 /// Makes one answer of the lines that a search gives.
 fn records(lines: &[u8], is_whole: bool) -> Value {
     let (mut records, mut progress, mut end) = (Vec::new(), Value::Null, Value::Null);
+    let mut unavailable = None;
     for line in lines.split(|byte| *byte == b'\n') {
         let Ok(Value::Object(mut line)) = serde_json::from_slice(line) else { continue };
         records.extend(line.remove("record"));
         progress = line.remove("progress").unwrap_or(progress);
+        unavailable = line.remove("unavailable").or(unavailable);
         end = line.remove("end").unwrap_or(end);
     }
     let mut answer = json!({"records": records, "progress": progress, "end": end});
+    if let Some(partitions) = unavailable {
+        answer["unavailable_partitions"] = partitions;
+    }
     if !is_whole {
         let seconds = SEARCH_MAX.as_secs();
         answer["end"] =
