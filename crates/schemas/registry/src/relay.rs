@@ -57,11 +57,17 @@ pub(crate) struct RelayedRequest {
 }
 
 /// What became of a request.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Outcome {
     /// `applied` is the offset in `_schemas` after the request's records.
-    Executed { status: u16, applied: i64 },
+    Executed {
+        status: u16,
+        applied: i64,
+        /// For the history. Only the follower knows their author.
+        #[serde(default)]
+        changes: Vec<change_history::Change>,
+    },
     /// Nothing was done: the addressee is no longer the leader.
     NotLeader,
 }

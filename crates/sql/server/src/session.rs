@@ -46,6 +46,10 @@ pub(crate) struct Session {
     pub(crate) wait_max: Option<Duration>,
     /// Whether its new CDC connectors keep NULL in columns that have a default.
     pub(crate) keeps_nulls: bool,
+    /// With a time zone, the statements of `POST /ksql` are in PostgreSQL's dialect.
+    pub(crate) postgres_zone: Option<String>,
+    /// Gets the changes of the running command.
+    pub(crate) recorder: Option<Arc<web::audit::ChangeRecorder>>,
 }
 
 /// A statement after its variables were replaced.
@@ -131,6 +135,8 @@ impl Session {
             pending: None,
             wait_max: Some(WAIT_MAX),
             keeps_nulls: false,
+            postgres_zone: None,
+            recorder: None,
             user,
         }
     }

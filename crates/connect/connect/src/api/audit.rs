@@ -5,7 +5,7 @@ use web::api::{Found, Route, find};
 use web::audit::detail;
 
 /// The settings whose values are recorded. Any other may be a password, or a URL with one.
-const PUBLIC: [&str; 6] =
+pub(crate) const PUBLIC: [&str; 6] =
     ["connector.class", "tasks.max", "topic", "topic.prefix", "topics", "topics.regex"];
 
 /// For a request that an attached cluster answers.

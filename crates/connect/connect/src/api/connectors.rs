@@ -16,7 +16,7 @@ use crate::Properties;
 use crate::error::ApiError;
 use crate::herder::{ConnectorInfo, ConnectorStatus, Restart, target_of};
 use crate::json_config::{ConfigPatch, JsonConfig};
-use crate::store::{Target, TaskId};
+use crate::store::{SEALED_CONFIG, Target, TaskId};
 use crate::validate::Depth;
 
 type Answer = Result<Response, ApiError>;
@@ -89,6 +89,13 @@ struct New {
 
 /// Checks the config of a user's connector, and gives it its owner.
 async fn owned(call: &Call, name: &str, mut config: Properties) -> Result<Properties, ApiError> {
+    if let Some(sealed) = config.shift_remove(SEALED_CONFIG) {
+        // The response has the passwords.
+        if let Some(caller) = &call.caller {
+            caller.require(&call.herder, Operation::DescribeConfigs, name).await?;
+        }
+        config = call.herder.worker().configs().unseal(name, &sealed)?;
+    }
     if let Some(caller) = &call.caller {
         caller.check_settings(&call.herder, &config)?;
         caller

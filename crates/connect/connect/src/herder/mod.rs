@@ -145,12 +145,12 @@ impl Herder {
             check_owner(&owner).await.map_err(|error| ApiError::bad(error.to_string()))?;
         }
         let Some(tenancy) = &worker.settings().tenancy else {
-            return configs.put_connector(name, settings, target).await;
+            return configs.put_connector(name, settings, target, worker.env().random()).await;
         };
         // Concurrent requests must not exceed the limit together.
         let _leading = self.0.leading.lock().await;
         tenancy.check_room(&configs.state(), (name, &settings))?;
-        configs.put_connector(name, settings, target).await
+        configs.put_connector(name, settings, target, worker.env().random()).await
     }
 
     fn conflict(&self, name: &str, settings: &Properties) -> Option<SettingError> {
@@ -223,7 +223,7 @@ impl Herder {
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), ApiError> {
         self.existing(name)?;
-        self.worker().configs().remove(name).await?;
+        self.worker().configs().remove(name, self.worker().env().random()).await?;
         self.reconcile().await;
         Ok(())
     }

@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use connector::JsonObject;
+use env::Random;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
+use web::audit::ChangeRecorder;
 
+use super::history::{SEAL_KEY, SealKey, config_change, state_change};
 use super::statuses::{json, task_of};
 use super::topic::Claim;
 use super::{Apply, Entry, Log};
@@ -50,6 +53,7 @@ pub(crate) struct ConfigState {
     pub(crate) offset: i64,
     /// With which workers sign what they send each other.
     pub(crate) session_key: Option<SessionKey>,
+    seal_key: Option<SealKey>,
     /// Connectors that somebody wants restarted, since they were taken last.
     restarts: Vec<(String, Restart)>,
     /// Levels that somebody wants for loggers of all workers, since they were taken last.
@@ -109,6 +113,8 @@ impl ConfigState {
         } else if let Some(name) = key.strip_prefix("logger-cluster-") {
             let level = value.and_then(|value| serde_json::from_slice::<Level>(value).ok());
             self.levels.extend(level.map(|Level { level }| (name.to_owned(), level)));
+        } else if key == SEAL_KEY {
+            self.seal_key = value.and_then(|value| serde_json::from_slice(value).ok());
         } else if key == SESSION_KEY {
             self.session_key = value.and_then(|value| serde_json::from_slice(value).ok());
         } else if let Some(name) = key.strip_prefix("restart-connector-") {
@@ -189,6 +195,8 @@ pub(crate) struct ConfigStore {
     state: Arc<Mutex<ConfigState>>,
     changed: watch::Receiver<()>,
     log: Arc<Log>,
+    /// Held from reading what a user replaces until the replacement is applied.
+    replacing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ConfigStore {
@@ -211,7 +219,7 @@ impl ConfigStore {
             state.restarts.clear();
             state.levels.clear();
         }
-        Ok(ConfigStore { state, changed, log: Arc::new(log) })
+        Ok(ConfigStore { state, changed, log: Arc::new(log), replacing: Arc::default() })
     }
 
     pub(crate) fn state(&self) -> ConfigState {
@@ -229,22 +237,65 @@ impl ConfigStore {
         name: &str,
         settings: Properties,
         target: Option<Target>,
+        random: &Random,
     ) -> Result<(), ApiError> {
         let mut records = Vec::new();
         records.extend(target.map(|target| target_record(name, target)));
         let key = format!("connector-{name}").into();
-        records.push((key, Some(stored(settings))));
-        self.write_as_leader(records, Claim::Again).await
+        records.push((key, Some(stored(settings.clone()))));
+        Box::pin(self.replace(name, Some(&settings), records, random)).await
     }
 
     /// Removes a connector.
-    pub(crate) async fn remove(&self, name: &str) -> Result<(), ApiError> {
+    pub(crate) async fn remove(&self, name: &str, random: &Random) -> Result<(), ApiError> {
         let keys = [format!("connector-{name}"), format!("target-state-{name}")];
-        self.write_as_leader(keys.map(|key| (key.into(), None)).into(), Claim::Again).await
+        Box::pin(self.replace(name, None, keys.map(|key| (key.into(), None)).into(), random)).await
+    }
+
+    /// Writes the records that give a connector the config `new`, and adds that to the history.
+    async fn replace(
+        &self,
+        name: &str,
+        new: Option<&Properties>,
+        mut records: Vec<(Bytes, Option<Bytes>)>,
+        random: &Random,
+    ) -> Result<(), ApiError> {
+        let replacing = self.replacing.lock().await;
+        let state = self.state();
+        let (old, target) = state.connector(name).map(|it| (&**it.0, it.1.target)).unzip();
+        let Some(recorder) = ChangeRecorder::current().filter(|_| old != new) else {
+            return self.write_as_leader(records, Claim::Again).await;
+        };
+        let sealed = old.and_then(|old| {
+            let key = state.seal_key.clone().unwrap_or_else(|| SealKey::new(random));
+            if state.seal_key.is_none() {
+                records.insert(0, (SEAL_KEY.into(), Some(json(&key))));
+            }
+            key.seal(random, name, old)
+        });
+        self.write_as_leader(records, Claim::Again).await?;
+        let change = config_change(name, old, new, target.unwrap_or_default(), sealed);
+        let stored = recorder.record(vec![change]);
+        drop(replacing);
+        stored.await;
+        Ok(())
+    }
+
+    /// Opens an earlier config of a connector, from the history.
+    pub(crate) fn unseal(&self, name: &str, sealed: &str) -> Result<Properties, ApiError> {
+        let key = self.state.lock().seal_key.clone();
+        key.and_then(|key| key.open(name, sealed))
+            .ok_or_else(|| ApiError::bad("the sealed config is not one of this connector"))
     }
 
     pub(crate) async fn put_target(&self, name: &str, target: Target) -> Result<(), ApiError> {
-        self.write(vec![target_record(name, target)]).await
+        let _replacing = self.replacing.lock().await;
+        let old = self.state().connector(name).map(|it| it.1.target);
+        self.write(vec![target_record(name, target)]).await?;
+        if let Some((recorder, old)) = ChangeRecorder::current().zip(old) {
+            recorder.record(vec![state_change(name, old, target)]).await;
+        }
+        Ok(())
     }
 
     /// Stores the settings of all tasks of a connector.

@@ -2,6 +2,7 @@
 //! compacted log of keys and values, which is a topic or stays in this process.
 
 mod configs;
+mod history;
 mod java_file;
 mod log;
 mod offsets;
@@ -9,6 +10,7 @@ mod statuses;
 mod topic;
 
 pub(crate) use configs::{ConfigState, ConfigStore, Restart, Target};
+pub(crate) use history::SEALED_CONFIG;
 pub(crate) use log::{Apply, Entry, Log};
 pub(crate) use offsets::OffsetStore;
 pub(crate) use statuses::{State, Status, StatusStore};

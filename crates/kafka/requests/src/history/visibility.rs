@@ -74,7 +74,7 @@ fn may_describe(caller: &RequestContext, target: &Target, is_own: bool) -> bool 
     };
     let may_see_setting = |kind: ResourceType, name: &str, key: &str| {
         caller.may_unlogged(DescribeConfigs, config_resource(kind, name))
-            && check_setting(caller, kind, key).is_ok()
+            && (caller.access.tenant().is_none() || check_setting(caller, kind, key).is_ok())
     };
     match target {
         Target::Topic(topic) | Target::Records { topic, .. } => may_see(&topic.name),

@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use change_history::Change;
 use web::api::{Found, find};
+use web::audit::ChangeRecorder;
 use web::client::{ClientRequest, Unreachable};
 use web::header::{HeaderName, HeaderValue};
 use web::url::Query;
@@ -95,7 +97,7 @@ pub(super) async fn to_leader(
     while env.now().saturating_duration_since(began) < RETRY_TIMEOUT {
         // `None` means that the request can be sent to the next leader.
         let response = match registry.leader_elsewhere().await? {
-            None => execute(registry, action, &call).await?,
+            None => execute(registry, action, &call).await?.map(|it| it.0),
             Some(_) if head.headers.contains_key(&FORWARDED) => break,
             Some(leader) => Box::pin(forward(registry, &leader, head, &call)).await?,
         };
@@ -112,8 +114,9 @@ async fn execute(
     registry: &Registry,
     action: Action,
     call: &Arc<Call>,
-) -> Result<Option<Response>, Error> {
+) -> Result<Option<(Response, Vec<Change>)>, Error> {
     let (registry, call) = (registry.clone(), Arc::clone(call));
+    let recorder = ChangeRecorder::current();
     let env = registry.cluster().env().clone();
     // A write is completed even if its client has disconnected.
     let task = env.spawn("change schemas", async move {
@@ -122,9 +125,18 @@ async fn execute(
         match action {
             Action::Change(change) => {
                 let (may_write, settings) = (|| registry.term(), Arc::clone(registry.settings()));
-                store.change(may_write, move |state| change(state, &settings, &call)).await
+                let deciding = store.change(may_write, move |state| {
+                    let (records, response) = change(state, &settings, &call)?;
+                    let changes = history::changes_of(state, &records);
+                    Ok((records, (response, changes)))
+                });
+                let (response, changes) = deciding.await?;
+                history::record(recorder, changes.clone()).await;
+                Ok((response, changes))
             }
-            Action::Exporter(operation) => exporters::answer(&registry, operation, &call).await,
+            Action::Exporter(operation) => {
+                exporters::answer(&registry, operation, &call).await.map(|it| (it, Vec::new()))
+            }
             _ => Err(Error::NoSuchPath),
         }
     });
@@ -297,11 +309,11 @@ pub(super) async fn outcome_of(
     body: Bytes,
 ) -> (Outcome, Bytes) {
     let executed = execute_relayed(registry, request, body).await;
-    match executed.unwrap_or_else(|error| Some(error_response(&error))) {
-        Some(Response { status, body, .. }) => {
+    match executed.unwrap_or_else(|error| Some((error_response(&error), Vec::new()))) {
+        Some((Response { status, body, .. }, changes)) => {
             let applied = registry.applied();
             let body = if let Body::Full(body) = body { body } else { Bytes::new() };
-            (Outcome::Executed { status, applied }, body)
+            (Outcome::Executed { status, applied, changes }, body)
         }
         None => (Outcome::NotLeader, Bytes::new()),
     }
@@ -311,7 +323,7 @@ async fn execute_relayed(
     registry: &Registry,
     request: RelayedRequest,
     body: Bytes,
-) -> Result<Option<Response>, Error> {
+) -> Result<Option<(Response, Vec<Change>)>, Error> {
     let RelayedRequest { method, path, arguments, query, accepts_unknown_properties } = request;
     let method: Method = method.parse().map_err(|_| Error::NoSuchPath)?;
     let Found::Route(route, _) = find(ROUTES, &method, &path) else {

@@ -8,6 +8,7 @@ mod call;
 mod compatibility;
 mod contexts;
 mod forward;
+mod history;
 mod references;
 mod routes;
 mod schemas;

@@ -10,7 +10,7 @@ use crate::Source;
 use crate::names::{local_name, to_ksql, to_standard};
 
 impl Catalog {
-    pub(crate) fn declaration(&self, name: &str) -> Option<&Arc<Declaration>> {
+    pub fn declaration(&self, name: &str) -> Option<&Arc<Declaration>> {
         self.0.declarations.get(name)
     }
 
@@ -61,7 +61,7 @@ impl Catalog {
     }
 
     /// Returns words such as `materialized view totals`.
-    pub(crate) fn label(&self, name: &str) -> String {
+    pub fn label(&self, name: &str) -> String {
         format!("{} {}", self.kind(name), self.standard_name(name))
     }
 

@@ -52,6 +52,17 @@ pub struct Command {
 }
 
 impl Command {
+    /// Empty if no user's statement made it.
+    pub fn text(&self) -> &str {
+        &self.statement
+    }
+
+    /// The session's time zone, if the statement is in PostgreSQL's dialect.
+    pub fn postgres_zone(&self) -> Option<&str> {
+        let syntax = self.standard.as_ref()?;
+        matches!(syntax.dialect, StoredDialect::Postgres).then_some(syntax.zone.as_str())
+    }
+
     pub(crate) fn changes(&self) -> &[StoredChange] {
         self.effect.as_ref().map_or(&[], |effect| &effect.changes)
     }

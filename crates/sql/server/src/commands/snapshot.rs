@@ -8,6 +8,7 @@ use sorting::CollectMap as _;
 use sql::{Applied, Catalog, Host, Settings};
 
 use super::{Action, Entry};
+use crate::statements::Script;
 
 /// An immutable state. A statement looks at one from start to end.
 #[derive(Clone)]
@@ -36,6 +37,7 @@ pub(crate) struct Origin {
     pub(crate) created: i64,
     pub(crate) user: Option<Owner>,
     pub(crate) properties: BTreeMap<String, String>,
+    pub(crate) script: Script,
 }
 
 impl Snapshot {
@@ -75,6 +77,7 @@ impl Snapshot {
                 created: before.map_or(offset, |(origin, _)| origin.created),
                 user: entry.owner(),
                 properties: entry.properties.clone(),
+                script: Script::after(before.map(|it| &it.0.script), command),
             }),
         };
         let sources = catalog.sources().map(|source| {

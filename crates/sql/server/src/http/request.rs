@@ -28,6 +28,8 @@ pub(super) struct Body {
     streams_properties: Option<BTreeMap<String, Json>>,
     session_variables: Option<BTreeMap<String, Json>>,
     command_sequence_number: Option<i64>,
+    /// For `ottla undo`, which repeats statements in the dialect that they were written in.
+    postgres_zone: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -69,6 +71,7 @@ impl Body {
             ApiError::request("Invalid JSON in request: the field ksql, sql or target is missing")
         };
         let text = self.ksql.ok_or_else(missing)?;
+        session.postgres_zone = self.postgres_zone;
         for (name, value) in texts(self.streams_properties) {
             session.set(&name, &value).map_err(ApiError::request)?;
         }

@@ -120,13 +120,40 @@ impl Session {
     pub(crate) async fn ksql_call(&self, text: &str) -> Result<Call> {
         let parsed = sql_binder::parse(text, Dialect::Ksql)?;
         let parsed = parsed.ok_or_else(|| ApiError::statement("The statement is empty"))?;
+        self.call_without_connection(parsed, "UTC").await
+    }
+
+    /// Runs statements in PostgreSQL's dialect that change the catalog.
+    pub(crate) async fn run_postgres_definitions(
+        &self,
+        text: &str,
+        zone: &str,
+    ) -> Result<Vec<Json>> {
+        let mut entities = Vec::new();
+        let statements = sql_binder::split(text, Dialect::Postgres)?;
+        for parsed in statements {
+            let call = self.call_without_connection(parsed, zone).await?;
+            let planned = self.bind(call).await?;
+            if !is_command(&planned.bound.statement) {
+                return Err(ApiError::statement("postgresZone is only for CREATE, ALTER and DROP"));
+            }
+            entities.push(Box::pin(self.execute_for_entity(planned)).await?);
+        }
+        Ok(entities)
+    }
+
+    async fn call_without_connection(
+        &self,
+        parsed: sql_binder::Parsed,
+        zone: &str,
+    ) -> Result<Call> {
         let identity = sql_system::Session {
             user: self.user.name().unwrap_or(DATABASE).to_owned(),
             database: DATABASE.to_owned(),
             backend_pid: 0,
             settings: vec![("server_version".to_owned(), SERVER_VERSION.to_owned())],
         };
-        self.call(parsed, identity, (self.server.env.clock().wall_ms(), "UTC")).await
+        self.call(parsed, identity, (self.server.env.clock().wall_ms(), zone)).await
     }
 
     async fn plan_text(

@@ -37,15 +37,19 @@ pub(crate) fn begin(parsed: &Parsed) {
     audit::detail("statement", without_literals(&super::echo(parsed)));
 }
 
-/// The text ends before a token that ksqlDB's lexer may read differently, and so may not mask.
 pub(crate) fn begin_standard(action: &'static str, resource: String, text: &str) {
+    audit::begin(action, resource);
+    audit::detail("statement", masked(text));
+}
+
+/// The text ends before a token that ksqlDB's lexer may read differently, and so may not mask.
+pub(super) fn masked(text: &str) -> String {
     let is_foreign = |it: &Token<'_>| it.text.contains(['$', '\\', '`']);
     let foreign = tokenize(text).find(is_foreign).map(|token| token.offset);
     let nested = text.find("/*").filter(|first| Some(*first) != text.rfind("/*"));
     let end = foreign.into_iter().chain(nested).min();
     let shown = without_literals(&text[..end.unwrap_or(text.len())]);
-    audit::begin(action, resource);
-    audit::detail("statement", shown + end.map_or("", |_| " ..."));
+    shown + end.map_or("", |_| " ...")
 }
 
 pub(crate) fn finish<T>(result: &Result<T>) {

@@ -11,10 +11,12 @@ use sorting::SharedSort as _;
 use sql::{Catalog, CommandPlan, Facts, Plan, Registration, TopicOrigin};
 use sql_syntax::{Position, QueryAction, Statement, StatementText};
 use web::Method;
+use web::audit::ChangeRecorder;
 use wire::{ErrorCode, Str};
 
 use super::dropped_topics::{check_unprotected, warn_of_jobs};
 use super::entity;
+use super::history::changes_between;
 use super::owned::Created;
 use crate::commands::{Accepted, Action, Entry, Origin, Snapshot};
 use crate::error::{ApiError, Code, Result};
@@ -68,7 +70,9 @@ impl Definition {
 /// Returns once this server has acted on the statement.
 pub(crate) async fn run_command(session: &Session, definition: Definition) -> Result<Outcome> {
     // A client that disconnects must not leave a command half done.
-    let running = Box::pin(run(session.clone(), definition));
+    let mut own = session.clone();
+    own.recorder = ChangeRecorder::current().map(Arc::new);
+    let running = Box::pin(run(own, definition));
     session.server.env.spawn("sql command", running).await.map_err(ApiError::server)?
 }
 
@@ -208,7 +212,7 @@ async fn append(
         entry.properties.clone_from(session.properties());
         let pending = std::mem::take(created);
         if let Some(accepted) = server.commands.append(&entry, snapshot.generation).await? {
-            return finish(session, definition, (&snapshot.catalog, plan), accepted).await.map(Ok);
+            return finish(session, definition, &snapshot, &entry, plan, accepted).await.map(Ok);
         }
         *created = pending;
         server.env.sleep(Duration::from_millis(server.env.random().below(1 + 10 * attempt))).await;
@@ -244,7 +248,9 @@ async fn claim_topic(
 async fn finish(
     session: &Session,
     definition: &Definition,
-    (before, mut plan): (&Catalog, CommandPlan),
+    before: &Snapshot,
+    entry: &Entry,
+    mut plan: CommandPlan,
     accepted: Accepted,
 ) -> Result<Accepted> {
     let Session { server, user, .. } = session;
@@ -253,12 +259,22 @@ async fn finish(
     server.queries.settled(accepted.query_id.as_deref(), server.config.command_timeout).await;
     let deleting = async {
         // A topic may have been replaced while the queries stopped.
-        spare_namesakes(session, definition, before, &mut plan).await?;
+        spare_namesakes(session, definition, &before.catalog, &mut plan).await?;
         warn_of_jobs(session, &plan.delete_topics).await;
         delete(user, &plan.delete_topics, &plan.delete_subjects).await
     };
     let attempt = "The source was dropped, but its topic or schemas were not deleted";
-    Box::pin(deleting).await.map(|()| accepted).map_err(|error| error.context(attempt))
+    let deleted = Box::pin(deleting).await;
+    // Recorded after its side effects, so that the statement is the user's last change.
+    let stored = session.recorder.as_ref().and_then(|recorder| {
+        let (after, _) =
+            before.after(entry, accepted.offset, (&before.settings, &server.host)).ok()?;
+        Some(recorder.record(changes_between(before, &after)))
+    });
+    if let Some(stored) = stored {
+        stored.await;
+    }
+    deleted.map(|()| accepted).map_err(|error| error.context(attempt))
 }
 
 /// ksqlDB's DELETE TOPIC means the topic of that name, whoever has created it.

@@ -7,6 +7,7 @@ mod command;
 mod connectors;
 mod describe;
 mod dropped_topics;
+mod history;
 mod insert;
 mod owned;
 mod script;
@@ -19,6 +20,7 @@ use sql_syntax::{QueryAction, Statement};
 
 pub(crate) use command::{Definition, register, run_command, status, terminate_cluster};
 pub(crate) use describe::{explain_statement, plan_entity, result_fields};
+pub(crate) use history::Script;
 pub(crate) use insert::Inserter;
 pub(crate) use script::{headless, run_script};
 pub(crate) use show::is_listed;

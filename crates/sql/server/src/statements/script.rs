@@ -17,6 +17,9 @@ use crate::standard::Routed;
 /// Validates all statements of a request, then runs them in order.
 pub(crate) async fn run_script(session: &mut Session, text: &str) -> Result<Vec<Json>> {
     let sources = statements(text)?;
+    if let Some(zone) = &session.postgres_zone {
+        return Box::pin(session.run_postgres_definitions(text, zone)).await;
+    }
     let snapshot = session.server.commands.latest().await?;
     if sources.len() > 1 {
         rehearse(session.clone(), &snapshot, &sources).await?;

@@ -1,0 +1,197 @@
+//! Derives the entries of the change history from the catalog before and after a command.
+
+use std::collections::BTreeMap;
+
+use change_history::{Change, Inverse, Target};
+use serde_json::{Map, json};
+use sorting::SharedSort as _;
+use sql::Command;
+use sql_syntax::tokenize;
+
+use super::audit::masked;
+use crate::commands::{Origin, Snapshot};
+
+/// Other client properties may be passwords.
+const KEPT_PROPERTIES: [&str; 2] = ["auto.offset.reset", "processing.guarantee"];
+
+/// The statements that make an object what it is: a CREATE, and each ALTER since.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Script {
+    statements: Vec<String>,
+    postgres_zone: Option<String>,
+}
+
+impl Script {
+    pub(crate) fn after(before: Option<&Self>, command: &Command) -> Self {
+        let text = command.text().trim_end().trim_end_matches(';').to_owned();
+        let mut script = before.cloned().unwrap_or_default();
+        if text.is_empty() || script.statements.contains(&text) {
+            return script;
+        }
+        if !tokenize(&text).next().is_some_and(|it| it.text.eq_ignore_ascii_case("ALTER")) {
+            script.statements.clear();
+            script.postgres_zone = command.postgres_zone().map(str::to_owned);
+        }
+        script.statements.push(text);
+        script
+    }
+}
+
+struct Object<'a> {
+    origin: &'a Origin,
+    /// Its own topic comes first.
+    topics: Vec<String>,
+    drop: String,
+    /// Whether it is a table of standard SQL, which does not take an existing topic unless it names it.
+    must_adopt: bool,
+}
+
+/// By kind and name. `undo` restores the topic of a `stream` or `table`; the others are computed again.
+fn objects(snapshot: &Snapshot) -> BTreeMap<String, Object<'_>> {
+    let (catalog, mut all) = (&snapshot.catalog, BTreeMap::new());
+    let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
+    for (name, origin) in snapshot.sources.iter().chain(&snapshot.views) {
+        let (source, declared) = (catalog.source(name), catalog.declaration(name));
+        let mut topics: Vec<String> = source.map(|it| it.topic.clone()).into_iter().collect();
+        topics.extend(declared.iter().flat_map(|it| &it.topics).cloned());
+        let is_creator =
+            |id: &str| snapshot.queries.get(id).is_some_and(|it| it.created == origin.created);
+        let creator = catalog.writers(name).find(|it| is_creator(&it.id));
+        topics.extend(creator.iter().flat_map(|it| it.topics()).cloned());
+        let (label, kind) = match (declared, source) {
+            (Some(declared), _) => {
+                let label = catalog.label(name);
+                let kind = label.strip_suffix(declared.standard_name.as_str()).unwrap_or_default();
+                let kind = kind.trim_end().to_owned();
+                (label, kind)
+            }
+            (None, Some(source)) => {
+                let kind = format!("{:?}", source.kind).to_lowercase();
+                let is_derived =
+                    origin.script.statements.iter().any(|text| {
+                        tokenize(text).any(|it| it.text.eq_ignore_ascii_case("SELECT"))
+                    });
+                (format!("{}{kind} {name}", if is_derived { "derived " } else { "" }), kind)
+            }
+            (None, None) => continue,
+        };
+        let must_adopt = declared.is_some() && kind == "table";
+        let drop = format!("DROP {} {}", kind.to_uppercase(), quoted(name));
+        all.insert(label, Object { origin, topics, drop, must_adopt });
+    }
+    for (name, origin) in &snapshot.types {
+        let (topics, drop) = (Vec::new(), format!("DROP TYPE {}", quoted(name)));
+        all.insert(format!("type {name}"), Object { origin, topics, drop, must_adopt: false });
+    }
+    for (id, origin) in snapshot.queries.iter().filter(|it| is_insert(it.1)) {
+        let topics = catalog.query(id).iter().flat_map(|it| it.topics()).cloned().collect();
+        let drop = format!("TERMINATE {}", quoted(id));
+        all.insert(format!("query {id}"), Object { origin, topics, drop, must_adopt: false });
+    }
+    all
+}
+
+fn is_insert(origin: &Origin) -> bool {
+    let first = origin.script.statements.first().and_then(|it| tokenize(it).next());
+    first.is_some_and(|it| it.text.eq_ignore_ascii_case("INSERT"))
+}
+
+/// The changes are in the order in which dropped objects can be created again.
+pub(super) fn changes_between(before: &Snapshot, after: &Snapshot) -> Vec<Change> {
+    let (old, new) = (objects(before), objects(after));
+    let mut names: Vec<_> =
+        old.keys().chain(new.keys().filter(|it| !old.contains_key(*it))).collect();
+    names.shared_sort_by_key(|name| old.get(*name).map(|it| it.origin.created));
+    let mut changes: Vec<_> =
+        names.into_iter().filter_map(|it| change(it, old.get(it), new.get(it))).collect();
+    // The end of a dropped source's query is no change of its own.
+    if !changes.is_empty() {
+        return changes;
+    }
+    for query in before.catalog.queries() {
+        let [old, new] = [before, after].map(|it| {
+            let state = if it.catalog.is_paused(&query.id) { "PAUSED" } else { "RUNNING" };
+            it.catalog.query(&query.id).map(|_| state.to_owned())
+        });
+        if old != new {
+            let verb = if before.catalog.is_paused(&query.id) { "PAUSE" } else { "RESUME" };
+            let inverse = new.is_some().then(|| plain(&format!("{verb} `{}`", query.id)));
+            let (name, topics) = (format!("query {}", query.id), query.topics().cloned().collect());
+            changes.push(Change { inverse, ..Change::new(Target::Sql { name, topics }, old, new) });
+        }
+    }
+    changes
+}
+
+fn change(name: &str, old: Option<&Object<'_>>, new: Option<&Object<'_>>) -> Option<Change> {
+    let inverse = match (old, new) {
+        (Some(old), Some(new)) if old.origin.script == new.origin.script => return None,
+        // No statement removes a column.
+        (Some(_), Some(new)) if new.origin.script.statements.len() > 1 => None,
+        (Some(old), new) => recreation(old, new.is_some()),
+        (None, new) => Some(plain(&new?.drop)),
+    };
+    let topics = old.into_iter().chain(new).flat_map(|it| &it.topics).cloned().collect();
+    let [old, new] =
+        [old, new].map(|it| it.map(|it| masked(&it.origin.script.statements.join("\n; "))));
+    Some(Change {
+        target: Target::Sql { name: name.to_owned(), topics },
+        old,
+        new,
+        is_masked: true,
+        inverse,
+    })
+}
+
+fn plain(statement: &str) -> Inverse {
+    Inverse::request(
+        "POST",
+        "/ksql".to_owned(),
+        json!({"ksql": format!("{statement};")}).to_string(),
+    )
+}
+
+fn recreation(object: &Object<'_>, exists: bool) -> Option<Inverse> {
+    let Origin { script, properties, .. } = object.origin;
+    let mut statements = script.statements.clone();
+    let create = statements.first_mut()?;
+    if exists {
+        let second = tokenize(create).nth(1).filter(|it| !it.text.eq_ignore_ascii_case("OR"));
+        if let Some(at) = second.map(|it| it.offset) {
+            create.insert_str(at, "OR REPLACE ");
+        }
+    } else if object.must_adopt {
+        *create = with_topic(create, object.topics.first()?);
+    }
+    let is_kept = |name: &str| {
+        sql::Settings::is_known(name) || KEPT_PROPERTIES.iter().any(|it| name.ends_with(*it))
+    };
+    let kept: Map<_, _> = properties
+        .iter()
+        .filter(|it| is_kept(it.0))
+        .map(|it| (it.0.clone(), json!(it.1)))
+        .collect();
+    // A statement can end in a comment.
+    let text = statements.join("\n;") + "\n;";
+    let body =
+        json!({"ksql": text, "streamsProperties": kept, "postgresZone": script.postgres_zone});
+    Some(Inverse::request("POST", "/ksql".to_owned(), body.to_string()))
+}
+
+/// Adds the option `topic` to a CREATE TABLE that lacks it.
+fn with_topic(create: &str, topic: &str) -> String {
+    let tokens: Vec<_> = tokenize(create).collect();
+    let with = tokens
+        .windows(2)
+        .rposition(|it| it[0].text.eq_ignore_ascii_case("WITH") && it[1].text == "(");
+    match with {
+        Some(at) if tokens[at..].iter().any(|it| it.text.eq_ignore_ascii_case("topic")) => {
+            create.to_owned()
+        }
+        Some(at) => {
+            let (head, options) = create.split_at(tokens[at + 1].offset + 1);
+            format!("{head}topic = '{topic}', {options}")
+        }
+        None => format!("{create}\nWITH (topic = '{topic}')"),
+    }
+}
