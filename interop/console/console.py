@@ -57,6 +57,7 @@ def fill(node, console, has_schemas):
     for minutes, item in [(-90, "early"), (0, "at two"), (45, "later")]:
         at = YESTERDAY + datetime.timedelta(minutes=minutes)
         call(console, "POST", "topics/visits/records", {"value": {"text": item}, "time_ms": int(at.timestamp() * 1000)})
+    call(console, "PUT", "alerts", {"lag_seconds": 10, "except_groups": ["billing", "shipping", "thumbnails"]})
     odd = "topics/odd/records"
     call(console, "POST", odd, {"key": {"text": "<img src=x onerror=alert(1)>"}, "value": {"text": "<script>document.title='broken'</script>"},
                                 "headers": [["<b>name</b>", "<i>value</i>"]]})

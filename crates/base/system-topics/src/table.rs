@@ -18,6 +18,7 @@ pub const DECLARATIONS: &[&Declaration] = &[
     &BACKUP,
     &EVICTION,
     &BALANCER,
+    &HEALTH,
     &ICEBERG,
     &ICEBERG_WRITER,
 ];
@@ -230,6 +231,8 @@ pub const AMQP: Declaration = Declaration {
 };
 
 pub const BALANCER: Declaration = Declaration::stateless("balancer", "Self-balancing");
+pub const HEALTH: Declaration =
+    Declaration { tenants: Tenants::Shared, ..Declaration::stateless("health", "Health checks") };
 pub const METRICS: Declaration = Declaration {
     listeners: &[on_localhost!("metrics", "metrics.listeners", 9404)],
     ..Declaration::stateless("metrics", "Metrics authentication")

@@ -138,6 +138,9 @@ pub mod tag {
     /// DescribeCluster: empty in a request. The response has the broker's jobs as JSON, which the
     /// crate `job-status` defines.
     pub const JOBS: u32 = 10_151;
+    /// DescribeCluster: empty in a request. The response has the cluster's problems as JSON, which the
+    /// crate `health` defines.
+    pub const PROBLEMS: u32 = 10_153;
     /// DescribeCluster: an HTTP request to a service of the node. It requires ClusterAction.
     pub const SERVICE: u32 = 10_155;
     /// DescribeConfigs, empty: Ottla's client wants the sources that other clients get.

@@ -42,7 +42,7 @@ impl ServiceRegistry {
 
     /// Starts the command in `tags`, if there is one, and returns its tag and result. The results
     /// of several handlers are concatenated, in the order in which they were added.
-    pub(crate) fn command(
+    pub fn command(
         &self,
         sender: &RequestContext,
         tags: &TaggedFields,

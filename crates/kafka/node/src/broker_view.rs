@@ -87,6 +87,15 @@ impl BrokerView {
         }
     }
 
+    /// Runs an empty command of this node's services for a sender. Without a handler, the result is empty.
+    pub async fn command(&self, sender: &requests::RequestContext, tag: u32) -> Vec<u8> {
+        let mut tags = wire::TaggedFields::new();
+        tags.push(tag, Default::default());
+        let started = self.broker.upgrade().and_then(|it| it.services.command(sender, &tags));
+        let Some((_, result)) = started else { return Vec::new() };
+        result.await
+    }
+
     fn add(&self, provider: StatusProvider) {
         if let Some(broker) = self.broker.upgrade() {
             broker.services.add(provider);

@@ -154,6 +154,7 @@ fn everything_in_the_table_is_told() {
                     "_sql_",
                     "_backup_",
                     "_balancer_",
+                    "ottla_problem",
                     "_mirror_",
                     "remote",
                 ]

@@ -27,6 +27,7 @@ mod metrics;
 #[cfg(feature = "connect")]
 pub mod mirror_maker;
 pub(crate) mod mirrors;
+mod problems;
 pub(crate) mod push;
 pub mod rest_proxy;
 pub mod schema_registry;
@@ -101,4 +102,5 @@ pub(crate) const SERVICES: &[Service] = &[
     iceberg::SERVICE,
     mirrors::SERVICE,
     balancer::SERVICE,
+    problems::SERVICE,
 ];

@@ -19,6 +19,7 @@ use crate::chat::{ChatEndpoint, Chats};
 use crate::connectors::{Connector, Connectors};
 use crate::error::Error;
 use crate::operations::{BackupLocation, Operations};
+use crate::problems::Problems;
 use crate::routes::{ROUTES, schemas};
 use crate::sampler::Keeper;
 use crate::survey::{ClusterSnapshot, Survey};
@@ -65,6 +66,7 @@ struct Inner {
     producer: Producer,
     registry: schema_client::Registry,
     survey: Survey,
+    problems: Problems,
     writers: Writers,
     connectors: Connectors,
     /// One for all users outside tenants.
@@ -194,7 +196,7 @@ impl Console {
     /// Looks after the cluster while nobody else does: for the metrics of the last day, and for
     /// alerts. It never ends.
     pub async fn keep_watch(self) {
-        self.0.keeper.run(&self).await;
+        tokio::join!(Box::pin(self.0.keeper.run(&self)), Box::pin(crate::alerts::watch(&self)));
     }
 
     fn with_keeper(
@@ -215,6 +217,7 @@ impl Console {
             producer: Producer::new(&cluster, producing),
             registry: registry(cluster.env(), &settings),
             survey: Survey::new(&cluster),
+            problems: Problems::default(),
             writers: Writers::default(),
             connectors: Connectors::default(),
             keeper,
@@ -241,6 +244,10 @@ impl Console {
 
     pub(crate) fn survey(&self) -> &Survey {
         &self.0.survey
+    }
+
+    pub(crate) fn problems(&self) -> client_core::BoxFuture<'_, Arc<health::ProblemList>> {
+        Box::pin(self.0.problems.list(self))
     }
 
     pub(crate) fn writers(&self) -> &Writers {

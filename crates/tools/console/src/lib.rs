@@ -26,8 +26,9 @@ mod search;
 mod shown;
 mod sign_on;
 mod survey;
-mod words;
 mod writers;
+
+use health::words;
 
 pub use chat::{ChatEndpoint, ChatEndpointError};
 pub use console::{Console, OwnServices, Settings};

@@ -1,4 +1,4 @@
-//! Samples the cluster in the background, for the charts and for alerts. The last day's metrics,
+//! Samples the cluster in the background, for the charts. The last day's metrics,
 //! the alerts, and whether assistants may change things outlive the process if it has a folder for
 //! them.
 
@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use env::{Env, Instant};
+use env::Env;
+use health::{ProblemList, Thresholds};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OnceCell};
 
 use crate::alerts::{Alerts, Part, Shared};
 use crate::console::Console;
-use crate::error::Error;
 use crate::metrics::{Metrics, Reading};
 use crate::survey::ClusterSnapshot;
 
@@ -30,7 +30,6 @@ const PAUSE_WATCHED: Duration = Duration::from_secs(5);
 const PAUSE_FACTOR_WATCHED: u32 = 30;
 /// The pause until there are enough samples for a line.
 const PAUSE_STARTING: Duration = Duration::from_secs(2);
-const ALERTS_EVERY: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_mins(5);
 const PAUSE_FIRST: Duration = Duration::from_secs(10);
 const DAY_FILE: &str = "ottla-day.json";
@@ -121,6 +120,11 @@ impl Keeper {
         alerts
     }
 
+    /// As this node last knew them.
+    pub(crate) async fn thresholds(&self) -> Thresholds {
+        self.kept().await.alerts.settings().thresholds()
+    }
+
     pub(crate) async fn with_metrics<T>(&self, work: impl FnOnce(&mut Metrics) -> T) -> T {
         let kept = self.kept().await;
         work(&mut kept.metrics.lock())
@@ -177,7 +181,6 @@ impl Keeper {
     pub(crate) async fn run(&self, console: &Console) {
         // Nodes that have just started have other things to do.
         self.pause(Duration::ZERO, PAUSE_FIRST).await;
-        let mut alerted: Option<Instant> = None;
         loop {
             let began = self.env.now();
             let looked = console.survey().glance().await;
@@ -197,10 +200,7 @@ impl Keeper {
                     (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)
                 };
             }
-            if alerted.is_none_or(|at| began.saturating_duration_since(at) >= ALERTS_EVERY) {
-                alerted = Some(began);
-                self.tell(console, looked).await;
-            }
+            drop(looked);
             console.survey().forget_large();
             self.pause(watched, unwatched).await;
         }
@@ -229,23 +229,25 @@ impl Keeper {
         }
     }
 
-    /// Tells people what has changed, unless another node does.
-    async fn tell(&self, console: &Console, looked: Result<Arc<ClusterSnapshot>, Error>) {
+    /// Sends what has changed, unless another node does. Without receivers, the list is not read.
+    pub(crate) async fn notify(&self, console: &Console) -> Option<Arc<ProblemList>> {
         if self.is_told_alone.load(Ordering::Relaxed) {
             self.save_told().await;
         }
-        let alerts = self.alerts().await;
-        if !alerts.has_receivers() {
-            return;
+        if !self.alerts().await.has_receivers() {
+            return None;
         }
-        if let (Some(shared), Some(snapshot)) = (&self.shared, console.survey().known())
-            && !shared.is_notifier(&snapshot).await
+        // Every node reads it, so that each can continue from it when the evaluating one is lost.
+        let list = console.problems().await;
+        if let Some(shared) = &self.shared
+            && !shared.is_notifier().await
         {
-            return;
+            return Some(list);
         }
-        if alerts.look(console, looked).await {
+        if self.kept().await.alerts.notify(console, &list).await {
             self.save_told().await;
         }
+        Some(list)
     }
 
     async fn save_told(&self) {

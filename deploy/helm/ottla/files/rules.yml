@@ -1,4 +1,5 @@
 # Alert rules for Ottla. They expect the scrape job to be named `ottla`, as in prometheus.yml.
+# Generated from crates/tools/health by `UPDATE=1 cargo test -p ottla-health`.
 groups:
   - name: ottla
     rules:
@@ -7,44 +8,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} is down"}
-      - alert: AbnormalControllerState
-        expr: sum(kafka_controller_kafkacontroller_activecontrollercount) != 1
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "There are {{ $value }} active controllers"}
-      - alert: OfflinePartitions
-        expr: sum(kafka_controller_kafkacontroller_offlinepartitionscount) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions have no leader"}
       - alert: UncleanLeaderElections
         expr: sum(increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m])) > 0
         labels: {severity: critical}
         annotations: {summary: "An unclean leader election occurred; records may have been lost"}
-      - alert: UnderReplicatedPartitions
-        expr: kafka_server_replicamanager_underreplicatedpartitions > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"}
       - alert: UnderMinIsrPartitionCount
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all"}
-      - alert: OfflineLogDirectoryCount
-        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
-        labels: {severity: critical}
-        annotations: {summary: "{{ $value }} log directories on {{ $labels.instance }} are offline"}
-      - alert: LogDirectoryAlmostFull
-        expr: ottla_log_directory_free_bytes / ottla_log_directory_total_bytes < 0.1
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "{{ $labels.logDirectory }} on {{ $labels.instance }} has less than 10% free disk space"}
-      - alert: BrokerDegraded
-        expr: max by (broker, reason) (ottla_broker_degraded) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations: {summary: "Broker {{ $labels.broker }} is degraded: {{ $labels.reason }}"}
       - alert: CorruptBatches
         expr: increase(ottla_log_scrubber_rotten_batches_total[1h]) > 0
         labels: {severity: warning}
@@ -64,11 +36,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a lag of {{ $value }} records on {{ $labels.topic }}"}
-      - alert: ConsumerGroupFarBehind
-        expr: max by (consumergroup, topic) (kafka_consumergroup_lag_ms_max) > 300000
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "Consumer group {{ $labels.consumergroup }} has a time lag of {{ $value | humanize }} ms on {{ $labels.topic }}"}
       - alert: TooManyProducerIds
         expr: kafka_server_replicamanager_produceridcount / ottla_producer_id_limit > 0.8
         for: 1m
@@ -79,56 +46,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} logs in {{ $labels.logDirectory }} on {{ $labels.instance }} cannot be compacted"}
-      - alert: TieredUploadsBehind
-        expr: max by (topic) (ottla_remote_copy_lag_seconds) > 900
-        for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "A closed segment of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for its upload to tiered storage"}
-      - alert: RemoteRecordsDamaged
-        expr: max by (topic) (ottla_remote_damaged_ranges) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "Remote records of {{ $labels.topic }} cannot be read; run ottla tier verify"}
-      - alert: BackupsBehind
-        expr: min(ottla_backup_age_seconds) > 2 * max(ottla_backup_interval_seconds) + 300
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "No backup was completed for {{ $value | humanizeDuration }}"}
-      - alert: BackupLacksTopic
-        expr: max by (topic) (ottla_backup_topic_failed) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations: {summary: "The newest backup could not read topic {{ $labels.topic }}"}
-      - alert: BalancerProblem
-        expr: max by (kind) (ottla_balancer_problems) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations: {summary: "Self-balancing cannot solve a problem ({{ $labels.kind }}); run ottla cluster balancer"}
-      - alert: MirrorBehind
-        expr: max by (link) (ottla_mirror_lag_seconds) > 300
-        for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "Mirror link {{ $labels.link }} is {{ $value | humanizeDuration }} behind"}
-      - alert: MirrorProblem
-        expr: max by (link) (ottla_mirror_problems) > 0
-        for: 2m
-        labels: {severity: critical}
-        annotations: {summary: "Mirror link {{ $labels.link }} has a problem; see ottla mirror status"}
-      - alert: DeadLetters
-        expr: sum by (group) (increase(ottla_queue_dead_letters_total[15m])) > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "Queue {{ $labels.group }} has new dead letters; see ottla queue peek --dead-letters"}
-      - alert: IcebergTableFailing
-        expr: max by (topic) (ottla_iceberg_failing) > 0
-        for: 2m
-        labels: {severity: critical}
-        annotations: {summary: "The Iceberg table of topic {{ $labels.topic }} is not being written"}
-      - alert: PushFailing
-        expr: max by (group) (ottla_push_failing) > 0
-        for: 2m
-        labels: {severity: critical}
-        annotations: {summary: "The push subscription of queue {{ $labels.group }} is failing or blocked; see ottla queue show"}
       - alert: DataThreadsBusy
         expr: kafka_network_socketserver_networkprocessoravgidle_percent < 0.1
         for: 10m
@@ -143,3 +60,117 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} uses more than 80% of its file descriptor limit"}
+  - name: ottla-problems
+    rules:
+      - alert: ClusterUnreachable
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="ClusterUnreachable"}) or on (type) max by (type) (ottla_problems{type="ClusterUnreachable"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The cluster is unreachable", description: "Check that the brokers are running and reachable from this host."}
+      - alert: ChecksIncomplete
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="ChecksIncomplete"}) or on (type) max by (type) (ottla_problems{type="ChecksIncomplete"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Some health checks fail", description: "Other problems may go unnoticed. Check the brokers' logs."}
+      - alert: AbnormalControllerState
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="NoController"}) or on (type) max by (type) (ottla_problems{type="NoController"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The cluster has no active controller", description: "Start a majority of the controllers."}
+      - alert: ControllerDown
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="ControllerDown"}) or on (type) max by (type) (ottla_problems{type="ControllerDown"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Controller {{ $labels.subject }} is down", description: "Restart it, or remove it from the quorum."}
+      - alert: BrokerDown
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="BrokerDown"}), "broker", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="BrokerDown"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Broker {{ $labels.subject }} is down", description: "Restart it. If it is permanently lost, reassign its replicas."}
+      - alert: BrokerDegraded
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="BrokerDegraded"}), "broker", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="BrokerDegraded"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Broker {{ $labels.broker }} is degraded", description: "Check its log. If most brokers are degraded, look for a common cause."}
+      - alert: OfflinePartitions
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsOffline"}) or on (type) max by (type) (ottla_problems{type="PartitionsOffline"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Partitions are offline (no leader)", description: "Producing and consuming fail until an in-sync replica returns."}
+      - alert: UnderReplicatedPartitions
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="PartitionsUnderReplicated"}) or on (type) max by (type) (ottla_problems{type="PartitionsUnderReplicated"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Partitions are under-replicated", description: "A follower is behind. Check the brokers' disks and network."}
+      - alert: BalancerProblem
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="BalancerStuck"}), "kind", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="BalancerStuck"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Self-balancing cannot solve a problem ({{ $labels.kind }})", description: "Run ottla cluster balancer."}
+      - alert: OfflineLogDirectoryCount
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DiskOffline"}), "logDirectory", "$1", "subject", "[0-9]+:(.*)") or on (type) max by (type) (ottla_problems{type="DiskOffline"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Log directory {{ $labels.subject }} is offline", description: "See the broker's log for the error, fix the disk, and restart the broker."}
+      - alert: LogDirectoryAlmostFull
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DiskAlmostFull"}), "logDirectory", "$1", "subject", "[0-9]+:(.*)") or on (type) max by (type) (ottla_problems{type="DiskAlmostFull"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The disk of {{ $labels.subject }} is almost full", description: "Shorten the retention of the largest topics, or add disk space."}
+      - alert: TieredStoreRefused
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="TieredStoreRefused"}) or on (type) max by (type) (ottla_problems{type="TieredStoreRefused"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "A broker cannot use the store of tiered storage", description: "See the broker's log."}
+      - alert: TieredUploadsBehind
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="UploadsBehind"}) or on (type) max by (type) (ottla_problems{type="UploadsBehind"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Uploads to tiered storage are behind", description: "Segments stay on the brokers' disks. Test the store with ottla doctor."}
+      - alert: RemoteRecordsDamaged
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="RemoteRecordsDamaged"}) or on (type) max by (type) (ottla_problems{type="RemoteRecordsDamaged"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Tiered storage has damaged ranges", description: "Run ottla tier verify to list them."}
+      - alert: BackupsBehind
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="BackupsBehind"}) or on (type) max by (type) (ottla_problems{type="BackupsBehind"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Scheduled backups are behind", description: "Test the store with ottla doctor, and check the brokers' logs."}
+      - alert: BackupLacksTopic
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="BackupLacksTopic"}), "topic", "$1", "subject", "[a-z]+/(.*)") or on (type) max by (type) (ottla_problems{type="BackupLacksTopic"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The backup of topic {{ $labels.topic }} failed", description: "Fix the cause. The next backup tries again."}
+      - alert: ConsumerGroupFarBehind
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="GroupLate"}), "consumergroup", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="GroupLate"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Consumer group {{ $labels.subject }} is behind", description: "Start, fix or add consumers, or delete the group if it is unused."}
+      - alert: DeadLetters
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="DeadLetters"}), "group", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="DeadLetters"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.subject }} has dead letters", description: "Fix the cause, then redrive or purge them."}
+      - alert: ConnectorFailed
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="ConnectorFailed"}), "connector", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="ConnectorFailed"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Connector {{ $labels.subject }} has failed", description: "Fix the cause, and restart the connector if it does not retry."}
+      - alert: QueryFailed
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="QueryFailed"}) or on (type) max by (type) (ottla_problems{type="QueryFailed"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "SQL query or view {{ $labels.subject }} has failed", description: "Its result is stale until the cause is fixed."}
+      - alert: PushFailing
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="PushFailing"}), "group", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="PushFailing"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The push subscription of queue {{ $labels.subject }} is failing", description: "Check its endpoint, and see ottla queue show."}
+      - alert: IcebergTableFailing
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="IcebergTableFailing"}), "topic", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="IcebergTableFailing"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The Iceberg table of topic {{ $labels.subject }} is not being written", description: "Fix the cause, and resume the table if it has stopped."}
+      - alert: MirrorProblem
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="MirrorProblem"}), "link", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="MirrorProblem"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Mirror link {{ $labels.subject }} has a problem", description: "See ottla mirror status."}
+      - alert: MirrorBehind
+        expr: label_replace(max by (type, kind, subject, tenant) (ottla_problem{type="MirrorBehind"}), "link", "$1", "subject", "(.*)") or on (type) max by (type) (ottla_problems{type="MirrorBehind"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Mirror link {{ $labels.subject }} is behind", description: "A failover now would lose the records that are not copied."}
+      - alert: JobFailed
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="JobFailed"}) or on (type) max by (type) (ottla_problems{type="JobFailed"}) > 0
+        labels: {severity: critical}
+        annotations: {summary: "Job {{ $labels.subject }} has failed", description: "See ottla job list."}
+      - alert: JobBehind
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="JobBehind"}) or on (type) max by (type) (ottla_problems{type="JobBehind"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Job {{ $labels.subject }} is behind", description: "Its result is not current. Check its target, or give it more tasks."}
+      - alert: JobSkipping
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="JobSkipping"}) or on (type) max by (type) (ottla_problems{type="JobSkipping"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Job {{ $labels.subject }} is skipping records", description: "Its result is incomplete. Fix the records, or the job's format."}
+      - alert: JobNotRunning
+        expr: max by (type, kind, subject, tenant) (ottla_problem{type="JobNotRunning"}) or on (type) max by (type) (ottla_problems{type="JobNotRunning"}) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Job {{ $labels.subject }} is not running", description: "It is still starting, or no broker reports it. Check the brokers' logs."}

@@ -45,7 +45,7 @@ spec:
 {{- /* One Prometheus sees many clusters, and also Strimzi's, whose metrics have the same names. */}}
 {{- range $groups }}
   {{- range .rules }}
-    {{- $grouped := .expr | replace " by (" " by (namespace, kafka_cluster, " }}
+    {{- $grouped := .expr | replace " by (" " by (namespace, kafka_cluster, " | replace " on (" " on (namespace, kafka_cluster, " }}
     {{- $grouped = regexReplaceAll `\b(sum|min|max)\(` $grouped "${1} by (namespace, kafka_cluster) (" }}
     {{- $scoped := regexReplaceAll `\b((kafka_[a-z]+_|ottla_|process_)[a-z_]+)([^a-z_{]|$)` $grouped `${1}{job="ottla"}${3}` }}
     {{- $_ := set . "expr" $scoped }}

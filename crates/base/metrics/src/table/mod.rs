@@ -11,6 +11,7 @@ pub mod connect;
 pub mod console;
 pub mod encryption;
 pub mod groups;
+pub mod health;
 pub mod iceberg;
 pub mod identity;
 pub mod logs;
@@ -39,6 +40,7 @@ pub struct Area {
 
 /// All metrics.
 pub static AREAS: &[Area] = &[
+    Area { title: "Problems", rows: health::ROWS },
     Area { title: "Topics", rows: topics::ROWS },
     Area { title: "Partitions", rows: partitions::ROWS },
     Area { title: "Groups and offsets", rows: groups::ROWS },

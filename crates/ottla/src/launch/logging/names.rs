@@ -36,6 +36,7 @@ pub(super) const CRATES: &[&str] = &[
     "dev_server",
     "encryption",
     "env",
+    "health",
     "iceberg_catalog",
     "job_status",
     "jobs",

@@ -10,6 +10,7 @@ mod job_health;
 mod job_list;
 mod mirror_settings;
 mod permissions;
+mod problem_list;
 mod secrets;
 mod standby;
 mod tenant_services;

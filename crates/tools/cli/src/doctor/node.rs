@@ -1,11 +1,12 @@
-//! Checks a running cluster: brokers must be reachable, partitions available, and groups and
-//! transactions must make progress.
+//! Checks a running cluster: shows its list of problems, connects to each broker from here, and runs
+//! the scans that are too costly for that list.
 
 use std::time::Duration;
 
-use client_core::{Admin, ClientConfig, check};
+use client_core::{Admin, ClientConfig};
 use config::ServerConfig;
 use env::Env;
+use health::{Kind, Monitor, Query, State};
 use kafka_tools::error::Error;
 use kafka_tools::properties::Properties;
 use kafka_tools::transactions::hanging;
@@ -13,16 +14,11 @@ use wire::Str;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::{Finding, Findings, access, tiered};
-use crate::lag::{Times, positions, span};
 use crate::show::counted;
 use crate::{TIMEOUT, reach};
 
-/// A group is reported if its oldest unread record is older than this.
-const LAG_MS_MAX: i64 = 10 * 60_000;
 /// A transaction counts as hanging after this time, the longest that brokers allow by default.
 const TRANSACTION_MS_MAX: i64 = 15 * 60_000;
-/// The maximum number of names in a message.
-const NAMES_MAX: usize = 5;
 /// The time that a group may take to rebalance before it is reported.
 const REBALANCE: Duration = Duration::from_secs(2);
 
@@ -57,102 +53,46 @@ async fn look_at(
         findings.all.extend(Box::pin(access::look(&admin, broker.broker_id, local)).await);
     }
     let mut reached = 0_i64;
-    for broker in &cluster.brokers {
-        if broker.is_fenced {
-            let text = format!("broker {} is fenced", broker.broker_id);
-            findings.bad(
-                text,
-                "The controller receives no heartbeats from it: restart it, or check its log.",
-            );
-        } else if let Err(error) = admin.cluster().broker(broker.broker_id).await {
-            findings.failed(&error.into());
-        } else {
-            reached += 1;
-            log_dirs(&admin, broker.broker_id, findings).await?;
-            tiered::refusal(&admin, broker.broker_id, findings).await;
+    for broker in cluster.brokers.iter().filter(|broker| !broker.is_fenced) {
+        match admin.cluster().broker(broker.broker_id).await {
+            Ok(_) => reached += 1,
+            Err(error) => findings.failed(&error.into()),
         }
     }
+    Box::pin(problems(&admin, findings)).await;
     let topics = admin.list_topics().await?;
-    partitions(&topics, findings);
     if reached == cluster.brokers.len() as i64 {
         let count = counted(topics.len() as i64, "topic");
         findings.good(format!("{server} is reachable; {}, {count}", counted(reached, "broker")));
         tiered::damage(&admin, &topics, findings).await;
-        groups(&admin, findings).await?;
+        rebalances(&admin, findings).await?;
         transactions(&admin, &topics, findings).await?;
     }
     Ok(())
 }
 
-async fn log_dirs(admin: &Admin, broker: i32, findings: &mut Findings) -> Result<(), Error> {
-    for dir in admin.describe_log_dirs(broker, Some(Vec::new())).await? {
-        if check(dir.error_code, None).is_err() {
-            findings.bad(
-                format!("broker {broker}: log directory {} is offline", dir.log_dir),
-                "Its disk failed or was removed; see the broker's log for the error. Fix the disk \
-                 and restart the broker.",
-            );
+async fn problems(admin: &Admin, findings: &mut Findings) {
+    let list = Monitor::new(admin.cluster()).list(Query::default()).await;
+    for problem in &list.problems {
+        let text = match problem.state {
+            State::Pending => format!("{} (pending)", problem.title),
+            State::Firing => problem.title.clone(),
+            State::Unknown => format!("{} (cannot be checked now)", problem.title),
+        };
+        // Scripts wait for exit code 0 before they restart the next broker.
+        let blocks_restart =
+            matches!(problem.kind, Kind::PartitionsUnderReplicated | Kind::BrokerFenced)
+                || (problem.kind == Kind::BrokerDegraded && !problem.affects.is_empty());
+        if problem.is_error() || blocks_restart {
+            findings.bad(text, problem.description());
+        } else {
+            findings.warning(text, problem.description());
         }
-    }
-    Ok(())
-}
-
-fn partitions(topics: &[MetadataResponseTopic], findings: &mut Findings) {
-    let (mut offline, mut behind) = (Vec::new(), Vec::new());
-    for topic in topics {
-        for partition in &topic.partitions {
-            let name = || {
-                let topic = topic.name.as_ref().map_or("", Str::as_str);
-                format!("{topic}-{}", partition.partition_index)
-            };
-            if partition.leader_id < 0 {
-                offline.push(name());
-            } else if partition.isr_nodes.len() < partition.replica_nodes.len() {
-                behind.push(name());
-            }
-        }
-    }
-    if !offline.is_empty() {
-        findings.bad(
-            format!("offline (no leader): {}", some_of(&offline)),
-            "They cannot be read or written: start the brokers that host their replicas.",
-        );
-    }
-    if !behind.is_empty() {
-        findings.bad(
-            format!("under-replicated: {}", some_of(&behind)),
-            "A broker is down or lagging: start it, or check its disk and network.",
-        );
     }
 }
 
-async fn groups(admin: &Admin, findings: &mut Findings) -> Result<(), Error> {
+async fn rebalances(admin: &Admin, findings: &mut Findings) -> Result<(), Error> {
     let groups = admin.list_groups(&[], &[]).await?;
-    let mut times = Times::default();
-    let now = admin.cluster().env().clock().wall_ms();
-    for group in &groups {
-        // Other kinds of groups do not commit offsets.
-        let Ok(positions) = positions(admin, &group.group_id).await else { continue };
-        times.look_up(admin, &positions).await?;
-        let Some(age) = times.oldest(&positions).map(|oldest| now - oldest) else { continue };
-        let records: i64 = positions.iter().filter_map(|position| position.lag()).sum();
-        if age > LAG_MS_MAX {
-            let text = format!(
-                "group {} has a lag of {}; the oldest is {} old",
-                group.group_id,
-                counted(records, "record"),
-                span(age)
-            );
-            let remedy = match &*group.group_state {
-                "Empty" => {
-                    "It has no active members: start its consumers, or delete the group if it is \
-                     unused."
-                }
-                _ => "Its consumers are slow or stuck: check their logs, or add consumers.",
-            };
-            findings.warning(text, remedy);
-        }
-    }
     let rebalancing = |state: &str| state.ends_with("Rebalance");
     if groups.iter().any(|group| rebalancing(&group.group_state)) {
         admin.cluster().env().sleep(REBALANCE).await;
@@ -194,11 +134,4 @@ async fn transactions(
         );
     }
     Ok(())
-}
-
-/// Returns the number of partitions and the names of the first ones.
-fn some_of(names: &[String]) -> String {
-    let some = names.iter().take(NAMES_MAX).cloned().collect::<Vec<_>>().join(", ");
-    let more = if names.len() > NAMES_MAX { ", ..." } else { "" };
-    format!("{} ({some}{more})", counted(names.len() as i64, "partition"))
 }

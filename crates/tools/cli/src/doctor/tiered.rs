@@ -1,20 +1,11 @@
-//! Checks that the brokers use their store, and that it has all remote segments.
+//! Checks that the store has all remote segments.
 
 use client_core::Admin;
 use wire::Str;
-use wire::extension::report::STORAGE;
 use wire::messages::metadata_response::MetadataResponseTopic;
 
 use super::Findings;
 use crate::show::counted;
-
-pub(super) async fn refusal(admin: &Admin, broker: i32, findings: &mut Findings) {
-    let entries = admin.report(broker, STORAGE).await.unwrap_or_default();
-    if let Some((_, text)) = entries.iter().find(|(name, _)| &**name == "tiering.error") {
-        let (problem, remedy) = text.split_once(". ").unwrap_or((text, "See its log"));
-        findings.bad(format!("broker {broker}: {problem}"), format!("{remedy}."));
-    }
-}
 
 pub(super) async fn damage(
     admin: &Admin,

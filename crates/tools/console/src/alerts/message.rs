@@ -1,10 +1,10 @@
 //! Alerts as their receivers read them.
 
+use health::Problem;
 use serde_json::{Value, json};
 
 use super::News;
 use super::settings::{Channel, Receiver};
-use crate::problems::Problem;
 use crate::words::count;
 
 /// Bytes that PagerDuty takes as a summary, and as the name of an alert.
@@ -39,7 +39,7 @@ fn slack(cluster: &str, news: &News) -> String {
     let mut lines = vec![format!("*{title}* in Kafka cluster {}", escaped(cluster))];
     lines.extend(news.new.iter().map(|problem| {
         let sign = if problem.is_error() { ":red_circle:" } else { ":large_orange_circle:" };
-        format!("{sign} {}. {}", escaped(&problem.title), escaped(&problem.advice))
+        format!("{sign} {}. {}", escaped(&problem.title), escaped(&problem.description()))
     }));
     let solved = news.solved.iter();
     lines.extend(
@@ -60,15 +60,15 @@ fn pager_duty(key: &str, cluster: &str, news: &News) -> Vec<Value> {
         json!({"routing_key": key, "event_action": action, "dedup_key": cut(&name, NAME_MAX)})
     };
     let trigger = |problem: &Problem| {
-        let mut event = event("trigger", &problem.name());
+        let mut event = event("trigger", &problem.id());
         event["client"] = json!("Ottla");
         event["payload"] = json!({
             "summary": cut(&problem.title, SUMMARY_MAX),
             "source": if cluster.is_empty() { "kafka" } else { cluster },
-            "severity": severity(problem),
+            "severity": problem.severity.label(),
             "component": "kafka",
-            "class": problem.kind,
-            "custom_details": {"advice": problem.advice},
+            "class": problem.area,
+            "custom_details": {"advice": problem.description()},
         });
         event
     };
@@ -76,28 +76,24 @@ fn pager_duty(key: &str, cluster: &str, news: &News) -> Vec<Value> {
     news.new.iter().map(trigger).chain(solved).collect()
 }
 
-fn severity(problem: &Problem) -> &'static str {
-    if problem.is_error() { "critical" } else { "warning" }
-}
-
 /// The message of Alertmanager to a webhook, version 4.
 fn alertmanager(cluster: &str, news: &News) -> Value {
     let new = news.new.iter().map(|problem| {
         json!({
             "status": "firing",
-            "labels": {"alertname": problem.kind, "subject": problem.subject,
-                       "severity": severity(problem), "cluster": cluster},
-            "annotations": {"summary": problem.title, "description": problem.advice},
+            "labels": {"alertname": problem.area, "subject": problem.subject,
+                       "severity": problem.severity.label(), "cluster": cluster},
+            "annotations": {"summary": problem.title, "description": problem.description()},
             "startsAt": time(news.now_ms),
             "endsAt": "0001-01-01T00:00:00Z",
             "generatorURL": "",
-            "fingerprint": problem.name(),
+            "fingerprint": problem.id(),
         })
     });
     let solved = news.solved.iter().map(|known| {
         json!({
             "status": "resolved",
-            "labels": {"alertname": known.kind, "subject": known.subject(), "cluster": cluster},
+            "labels": {"alertname": known.area(), "subject": known.subject(), "cluster": cluster},
             "annotations": {"summary": known.title},
             "startsAt": time(known.since_ms),
             "endsAt": time(news.now_ms),

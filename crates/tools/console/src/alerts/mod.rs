@@ -1,21 +1,19 @@
 //! Tells people what is wrong without their looking: once when it begins, and once when it is
 //! solved.
 //!
-//! `settings` says what matters and who is told, `conditions` finds it, `message` has the formats
-//! of the receivers, `rules` the same alerts for Prometheus. `shared` is how the nodes of a cluster
-//! agree on all of it.
+//! `settings` says what matters and who is told, `watch` when the list of problems is read, and
+//! `message` has the formats of the receivers. `shared` is how the nodes of a cluster agree.
 
-mod conditions;
 mod message;
-mod rules;
 mod settings;
 mod shared;
+mod watch;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use health::{Kind, Problem, ProblemList, Resource};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -25,22 +23,31 @@ use web::{HeaderMap, Method};
 
 use crate::console::Console;
 use crate::error::Error;
-use crate::problems::{Kind, Problem};
-use crate::survey::ClusterSnapshot;
-pub(crate) use conditions::{Found, find};
 pub(crate) use settings::{Receiver, Settings};
 pub(crate) use shared::{Part, Shared};
+pub(crate) use watch::watch;
 
 /// How long a receiver may take to answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const VERSION: u32 = 1;
+/// Older releases reject the stored alerts if [`Known::kind`] is not one of these.
+const STORED_KINDS: [&str; 10] = [
+    "broker",
+    "leader",
+    "replica",
+    "disk",
+    "connector",
+    "lag",
+    "storage",
+    "mirror",
+    "push",
+    "table",
+];
 
 /// Settings, and what was told of whom.
 #[derive(Default)]
 pub(crate) struct Alerts {
     stored: Mutex<Stored>,
-    /// When each present problem was first seen, in ms since 1970.
-    seen: Mutex<BTreeMap<String, i64>>,
     /// Why a receiver was not reached the last time, by its id.
     failures: Mutex<BTreeMap<u32, String>>,
 }
@@ -70,7 +77,7 @@ impl Stored {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
     name: String,
-    kind: Kind,
+    kind: String,
     title: String,
     since_ms: i64,
 }
@@ -84,33 +91,29 @@ struct News {
 }
 
 impl Known {
+    fn area(&self) -> &str {
+        self.name.split_once('/').map_or("", |(area, _)| area)
+    }
+
     fn subject(&self) -> &str {
         self.name.split_once('/').map_or("", |(_, subject)| subject)
     }
 }
 
-/// How long a problem must last before anybody is told: a restart solves some by itself.
-fn patience_ms(kind: Kind) -> i64 {
-    match kind {
-        Kind::Replica => 300_000,
-        Kind::Broker | Kind::Leader => 45_000,
-        Kind::Disk | Kind::Connector | Kind::Lag | Kind::Storage => 0,
-        Kind::Mirror | Kind::Push | Kind::Table => 120_000,
-    }
-}
-
 impl News {
-    /// Compares what is wrong, and what of it may be told, with what was told. What could not be
-    /// found out stays as it was.
-    fn new(now_ms: i64, found: &Found, lasting: &[Problem], told: &[Known]) -> Self {
-        let is_told = |problem: &&Problem| told.iter().any(|known| known.name == problem.name());
+    /// Compares the list with what was sent. What is unknown stays as it was.
+    fn new(now_ms: i64, list: &ProblemList, settings: &Settings, told: &[Known]) -> Self {
+        let is_new = |problem: &&Problem| {
+            let id = problem.id();
+            settings.wants(problem.kind) && !told.iter().any(|known| known.name == id)
+        };
         let is_solved = |known: &&Known| {
-            !found.unknown.contains(&known.kind)
-                && !found.problems.iter().any(|problem| problem.name() == known.name)
+            list.is_resolved(&known.name)
+                || list.get(&known.name).is_some_and(|it| !settings.wants(it.kind))
         };
         Self {
             now_ms,
-            new: lasting.iter().filter(|problem| !is_told(problem)).cloned().collect(),
+            new: list.raised().filter(is_new).cloned().collect(),
             solved: told.iter().filter(is_solved).cloned().collect(),
         }
     }
@@ -122,11 +125,17 @@ impl News {
     /// What a receiver knows after it was told.
     fn add_to(&self, told: &mut Vec<Known>) {
         told.retain(|known| !self.solved.contains(known));
-        told.extend(self.new.iter().map(|problem| Known {
-            name: problem.name(),
-            kind: problem.kind,
-            title: problem.title.clone(),
-            since_ms: self.now_ms,
+        told.extend(self.new.iter().map(|problem| {
+            Known {
+                name: problem.id(),
+                kind: STORED_KINDS
+                    .into_iter()
+                    .find(|it| *it == problem.area)
+                    .unwrap_or("broker")
+                    .to_owned(),
+                title: problem.title.clone(),
+                since_ms: self.now_ms,
+            }
         }));
     }
 }
@@ -161,7 +170,8 @@ impl Alerts {
 
     /// The rules of Prometheus that tell the same.
     pub(crate) fn rules(&self) -> String {
-        rules::text(&self.settings())
+        let settings = self.settings();
+        health::prometheus::exported_rules(&|kind| settings.wants(kind))
     }
 
     /// Takes new settings. Secrets that they leave out stay.
@@ -229,7 +239,7 @@ impl Alerts {
         to.complete(&self.settings().receivers);
         to.check().map_err(Error::bad_request)?;
         let now_ms = console.cluster().env().clock().wall_ms();
-        let news = News { now_ms, new: vec![Problem::test()], solved: Vec::new() };
+        let news = News { now_ms, new: vec![test_problem(now_ms)], solved: Vec::new() };
         let mut told = Vec::new();
         news.add_to(&mut told);
         let over = News { now_ms, new: Vec::new(), solved: told };
@@ -242,32 +252,22 @@ impl Alerts {
         send(console, &to, messages).await.map_err(|error| Error::new(502, error))
     }
 
-    /// Looks whether anything has changed since the last time, and tells those who want to know.
-    /// Returns whether somebody was told.
-    pub(crate) async fn look(
-        &self,
-        console: &Console,
-        looked: Result<Arc<ClusterSnapshot>, Error>,
-    ) -> bool {
+    /// Sends each receiver what has changed. Returns whether anything was sent.
+    pub(crate) async fn notify(&self, console: &Console, list: &ProblemList) -> bool {
         let settings = self.settings();
         let now_ms = console.cluster().env().clock().wall_ms();
-        let found = find(console, &settings, looked.as_deref()).await;
-        let lasting = self.lasting(&found.problems, now_ms);
         if settings.is_quiet(now_ms) {
             return false;
         }
-        let cluster = match &looked {
-            Ok(snapshot) => snapshot.cluster_id.to_string(),
-            Err(_) => cluster_id(console).await,
-        };
+        let cluster = &list.cluster_id;
         let mut has_told = false;
         for receiver in &settings.receivers {
             let told = self.stored.lock().told.get(&receiver.id).cloned().unwrap_or_default();
-            let news = News::new(now_ms, &found, &lasting, &told);
+            let news = News::new(now_ms, list, &settings, &told);
             if news.is_empty() {
                 continue;
             }
-            match send(console, receiver, message::bodies(receiver, &cluster, &news)).await {
+            match send(console, receiver, message::bodies(receiver, cluster, &news)).await {
                 Ok(()) => {
                     has_told = true;
                     self.failures.lock().remove(&receiver.id);
@@ -282,16 +282,16 @@ impl Alerts {
         }
         has_told
     }
+}
 
-    /// The problems that do not seem to pass by themselves.
-    fn lasting(&self, problems: &[Problem], now_ms: i64) -> Vec<Problem> {
-        let mut seen = self.seen.lock();
-        seen.retain(|name, _| problems.iter().any(|problem| problem.name() == *name));
-        let has_lasted = |problem: &&Problem| {
-            let since = *seen.entry(problem.name()).or_insert(now_ms);
-            now_ms - since >= patience_ms(problem.kind)
-        };
-        problems.iter().filter(has_lasted).cloned().collect()
+/// What a receiver gets to show that it is reached.
+fn test_problem(now_ms: i64) -> Problem {
+    Problem {
+        area: "broker".to_owned(),
+        title: "This is a test".to_owned(),
+        advice: "A test alert was sent from the console. No action is needed.".to_owned(),
+        link: "/alerts".to_owned(),
+        ..Problem::new(Kind::Other, "test", Resource::Cluster, now_ms)
     }
 }
 
@@ -341,59 +341,53 @@ pub(crate) fn shown(settings: &Settings) -> Value {
 mod tests {
     use super::*;
 
+    fn problem(kind: Kind, subject: &str) -> Problem {
+        Problem {
+            state: health::State::Firing,
+            ..Problem::new(kind, subject, Resource::Cluster, 0)
+        }
+    }
+
     fn names(problems: &[Problem]) -> Vec<String> {
-        problems.iter().map(Problem::name).collect()
+        problems.iter().map(Problem::id).collect()
     }
 
-    fn found(problems: &[Problem], unknown: &[Kind]) -> Found {
-        Found { problems: problems.to_vec(), unknown: unknown.to_vec() }
-    }
-
-    /// The news when every problem has lasted.
-    fn news(now_ms: i64, problems: &[Problem], unknown: &[Kind], told: &[Known]) -> News {
-        News::new(now_ms, &found(problems, unknown), problems, told)
+    fn news(problems: &[Problem], unknown: Option<&str>, told: &[Known]) -> News {
+        let mut list = ProblemList { problems: problems.to_vec(), ..ProblemList::default() };
+        list.unknown_prefixes.extend(unknown.map(str::to_owned));
+        News::new(1, &list, &Settings::default(), told)
     }
 
     #[test]
     fn a_problem_is_told_once_and_solved_once() {
-        let late = |group| Problem::late(group, 5, 60);
-        let failed = Problem::failed_tasks(&crate::connectors::Connector {
-            name: "pg".to_owned(),
-            state: "FAILED".to_owned(),
-            ..Default::default()
-        })
-        .unwrap();
+        let late = |group| problem(Kind::GroupLate, group);
+        let failed = problem(Kind::ConnectorFailed, "pg");
         let mut told = Vec::new();
-        let first = news(1, &[late("a"), failed.clone()], &[], &told);
+        let first = news(&[late("a"), failed.clone()], None, &told);
         assert_eq!(names(&first.new), ["lag/a", "connector/pg"]);
         first.add_to(&mut told);
-        assert!(news(2, &[failed, late("a")], &[], &told).is_empty());
-        let next = news(3, &[late("b")], &[Kind::Connector], &told);
+        assert!(news(&[failed, late("a")], None, &told).is_empty());
+        let next = news(&[late("b")], Some("connector/"), &told);
         assert_eq!(names(&next.new), ["lag/b"]);
         // Nobody knows how the connector does.
         assert_eq!(next.solved.iter().map(|known| &*known.name).collect::<Vec<_>>(), ["lag/a"]);
         next.add_to(&mut told);
-        assert_eq!(news(4, &[], &[], &told).solved.len(), 2);
+        assert_eq!(news(&[], None, &told).solved.len(), 2);
     }
 
     #[test]
-    fn a_restart_wakes_nobody() {
-        let alerts = Alerts::default();
-        let down = Problem::unreachable("refused");
-        let lasting = |now_ms, problems: &[Problem]| alerts.lasting(problems, now_ms).len();
-        assert_eq!(lasting(0, std::slice::from_ref(&down)), 0);
-        assert_eq!(lasting(30_000, &[]), 0);
-        assert_eq!(lasting(60_000, std::slice::from_ref(&down)), 0);
-        assert_eq!(lasting(120_000, &[down, Problem::late("a", 5, 60)]), 2);
+    fn a_pending_problem_is_neither_sent_nor_solved() {
+        let (pending, mut told) =
+            ([Problem::new(Kind::BrokerDown, "1", Resource::Cluster, 0)], Vec::new());
+        assert!(news(&pending, None, &told).is_empty());
+        news(&[problem(Kind::BrokerDown, "1")], None, &told).add_to(&mut told);
+        assert!(news(&pending, None, &told).is_empty(), "as after a restart of the console");
     }
 
     #[test]
-    fn a_problem_that_is_still_there_after_a_restart_is_not_solved() {
-        let down = Problem::unreachable("refused");
+    fn older_releases_can_read_what_was_sent() {
         let mut told = Vec::new();
-        news(1, std::slice::from_ref(&down), &[], &told).add_to(&mut told);
-        let problems = [down];
-        let lasting = Alerts::default().lasting(&problems, 2);
-        assert!(News::new(2, &found(&problems, &[]), &lasting, &told).is_empty());
+        news(&[problem(Kind::QueryFailed, "v")], None, &told).add_to(&mut told);
+        assert_eq!((told[0].kind.as_str(), told[0].area()), ("broker", "query"));
     }
 }

@@ -1,5 +1,6 @@
 //! What alerts are about, who gets them, and when nobody wants any.
 
+use health::{Kind, Thresholds};
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::{Offset, TimeZone};
@@ -27,10 +28,11 @@ pub(crate) struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
+        let Thresholds { lag_seconds, except_groups, disk_percent } = Thresholds::default();
         Self {
-            lag_seconds: 300,
-            except_groups: Vec::new(),
-            disk_percent: 10,
+            lag_seconds,
+            except_groups,
+            disk_percent,
             connectors: true,
             partitions: true,
             quiet: None,
@@ -155,11 +157,22 @@ impl Settings {
         Ok(())
     }
 
-    pub(crate) fn excepts(&self, group: &str) -> bool {
-        self.except_groups.iter().any(|name| match name.strip_suffix('*') {
-            Some(beginning) => group.starts_with(beginning),
-            None => group == name,
-        })
+    pub(crate) fn thresholds(&self) -> Thresholds {
+        let Self { lag_seconds, disk_percent, .. } = *self;
+        Thresholds { lag_seconds, disk_percent, except_groups: self.except_groups.clone() }
+    }
+
+    /// Whether problems of this kind are sent. They are listed either way.
+    pub(crate) fn wants(&self, kind: Kind) -> bool {
+        match kind {
+            Kind::ConnectorFailed => self.connectors,
+            Kind::BrokerDown | Kind::PartitionsOffline | Kind::PartitionsUnderReplicated => {
+                self.partitions
+            }
+            Kind::DiskOffline | Kind::DiskAlmostFull => self.disk_percent > 0,
+            Kind::GroupLate | Kind::JobBehind => self.lag_seconds > 0,
+            _ => kind.alerts(),
+        }
     }
 
     pub(crate) fn is_quiet(&self, now_ms: i64) -> bool {
@@ -248,10 +261,19 @@ mod tests {
     }
 
     #[test]
+    fn rules_ask_what_the_settings_say() {
+        let settings = Settings { disk_percent: 0, ..Settings::default() };
+        let text = health::prometheus::exported_rules(&|kind| settings.wants(kind));
+        assert!(!text.contains("Disk") && text.contains("PartitionsWithoutLeader"));
+        assert!(text.contains("alert: GroupLate\n") && text.contains("\"consumergroup\""));
+    }
+
+    #[test]
     fn groups_are_excepted_by_the_beginning_of_their_names() {
         let names = ["test-*".to_owned(), "old".to_owned()];
         let settings = Settings { except_groups: names.to_vec(), ..Settings::default() };
-        let excepted = ["test-1", "old", "older", "my-test-1"].map(|group| settings.excepts(group));
+        let excepted = ["test-1", "old", "older", "my-test-1"]
+            .map(|group| settings.thresholds().excepts(group));
         assert_eq!(excepted, [true, true, false, false]);
     }
 }

@@ -11,12 +11,12 @@ use tokio::sync::Mutex;
 use wire::messages::ApiVersionsRequest;
 use wire::{ErrorCode, Str};
 
-use crate::survey::ClusterSnapshot;
-
 const TOPIC: Str = Str::from_static(system_topics::ALERTS);
 /// The key of the switch for changes by AI agents. Its value is `true` or `false`.
 const AGENTS_KEY: &str = "agents-may-change";
 const REPLICATION_FACTOR: i16 = 3;
+/// The loss of the topic's leader must not hold up the alert about it.
+const LOOKUP_MAX_MS: u64 = 3_000;
 const READ_MAX: Duration = Duration::from_secs(5);
 const WRITE_MAX: Duration = Duration::from_secs(10);
 /// How long another node may take to say that it is alive.
@@ -62,8 +62,13 @@ impl Shared {
     /// The topic cannot be read now.
     pub(crate) async fn news(&self) -> Result<Vec<(Part, Bytes)>, Error> {
         let mut reader = self.reader.lock().await;
-        let end = match self.topic.end_offsets(vec![0], false).await.map(|mut ends| ends.remove(&0))
-        {
+        let ends = self.topic.end_offsets(vec![0], false);
+        let Ok(ends) = tokio::time::timeout(Duration::from_millis(LOOKUP_MAX_MS), ends).await
+        else {
+            let address = format!("the leader of {TOPIC}");
+            return Err(Error::TimedOut { address, timeout_ms: LOOKUP_MAX_MS });
+        };
+        let end = match ends.map(|mut ends| ends.remove(&0)) {
             Ok(Some(end)) => end,
             Ok(None) | Err(Error::Refused { code: ErrorCode::UnknownTopicOrPartition, .. }) => {
                 *reader = None;
@@ -134,10 +139,12 @@ impl Shared {
     }
 
     /// Whether this node sends the notifications, because no node ahead of it responds.
-    pub(crate) async fn is_notifier(&self, snapshot: &ClusterSnapshot) -> bool {
-        let partition = snapshot.topic(TOPIC.as_str()).and_then(|topic| topic.partition(0));
-        let leader = partition.map(|partition| partition.leader).filter(|leader| *leader >= 0);
-        let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();
+    pub(crate) async fn is_notifier(&self) -> bool {
+        let names = [TOPIC];
+        let Ok(metadata) = self.cluster().metadata(Some(&names)).await else { return true };
+        let partition = metadata.topics.first().and_then(|topic| topic.partitions.first());
+        let leader = partition.map(|partition| partition.leader_id).filter(|leader| *leader >= 0);
+        let brokers = metadata.brokers.iter().map(|broker| broker.node_id).collect();
         for id in Placement::with_leader(brokers, leader).ahead_of(self.node) {
             if self.is_alive(id).await {
                 return false;

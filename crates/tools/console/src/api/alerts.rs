@@ -4,7 +4,7 @@ use serde_json::json;
 use web::Response;
 
 use super::authorization::{Right, has, need};
-use crate::alerts::{Part, Receiver, Settings, find, shown};
+use crate::alerts::{Part, Receiver, Settings, shown};
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 
@@ -14,8 +14,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let keeper = call.console.keeper();
     let alerts = keeper.alerts().await;
     let settings = alerts.settings();
-    let looked = call.console.survey().latest().await.map(|view| view.snapshot);
-    let found = find(&call.console, &settings, looked.as_deref()).await;
+    let list = call.console.problems().await;
     let failures = settings.receivers.iter().filter_map(|receiver| {
         Some(json!({"id": receiver.id, "reason": alerts.failure(receiver.id)?}))
     });
@@ -24,7 +23,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         "failures": failures.collect::<Vec<_>>(),
         "may_change": may_change,
         "is_lasting": keeper.is_lasting(),
-        "problems": found.problems,
+        "problems": list.raised().collect::<Vec<_>>(),
         "rules": alerts.rules(),
     }))
 }

@@ -1,27 +1,21 @@
 //! The cluster's identity and health: one sentence, the problems, and what to do about them.
 
+use health::Problem;
 use serde_json::{Value, json};
-use sorting::SharedSort as _;
 use web::Response;
 
 use crate::call::{Call, json as answer};
 use crate::connectors::Connector;
 use crate::error::Error;
 use crate::metrics::Metrics;
-use crate::problems::{Problem, find};
 use crate::survey::{ClusterSnapshot, Group, Topic};
 use crate::words::count;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let connectors = call.console.connectors().await;
     let view = call.console.survey().latest().await?;
+    let list = call.console.problems().await;
     let snapshot = &view.snapshot;
-    let mut problems = Vec::new();
-    if let Some(failure) = &view.failure {
-        problems.push(Problem::unreachable(failure));
-    }
-    problems.extend(find(snapshot, connectors.as_deref().unwrap_or_default()));
-    problems.shared_sort_by_key(|problem| !problem.is_error());
     let settings = call.console.settings();
     let version = match settings.node_id {
         Some(_) => Some(env!("CARGO_PKG_VERSION").to_owned()),
@@ -41,8 +35,9 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         "name": settings.cluster_name,
         "version": version,
         "bootstrap_servers": servers.collect::<Vec<_>>().join(","),
-        "verdict": verdict(snapshot, &problems),
-        "problems": problems,
+        "verdict": verdict(snapshot, &list.problems),
+        "problems": list.raised().collect::<Vec<_>>(),
+        "pending": list.pending().collect::<Vec<_>>(),
         "counts": counts(snapshot, connectors.as_deref()),
         "lagging": lagging(snapshot),
         "traffic": call.console.survey().traffic(),
@@ -64,10 +59,14 @@ fn lagging(snapshot: &ClusterSnapshot) -> Vec<Value> {
     groups.into_iter().take(SHOWN).map(row).collect()
 }
 
-fn verdict(snapshot: &ClusterSnapshot, problems: &[Problem]) -> String {
+fn verdict(snapshot: &ClusterSnapshot, all: &[Problem]) -> String {
+    let problems: Vec<_> = all.iter().filter(|problem| problem.is_raised()).collect();
     let errors = problems.iter().filter(|problem| problem.is_error()).count();
     let warnings = count(problems.len() - errors, "warning", "warnings");
     match (errors, problems.len() - errors) {
+        (0, 0) if !all.is_empty() => {
+            format!("{} pending.", count(all.len(), "problem is", "problems are"))
+        }
         (0, 0) => {
             let topics = snapshot.topics.iter().filter(|topic| !topic.is_internal).count();
             let groups = own_groups(snapshot).map_or(0, |groups| groups.len());
@@ -111,13 +110,17 @@ fn counts(snapshot: &ClusterSnapshot, connectors: Option<&[Connector]>) -> Value
 
 #[cfg(test)]
 mod tests {
+    use health::{Kind, Resource};
+
     use super::*;
 
     #[test]
     fn the_verdict_counts_every_problem_and_the_counts_agree() {
         let internal = Topic { is_internal: true, ..Topic::with_records("_schemas", 1) };
         let snapshot = ClusterSnapshot::of_topics(0, vec![internal, Topic::with_records("t", 1)]);
-        let problems = [Problem::unreachable("down"), Problem::test(), Problem::test()];
+        let new = |kind| Problem::new(kind, "1", Resource::Cluster, 0);
+        assert_eq!(verdict(&snapshot, &[new(Kind::BrokerDown)]), "1 problem is pending.");
+        let problems = [Kind::DiskOffline, Kind::GroupLate, Kind::DeadLetters].map(new);
         assert_eq!(verdict(&snapshot, &problems), "1 error and 2 warnings need attention.");
         assert_eq!(verdict(&snapshot, &problems[..1]), "1 error needs attention.");
         assert_eq!(verdict(&snapshot, &[]), "The cluster is healthy: 1 broker, 1 topic.");

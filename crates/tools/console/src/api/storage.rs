@@ -5,12 +5,12 @@ use web::Response;
 
 use crate::call::{Call, json as answer};
 use crate::error::Error;
-use crate::problems;
 use crate::survey::storage::Backups;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     let view = call.console.survey().latest().await?;
-    let (snapshot, mut found) = (&view.snapshot, Vec::new());
+    let list = call.console.problems().await;
+    let snapshot = &view.snapshot;
     let topics = snapshot.storage.remote.iter().filter_map(|(name, remote)| {
         Some(json!({
             "name": &**name,
@@ -21,7 +21,7 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
             "is_behind": remote.is_behind(),
         }))
     });
-    problems::storage(snapshot, &mut found);
+    let found: Vec<_> = list.raised().filter(|it| it.area == "storage").collect();
     let mut backups = snapshot.storage.backups.clone();
     if let (Some(backups), Some(created)) =
         (&mut backups, &*call.console.operations().created.lock())

@@ -9,9 +9,6 @@ use super::snapshot::ClusterSnapshot;
 use crate::api::authorization::denied_topics;
 use crate::error::Error;
 
-/// A link is behind when its mirror lacks records that are this old.
-pub(crate) const LAG_MAX_MS: i64 = 300_000;
-
 /// Whether an operator is waiting for the link's next state.
 pub(super) fn is_switching(link: &LinkReport) -> bool {
     link.is_switching_part || matches!(link.phase, Phase::Promoting | Phase::Stopping)

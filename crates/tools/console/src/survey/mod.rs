@@ -4,13 +4,11 @@
 mod groups;
 mod history;
 pub(crate) mod lag;
-pub(crate) mod members;
 pub(crate) mod mirrors;
 mod offsets;
 mod rate;
 mod sizes;
 mod snapshot;
-pub(crate) mod storage;
 mod topics;
 
 use std::collections::HashMap;
@@ -19,6 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client_core::Cluster;
+use client_core::lag::LagMeter;
 use env::Instant;
 use history::History;
 use parking_lot::Mutex;
@@ -29,6 +28,7 @@ use wire::Str;
 use crate::connectors::Connector;
 use crate::error::Error;
 pub(crate) use groups::add_expected;
+pub(crate) use health::storage;
 pub(crate) use snapshot::{ClusterSnapshot, Group, Partition, Topic};
 
 /// The pause between two surveys is this many times what the last one took, within these bounds, so
@@ -144,6 +144,10 @@ impl Survey {
     /// Sets the connectors whose groups are expected to consume their topics.
     pub(crate) fn set_connectors(&self, connectors: Arc<[Connector]>) {
         *self.0.connectors.lock() = connectors;
+    }
+
+    pub(crate) fn meter(&self) -> &LagMeter {
+        self.0.cluster.lag_meter()
     }
 
     /// The latest snapshot, whatever its age.
@@ -295,8 +299,8 @@ impl Survey {
         note("topic offsets", offsets::survey(cluster, &mut snapshot, is_slow_due).await);
         if is_slow_due {
             note("log sizes", sizes::survey(cluster, &mut snapshot).await);
-            snapshot.storage = Arc::new(storage::survey(cluster, &snapshot).await);
-            let brokers = snapshot.brokers.iter().map(|broker| broker.id).collect();
+            let brokers: Vec<i32> = snapshot.brokers.iter().map(|broker| broker.id).collect();
+            snapshot.storage = Arc::new(storage::survey(cluster, &brokers).await);
             // Without a response, the last known state stays.
             if let Ok(health) = client_core::Admin::new(cluster).cluster_health(brokers).await {
                 snapshot.health = Arc::new(health.unwrap_or_default());
@@ -312,17 +316,10 @@ impl Survey {
             note("mirror links", links.map(|links| snapshot.mirrors = Arc::new(links)));
         }
         let connectors = Arc::clone(&self.0.connectors.lock());
-        match groups::survey(cluster, &snapshot, before.as_deref(), &connectors).await {
+        match groups::survey(cluster, &snapshot, before.as_deref(), &connectors, self.meter()).await
+        {
             Ok(groups) => snapshot.groups = Some(groups),
             Err(error) => note("groups", Err(error)),
-        }
-        if is_slow_due {
-            let shared = snapshot.groups.iter().flatten().filter(|group| group.kind == "share");
-            let shared: Vec<Str> = shared.map(|group| group.id.clone()).collect();
-            let pushes = queue_admin::push_statuses(cluster, &shared).await.map_err(Error::from);
-            note("push subscriptions", pushes.map(|pushes| snapshot.pushes = Arc::new(pushes)));
-            let tables = table_admin::list(cluster, false).await.map_err(Error::from);
-            note("Iceberg tables", tables.map(|tables| snapshot.tables = Arc::new(tables)));
         }
         snapshot.missing = missing;
         self.0.history.lock().add(&mut snapshot, before.as_deref());

@@ -26,9 +26,6 @@ pub(crate) struct ClusterSnapshot {
     /// `None` while self-balancing is off.
     pub(crate) balancer: Option<Arc<reassignment::status::Status>>,
     pub(crate) mirrors: Arc<Vec<mirror::LinkReport>>,
-    /// The push subscriptions, by group.
-    pub(crate) pushes: Arc<std::collections::BTreeMap<String, queue_admin::PushStatus>>,
-    pub(crate) tables: Arc<Vec<table_admin::TableStatus>>,
     /// When sizes and first offsets were last asked for, which happens less often.
     pub(crate) slow_part: Option<Instant>,
     /// What could not be asked, in words.
@@ -107,6 +104,7 @@ pub(crate) struct Progress {
     /// Partitions that have records but no committed offset. With any, the lag is an estimate.
     pub(crate) uncommitted: u32,
     pub(crate) lag: i64,
+    pub(crate) time: client_core::lag::TimeLag,
     /// The sum of the committed offsets.
     pub(crate) committed: i64,
     /// Records consumed per second, between the last commits.
@@ -181,10 +179,6 @@ impl Group {
         self.topics.values().filter_map(|progress| progress.rate).reduce(|a, b| a + b)
     }
 
-    pub(crate) fn is_falling_behind(&self) -> bool {
-        self.growth.is_some_and(|growth| growth > 0.0)
-    }
-
     /// Whether it coordinates Kafka Connect workers or Schema Registry instances.
     pub(crate) fn is_internal(&self) -> bool {
         matches!(self.protocol.as_str(), "connect" | "sr")
@@ -192,11 +186,6 @@ impl Group {
 
     pub(crate) fn has_members(&self) -> bool {
         !matches!(self.state.as_str(), "Empty" | "Dead")
-    }
-
-    /// Whether it is known that nothing consumes. The AMQP server does so without joining the group.
-    pub(crate) fn is_unattended(&self) -> bool {
-        !self.has_members() && !self.is_of_amqp()
     }
 
     pub(crate) fn is_of_amqp(&self) -> bool {
@@ -246,8 +235,6 @@ impl ClusterSnapshot {
             storage: Arc::default(),
             balancer: None,
             mirrors: Arc::default(),
-            pushes: Arc::default(),
-            tables: Arc::default(),
             slow_part: None,
             missing: Vec::new(),
         }

@@ -40,8 +40,6 @@ pub(super) async fn survey(cluster: &Cluster, began: Instant) -> Result<ClusterS
         balancer: None,
         health: Arc::default(),
         mirrors: Default::default(),
-        pushes: Default::default(),
-        tables: Default::default(),
         slow_part: None,
         missing: Vec::new(),
     })
@@ -113,8 +111,6 @@ pub(super) fn keep_slow_part(snapshot: &mut ClusterSnapshot, before: &ClusterSna
     snapshot.health.clone_from(&before.health);
     snapshot.storage.clone_from(&before.storage);
     snapshot.mirrors.clone_from(&before.mirrors);
-    snapshot.pushes.clone_from(&before.pushes);
-    snapshot.tables.clone_from(&before.tables);
     for broker in &mut snapshot.brokers {
         if let Some(known) = before.brokers.iter().find(|known| known.id == broker.id) {
             broker.dirs.clone_from(&known.dirs);

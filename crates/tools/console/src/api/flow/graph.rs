@@ -8,7 +8,6 @@ use web::url::encode;
 
 use crate::api::groups;
 use crate::connectors::{Connector, Task};
-use crate::problems::is_lagging;
 use crate::survey::{ClusterSnapshot, Group, Topic};
 use crate::words::count;
 use crate::writers::ProducerReport;
@@ -102,6 +101,7 @@ pub(super) struct Traffic {
 pub(super) struct Graph {
     pub(super) nodes: BTreeMap<NodeKey, Node>,
     pub(super) edges: BTreeMap<(NodeKey, NodeKey), Traffic>,
+    pub(super) jobs: BTreeMap<health::Resource, NodeKey>,
 }
 
 fn id(column: Column, name: &str) -> String {
@@ -221,12 +221,10 @@ impl Graph {
 
     fn add_group(&mut self, group: &Group) {
         let to = (Column::Reader, group.id.to_string());
-        let is_lagging = is_lagging(group) || (group.lag() > 0 && group.is_unattended());
-        let state = if is_lagging { State::Warn } else { State::Good };
+        let state = State::Good;
         for (topic, progress) in &group.topics {
             let Some(from) = self.topic(topic) else { continue };
             let (rate, lag) = (progress.rate.unwrap_or(0.0), progress.lag);
-            let state = if lag > 0 { state } else { State::Good };
             self.edges.insert((from, to.clone()), Traffic { rate, lag, state });
             let node = self.node(&to);
             (node.rate, node.lag) = (node.rate + rate, node.lag + lag);
@@ -234,11 +232,8 @@ impl Graph {
         let Some(node) = self.nodes.get_mut(&to) else { return };
         (node.state, node.lag_is_estimate) = (state, group.uncommitted() > 0);
         (node.details.group, node.details.members) = (Some(to.1), group.members);
-        node.details.status = match (group.has_members(), is_lagging) {
-            (false, _) if node.rate == 0.0 => Some("No active members".to_owned()),
-            (_, true) => Some("Falling behind".to_owned()),
-            _ => None,
-        };
+        let is_idle = !group.has_members() && node.rate == 0.0;
+        node.details.status = is_idle.then(|| "No active members".to_owned());
     }
 
     /// A connector is shown with its configured topics even if it has never moved a record.

@@ -51,6 +51,12 @@ impl Graph {
             (.., "link") => (Column::Writer, format!("link {label}")),
             _ => (Column::Reader, format!("{} {label}", job.kind)),
         };
+        let resource = health::Resource::Job {
+            kind: job.kind.clone(),
+            tenant: tenant.map(str::to_owned),
+            name: job.name.clone(),
+        };
+        self.jobs.insert(resource, key.clone());
         // An edge from every topic would hide the pipelines.
         if kind != "backup" {
             self.add_job_edges(job, &key);

@@ -3,11 +3,13 @@
 mod fold;
 mod graph;
 mod jobs;
+mod problems;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use fold::Fold;
 use graph::{Column, Graph, Node, NodeKey, State, Traffic};
+use job_status::{JobList, NoReport};
 use serde::Serialize;
 use sorting::CollectMap as _;
 use web::Response;
@@ -45,6 +47,8 @@ struct Flow {
     edges: Vec<Edge>,
     brokers: Vec<Broker>,
     internal_topics: usize,
+    /// What could not be read, and so may be absent from the graph.
+    missing: Vec<String>,
 }
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
@@ -58,11 +62,15 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
     for query in sql::catalog_in_use(&call.console, &snapshot).await.queries {
         graph.add_job(&jobs::of_query(query), None);
     }
-    let listed = job_status::list(&call.admin()).await.unwrap_or_default();
+    let admin = call.admin();
+    let (listed, problems) = tokio::join!(job_status::list(&admin), call.console.problems());
+    let missing = missing_jobs(&listed, call.console.settings().node_id.is_some());
+    let listed = listed.unwrap_or_default();
     let is_in_tenant = call.cluster().known_tenant().is_some();
     for job in &listed.jobs {
         graph.add_job(job, job.tenant.as_deref().filter(|_| !is_in_tenant));
     }
+    graph.mark(&problems);
     if let Some(search) = call.query.get("search").filter(|search| !search.is_empty()) {
         narrow(&mut graph, &search.to_lowercase());
     }
@@ -73,7 +81,18 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         edges,
         brokers: brokers(&snapshot),
         internal_topics: snapshot.topics.iter().filter(|topic| topic.is_internal).count(),
+        missing,
     })
+}
+
+/// Apache Kafka's brokers have no jobs, which is worth a note only in a cluster of Ottla's.
+fn missing_jobs(listed: &Result<JobList, client_core::Error>, is_ottla: bool) -> Vec<String> {
+    let unknown = match listed {
+        Ok(list) => list.unknown.iter(),
+        Err(error) => return vec![format!("jobs: {error}")],
+    };
+    let unknown = unknown.filter(|it| is_ottla || !matches!(it.1, NoReport::Unsupported));
+    unknown.map(|(id, reason)| format!("the jobs of broker {id}: {reason}")).collect()
 }
 
 /// All brokers, including those that host replicas but are not in the cluster.
@@ -228,6 +247,16 @@ mod tests {
         assert_eq!(sink["status"], "1 of 2 tasks failed");
         assert_eq!(edges, json!([{"from": from, "to": to, "rate": 0.0, "lag": 5, "state": "bad"}]));
         assert_eq!(find(&nodes, "orders").1["lag"], 4, "the highest lag, not the sum");
+    }
+
+    #[test]
+    fn jobs_that_were_not_reported_are_named() {
+        let mut list = JobList::default();
+        list.unknown.extend([(1, NoReport::Unsupported), (2, NoReport::Timeout)]);
+        let expected = "the jobs of broker 2: the broker did not respond in time";
+        assert_eq!(missing_jobs(&Ok(list), false), [expected]);
+        let error = client_core::Error::Unsupported(wire::ApiKey::DescribeCluster);
+        assert_eq!(missing_jobs(&Err(error), false).len(), 1);
     }
 
     #[test]

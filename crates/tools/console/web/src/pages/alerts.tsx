@@ -159,7 +159,7 @@ export function AlertsPage() {
   const close = () => setQuery({ ask: null });
   return (
     <>
-      <Title subtitle="The cluster is checked once a minute. Receivers are notified when an alert fires and when it resolves.">
+      <Title subtitle="Receivers are notified when an alert fires and when it resolves.">
         <Heading text="Alerts" />
         <Button icon="plus" variant="main" disabled={!data.may_change} onClick={() => setQuery({ ask: "receiver" })}>Add receiver</Button>
       </Title>

@@ -1,6 +1,6 @@
 import "./topology/topology.css";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { Button, count, EmptyState, Heading, Icon, plural, SearchInput, Segmented, setQuery, Title, Trouble, useAddress, useData, Waiting } from "../ui";
+import { Button, count, EmptyState, Heading, Icon, Notice, plural, SearchInput, Segmented, setQuery, Title, Trouble, useAddress, useData, Waiting } from "../ui";
 import { Canvas } from "./topology/canvas";
 import { BrokerDetails, NodeDetails } from "./topology/details";
 import { type Flow, type FlowNode, lineage, subgraph, toGraph } from "./topology/graph";
@@ -68,6 +68,7 @@ export function FlowPage() {
     <>
       {title}
       <Trouble error={error} has />
+      {flow.missing.map((text) => <Notice key={text} tone="warn">Cannot read {text}</Notice>)}
       <div class={`card topology ${view === "list" ? "" : "fills"}`}>
         <div class="topology-bar" role="group" aria-label="Brokers">
           {flow.brokers.map(({ id, is_down, leaders }) => (

@@ -6,8 +6,8 @@ import { BytesChart, LatencyChart, linesOf, MetricsHeading, RecordsChart } from 
 
 const TOP = 5;
 
-function facts({ counts, problems }: Overview): Fact[] {
-  const down = problems.filter(({ kind, subject }) => kind === "broker" && /^\d+$/.test(subject)).length;
+function facts({ counts, problems, pending }: Overview): Fact[] {
+  const down = [...problems, ...pending].filter(({ kind, subject }) => kind === "broker" && /^\d+$/.test(subject)).length;
   const internal = (number = 0) => (number > 0 ? `+ ${count(number)} internal` : "No internal");
   const replicas = counts.offline ? <span class="bad">{count(counts.offline)} offline</span> : counts.under_replicated ? <span class="warn">{count(counts.under_replicated)} under-replicated</span> : internal(counts.internal_partitions);
   return [
@@ -88,6 +88,7 @@ export function OverviewPage() {
         {data.missing.map((text) => <Notice key={text} tone="warn">Cannot read {text}</Notice>)}
         <Facts facts={facts(data)} />
         {problems.length > 0 && <Card flush><ProblemList problems={problems} /></Card>}
+        {data.pending.length > 0 && <Card title="Pending" flush><ProblemList problems={data.pending} label="Pending" /></Card>}
         {counts.topics === 0 && <GettingStarted />}
         <Activity overview={data} />
         <p class="quiet">

@@ -14,7 +14,7 @@ function Health(): JSX.Element | null {
     <a href="/" class="health" title={data.verdict}>
       {errors > 0 && <State tone="bad">{plural(errors, "error")}</State>}
       {warnings > 0 && <State tone="warn">{plural(warnings, "warning")}</State>}
-      {data.problems.length === 0 && <State tone="good">Healthy</State>}
+      {data.problems.length === 0 && (data.pending.length === 0 ? <State tone="good">Healthy</State> : <State tone="warn">{data.pending.length} pending</State>)}
     </a>
   );
 }

@@ -15,7 +15,7 @@ const ChatPanel = lazy(async () => (await import("../pages/chat")).ChatPanel, nu
 const POLL_MS = 2000;
 
 /** The page on which each kind of problem is fixed. */
-const PROBLEM_PAGES: Record<Problem["kind"], string> = { broker: "/brokers", disk: "/brokers", leader: "/topics", replica: "/topics", connector: "/connectors", lag: "/groups" };
+const pageOf = ({ link }: Problem): string | undefined => /^\/\w*/.exec(link)?.[0];
 
 function Sidebar({ isOpen, onClose, onShortcuts }: { isOpen: boolean; onClose: () => void; onShortcuts: () => void }): JSX.Element {
   const [section = ""] = useAddress().path;
@@ -26,7 +26,7 @@ function Sidebar({ isOpen, onClose, onShortcuts }: { isOpen: boolean; onClose: (
       <nav class={isOpen ? "sidebar open" : "sidebar"} aria-label="Pages" onClick={onClose} onKeyDown={(event) => event.key === "Escape" && onClose()}>
         <a class="brand" href="/"><img src="/icon.svg" alt="" width="26" height="26" />Ottla</a>
         {PAGES.map(({ name, to, icon, section }) => {
-          const own = problems.filter(({ kind }) => PROBLEM_PAGES[kind] === to);
+          const own = problems.filter((problem) => pageOf(problem) === to);
           return (
             <Fragment key={to}>
               {section && <span class="sidebar-section">{section}</span>}

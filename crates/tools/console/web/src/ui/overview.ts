@@ -6,7 +6,12 @@ import { useContext } from "preact/hooks";
 import type { Loaded } from "../api";
 
 export interface Problem {
-  kind: "broker" | "leader" | "replica" | "disk" | "connector" | "lag";
+  /** With the subject, its identity. */
+  kind: string;
+  state: "pending" | "firing" | "unknown";
+  since_ms: number;
+  cause: string | null;
+  affects: { type: string; name: string; kind?: string; tenant?: string | null }[];
   subject: string;
   level: "error" | "warning";
   title: string;
@@ -24,6 +29,8 @@ export interface Overview {
   bootstrap_servers: string;
   verdict: string;
   problems: Problem[];
+  /** Those that may still pass by themselves. */
+  pending: Problem[];
   missing: string[];
   /** The consumer groups with the highest lag. */
   lagging: { id: string; lag: number; uncommitted: number }[];

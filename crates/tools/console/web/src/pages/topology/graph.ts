@@ -46,6 +46,8 @@ export interface Flow {
   edges: { from: number; to: number; rate: number; lag: number; state: Health }[];
   brokers: FlowBroker[];
   internal_topics: number;
+  /** What could not be read. */
+  missing: string[];
 }
 
 export interface Edge {

@@ -10,59 +10,55 @@ use tier_admin::Damage;
 use wire::Str;
 use wire::extension::report::STORAGE;
 
-use super::snapshot::ClusterSnapshot;
+use crate::kinds::{BACKUP_GRACE_MS, UPLOAD_LAG_MAX_MS};
 
-/// Uploads are behind when a closed segment has waited this long.
-pub(crate) const UPLOAD_LAG_MAX_MS: u64 = 900_000;
-/// Backups are behind when the newest is older than two intervals and this.
-pub(crate) const BACKUP_GRACE_MS: u64 = 300_000;
 /// Brokers report a new backup within this time, unless it was deleted again.
 const LISTED_WITHIN_MS: i64 = 120_000;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Storage {
+pub struct Storage {
     /// The tiered topics.
-    pub(crate) remote: BTreeMap<Str, Remote>,
+    pub remote: BTreeMap<Str, Remote>,
     /// The remote ranges that leaders cannot serve.
-    pub(crate) damage: Vec<Damage>,
+    pub damage: Vec<Damage>,
     /// Why a broker refuses to use its store.
-    pub(crate) refusal: Option<String>,
+    pub refusal: Option<String>,
     /// `None` if no broker has a schedule.
-    pub(crate) backups: Option<Backups>,
+    pub backups: Option<Backups>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Remote {
-    pub(crate) bytes: u64,
+pub struct Remote {
+    pub bytes: u64,
     /// Of closed segments that are not uploaded.
-    pub(crate) lag_bytes: u64,
+    pub lag_bytes: u64,
     /// The age of the oldest of them.
-    pub(crate) lag_ms: u64,
+    pub lag_ms: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct Backups {
-    pub(crate) location: String,
-    pub(crate) interval_ms: u64,
+pub struct Backups {
+    pub location: String,
+    pub interval_ms: u64,
     /// Of the newest; without one, the time since there was something to back up.
-    pub(crate) age_ms: u64,
-    pub(crate) count: u64,
-    pub(crate) is_running: bool,
-    pub(crate) error: Option<String>,
+    pub age_ms: u64,
+    pub count: u64,
+    pub is_running: bool,
+    pub error: Option<String>,
     /// Why the newest backup lacks records, by topic.
-    pub(crate) failed: BTreeMap<String, String>,
+    pub failed: BTreeMap<String, String>,
     /// What the schedule is waiting for.
-    pub(crate) waiting: Option<String>,
+    pub waiting: Option<String>,
     /// Which topics are backed up, unless all are.
-    pub(crate) selection: Option<String>,
+    pub selection: Option<String>,
     /// How many backups an earlier cluster with this ID has left.
-    pub(crate) foreign: u64,
+    pub foreign: u64,
     /// Newest first.
-    pub(crate) newest: Vec<Backup>,
+    pub newest: Vec<Backup>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Backup {
+pub struct Backup {
     id: String,
     time_ms: i64,
     bytes: u64,
@@ -71,14 +67,14 @@ pub(crate) struct Backup {
 }
 
 impl Remote {
-    pub(crate) fn is_behind(&self) -> bool {
+    pub fn is_behind(&self) -> bool {
         self.lag_ms > UPLOAD_LAG_MAX_MS
     }
 }
 
 impl Backups {
     /// Adds a backup that was just completed, if the brokers have not listed it yet.
-    pub(crate) fn add_created(&mut self, (created, completed_ms): &(Created, i64), now_ms: i64) {
+    pub fn add_created(&mut self, (created, completed_ms): &(Created, i64), now_ms: i64) {
         let Summary { ref id, time_ms, bytes, new_bytes, lacks_secrets, .. } = created.summary;
         let is_listed = self.newest.first().is_some_and(|newest| newest.time_ms >= time_ms);
         if is_listed || now_ms - completed_ms > LISTED_WITHIN_MS {
@@ -102,16 +98,16 @@ impl Backups {
         }
     }
 
-    pub(crate) fn is_behind(&self) -> bool {
+    pub fn is_behind(&self) -> bool {
         self.age_ms > self.interval_ms.saturating_mul(2).saturating_add(BACKUP_GRACE_MS)
     }
 }
 
 /// A broker that is not Ottla, does not respond or denies the request adds nothing.
-pub(super) async fn survey(cluster: &Cluster, snapshot: &ClusterSnapshot) -> Storage {
+pub async fn survey(cluster: &Cluster, brokers: &[i32]) -> Storage {
     let mut storage = Storage::default();
-    for broker in &snapshot.brokers {
-        let entries = Admin::new(cluster).report(broker.id, STORAGE).await.unwrap_or_default();
+    for broker in brokers {
+        let entries = Admin::new(cluster).report(*broker, STORAGE).await.unwrap_or_default();
         storage.add(entries.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     }
     storage
@@ -119,7 +115,10 @@ pub(super) async fn survey(cluster: &Cluster, snapshot: &ClusterSnapshot) -> Sto
 
 impl Storage {
     /// Adds the entries of one broker. Unknown ones are those of a later version.
-    fn add<'a>(&mut self, entries: impl Iterator<Item = (&'a str, &'a str)>) -> Option<()> {
+    pub(crate) fn add<'a>(
+        &mut self,
+        entries: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Option<()> {
         let mut own: Option<Backups> = None;
         for (name, value) in entries {
             let mut words = value.splitn(5, ' ');

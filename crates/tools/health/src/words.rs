@@ -1,7 +1,7 @@
 //! Numbers and times in sentences.
 
 /// `1,204`.
-pub(crate) fn grouped(number: impl ToString) -> String {
+pub fn grouped(number: impl ToString) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (at, digit) in digits.chars().enumerate() {
@@ -13,14 +13,14 @@ pub(crate) fn grouped(number: impl ToString) -> String {
     text
 }
 
-pub(crate) fn count(count: impl ToString, one: &str, many: &str) -> String {
+pub fn count(count: impl ToString, one: &str, many: &str) -> String {
     let count = count.to_string();
     let word = if count == "1" { one } else { many };
     format!("{} {word}", grouped(count))
 }
 
 /// `40 s`, `5 min`, `2 h 10 min` or `3 days`.
-pub(crate) fn duration(ms: u64) -> String {
+pub fn duration(ms: u64) -> String {
     let seconds = ms / 1_000;
     let (minutes, hours) = (seconds / 60 % 60, seconds / 3_600);
     match (hours, minutes) {

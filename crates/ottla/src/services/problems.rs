@@ -1,0 +1,220 @@
+//! Serves the list of problems over the Kafka protocol and as a metric. Until either is requested,
+//! this only notes when brokers are fenced.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use client_core::{BoxFuture, Cluster};
+use env::Env;
+use health::{Absence, Absences, Evaluator, Kind, Monitor, Problem, ProblemList, Query, Viewer};
+use job_status::{Endpoint, JobStatus};
+use metadata::Image;
+use node::{BrokerView, StartError};
+use parking_lot::Mutex;
+use requests::RequestContext;
+use security::{Operation, Resource};
+use service::{Host, Running, Service, own_client};
+use sorting::SharedSort as _;
+use tokio::sync::OnceCell;
+use wire::extension::tag::{JOBS, PROBLEMS};
+
+const CLIENT_ID: &str = "ottla-health";
+const SCRAPE_AGE_MAX: Duration = Duration::from_secs(25);
+/// After this time, a scrape gets the previous list.
+const SCRAPE_TIMEOUT: Duration = Duration::from_millis(800);
+
+pub(crate) const SERVICE: Service = Service {
+    declaration: &system_topics::HEALTH,
+    needs: &[],
+    is_required: true,
+    start: |host, running| Box::pin(start(host, running)),
+};
+
+struct Problems {
+    env: Env,
+    thread: web::LazyThread,
+    view: BrokerView,
+    node_id: i32,
+    addresses: Vec<(String, std::net::SocketAddr)>,
+    monitor: OnceCell<Monitor>,
+    brokers: Mutex<Brokers>,
+    latest: Mutex<Option<Arc<ProblemList>>>,
+}
+
+#[derive(Default)]
+struct Brokers {
+    /// The epoch in which each was last seen unfenced.
+    epochs: BTreeMap<i32, i64>,
+    absences: Absences,
+}
+
+async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> {
+    let problems = Arc::new(Problems {
+        env: host.env.clone(),
+        thread: web::LazyThread::new(host.env, "health"),
+        view: host.view.clone(),
+        node_id: host.config.node.node_id,
+        addresses: host.addresses.to_vec(),
+        monitor: OnceCell::new(),
+        brokers: Mutex::default(),
+        latest: Mutex::default(),
+    });
+    let [served, scraped] = [(); 2].map(|()| Arc::downgrade(&problems));
+    host.view.add_command(
+        PROBLEMS,
+        Box::new(move |sender, _| {
+            let responding = respond(served.clone(), sender.clone());
+            Box::pin(async move { responding.await.unwrap_or_default() })
+        }),
+    );
+    host.view.metrics.add_source(Box::new(move || {
+        let scraping = scrape(scraped.clone());
+        Box::pin(async move {
+            scraping.await.as_deref().map(health::prometheus::metrics).unwrap_or_default()
+        })
+    }));
+    let mut changes = host.view.changes.clone();
+    running.also(host.env.spawn("fenced brokers", async move {
+        while problems.follow().is_some() && changes.changed().await.is_ok() {}
+    }));
+    Ok(())
+}
+
+async fn scrape(problems: Weak<Problems>) -> Option<Arc<ProblemList>> {
+    let problems = problems.upgrade()?;
+    let task = problems.thread.env().spawn("problems", Arc::clone(&problems).list(SCRAPE_AGE_MAX));
+    _ = tokio::time::timeout(SCRAPE_TIMEOUT, task).await;
+    problems.latest.lock().clone()
+}
+
+async fn respond(problems: Weak<Problems>, sender: RequestContext) -> Option<Vec<u8>> {
+    let problems = problems.upgrade()?;
+    let task = problems.thread.env().spawn("problems", Arc::clone(&problems).list(Duration::ZERO));
+    let list = task.await.ok()??;
+    // Whoever has ClusterAction can act as any user.
+    if sender.may_unlogged(Operation::ClusterAction, Resource::Cluster) {
+        return serde_json::to_vec(&*list).ok();
+    }
+    // Each service decides who sees its jobs, and lists those of other brokers too.
+    let bytes = problems.view.command(&sender, JOBS).await;
+    let arrays = serde_json::Deserializer::from_slice(&bytes).into_iter::<Vec<JobStatus>>();
+    let mut jobs = BTreeMap::new();
+    for job in arrays.map_while(Result::ok).flatten() {
+        let has_system =
+            job.reads.iter().chain(&job.writes).any(|it| matches!(it, Endpoint::External(_)));
+        let has_details = has_system || job.owner.is_some() || job.reason.is_some();
+        jobs.insert(health::Resource::of_job(&job), has_details);
+    }
+    serde_json::to_vec(&list.visible_to(&Caller { sender, jobs })).ok()
+}
+
+impl Problems {
+    /// Notes which brokers are fenced. Returns `None` once this one has stopped.
+    fn follow(&self) -> Option<Arc<Image>> {
+        let mut brokers = self.brokers.lock();
+        let (Brokers { epochs, absences }, image) = (&mut *brokers, self.view.image()?);
+        let all = &image.cluster.brokers;
+        epochs.retain(|id, _| all.contains_key(id));
+        absences.retain(|id, _| all.get(id).is_some_and(|it| it.fenced));
+        for broker in all.values() {
+            if !broker.fenced {
+                epochs.insert(broker.id, broker.epoch);
+                continue;
+            }
+            // A demoted broker has no leaderships, and so stops without a controlled shutdown.
+            let is_planned = broker.in_controlled_shutdown
+                || image.cluster.demoted.contains_key(&broker.id)
+                || epochs.get(&broker.id) != Some(&broker.epoch);
+            let since_ms = self.env.clock().wall_ms();
+            absences.entry(broker.id).or_insert(Absence { since_ms, is_planned });
+        }
+        Some(image)
+    }
+
+    fn query(&self, max_age: Duration) -> Option<Query> {
+        let image = self.follow()?;
+        // The broker that has run longest evaluates, so one that restarts never takes over.
+        let mut live: Vec<_> = image.cluster.unfenced().map(|it| (it.epoch, it.id)).collect();
+        live.shared_sort();
+        let ahead = live.iter().map(|it| it.1).take_while(|id| *id != self.node_id);
+        Some(Query {
+            evaluator: Evaluator::FirstOf(ahead.collect()),
+            thresholds: None,
+            absences: self.brokers.lock().absences.clone(),
+            tenants: image.tenants.iter().map(|it| it.name.to_string()).collect(),
+            max_age,
+        })
+    }
+
+    fn list(self: Arc<Self>, max_age: Duration) -> BoxFuture<'static, Option<Arc<ProblemList>>> {
+        Box::pin(async move {
+            let (env, config) = (self.thread.env(), self.view.config()?);
+            let open = || async {
+                let client = own_client(env, &config, &self.addresses, CLIENT_ID).await;
+                client.map(|client| Monitor::new(&Cluster::new(env, client)))
+            };
+            let list = match self.monitor.get_or_try_init(open).await {
+                Ok(monitor) => {
+                    let query = self.query(max_age)?;
+                    monitor.list(query).await
+                }
+                Err(cause) => {
+                    // Clients evaluate by themselves, but the metric must not look healthy.
+                    let problem = Problem::new(
+                        Kind::ChecksIncomplete,
+                        "checks",
+                        health::Resource::Cluster,
+                        0,
+                    );
+                    let problems = vec![Problem { state: health::State::Firing, ..problem }];
+                    let list = Arc::new(ProblemList { problems, ..ProblemList::default() });
+                    if self.latest.lock().replace(list).is_none() {
+                        tracing::warn!("cannot check the cluster's health: {cause}");
+                    }
+                    return None;
+                }
+            };
+            *self.latest.lock() = Some(Arc::clone(&list));
+            Some(list)
+        })
+    }
+}
+
+struct Caller {
+    sender: RequestContext,
+    /// The jobs that the sender may describe, and whether with their details.
+    jobs: BTreeMap<health::Resource, bool>,
+}
+
+impl Viewer for Caller {
+    fn local(&self, resource: &health::Resource) -> Option<health::Resource> {
+        use health::Resource as Subject;
+        let sender = &self.sender;
+        let describes = |it: Resource<'_>| sender.may_unlogged(Operation::Describe, it);
+        let is_visible = match resource {
+            Subject::Cluster | Subject::Partitions => true,
+            Subject::Nodes => describes(Resource::Cluster),
+            Subject::Report { topic } => {
+                sender.may_unlogged(Operation::DescribeConfigs, Resource::Cluster)
+                    && topic.as_deref().is_none_or(|it| describes(Resource::Topic(it)))
+            }
+            Subject::Topic { name } => describes(Resource::Topic(name)),
+            Subject::Group { name } | Subject::Queue { name } => describes(Resource::Group(name)),
+            Subject::Job { .. } => self.jobs.contains_key(resource),
+        };
+        let mut local = is_visible.then(|| resource.clone())?;
+        match &mut local {
+            Subject::Topic { name } | Subject::Group { name } | Subject::Queue { name } => {
+                *name = sender.local_name(name)?.to_owned();
+            }
+            Subject::Job { tenant, .. } if sender.access.tenant().is_some() => *tenant = None,
+            _ => {}
+        }
+        Some(local)
+    }
+
+    fn sees_details(&self, resource: &health::Resource) -> bool {
+        self.jobs.get(resource) != Some(&false)
+    }
+}

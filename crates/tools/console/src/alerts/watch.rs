@@ -1,0 +1,49 @@
+//! Decides when to read the list of problems for notifications.
+
+use std::time::Duration;
+
+use env::Instant;
+use health::Kind;
+
+use crate::console::Console;
+
+const FIRST_DELAY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+const IDLE_INTERVAL: Duration = Duration::from_mins(1);
+/// How often the live brokers are listed. Its cost does not depend on the number of topics.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// After a broker has left or returned, the list is read this often, for this long.
+const URGENT_INTERVAL: Duration = Duration::from_secs(1);
+const URGENT_PERIOD: Duration = Duration::from_secs(20);
+
+pub(crate) async fn watch(console: &Console) {
+    let env = console.cluster().env();
+    env.sleep(FIRST_DELAY).await;
+    let (mut brokers, mut next_check) = (Vec::new(), env.now());
+    let mut urgent_until: Option<Instant> = None;
+    loop {
+        let probe = tokio::time::timeout(PROBE_INTERVAL, console.cluster().metadata(Some(&[])));
+        if let Ok(Ok(metadata)) = probe.await {
+            let live: Vec<i32> = metadata.brokers.iter().map(|it| it.node_id).collect();
+            let has_changed =
+                live.len() != brokers.len() || live.iter().any(|id| !brokers.contains(id));
+            if has_changed && !brokers.is_empty() {
+                (urgent_until, next_check) = (Some(env.now() + URGENT_PERIOD), env.now());
+            }
+            brokers = live;
+        }
+        if env.now() >= next_check {
+            let pause = match Box::pin(console.keeper().notify(console)).await {
+                None => IDLE_INTERVAL,
+                Some(_) if urgent_until.is_some_and(|it| env.now() < it) => URGENT_INTERVAL,
+                Some(list) if list.pending().any(|it| it.kind == Kind::BrokerDown) => {
+                    PROBE_INTERVAL
+                }
+                Some(_) => CHECK_INTERVAL,
+            };
+            next_check = env.next_tick(pause);
+        }
+        let next_probe = if brokers.len() > 1 { env.next_tick(PROBE_INTERVAL) } else { next_check };
+        env.sleep_until(next_check.min(next_probe)).await;
+    }
+}

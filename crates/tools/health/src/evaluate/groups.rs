@@ -1,0 +1,86 @@
+//! The problems of consumer groups and queues.
+
+use std::collections::BTreeSet;
+
+use job_status::JobStatus;
+
+use super::Findings;
+use crate::observe::Observations;
+use crate::words::{count, duration};
+use crate::{Kind, Problem, Resource, Thresholds};
+
+pub(super) fn lag(findings: &mut Findings<'_>, seen: &Observations, limits: &Thresholds) {
+    if seen.consumers.is_partial || findings.offline.contains_key(system_topics::CONSUMER_OFFSETS) {
+        findings.unknown_prefix("lag/");
+        findings.unknown_prefix("queue/");
+    }
+    let (mut of_jobs, now_ms) = (BTreeSet::new(), findings.now_ms);
+    of_jobs.extend(seen.jobs.all.iter().filter_map(JobStatus::group));
+    for (name, group) in &seen.consumers.groups {
+        let id = format!("lag/{name}");
+        findings.list.checked.insert(id.clone());
+        let waits_on_purpose = name.ends_with(system_topics::AMQP_DELAYED)
+            || name.starts_with(system_topics::ICEBERG_GROUP_PREFIX);
+        if waits_on_purpose || of_jobs.contains(name.as_str()) || limits.excepts(name) {
+            continue;
+        }
+        let resource = if group.is_queue {
+            Resource::Queue { name: name.clone() }
+        } else {
+            Resource::Group { name: name.clone() }
+        };
+        let root = group.topics.iter().find_map(|it| findings.offline.get(it).cloned());
+        let is_late = group.lag.exceeds(limits.lag_ms(), now_ms);
+        if is_late != Some(true) {
+            if let Some(root) = root {
+                findings.affect(&root, resource);
+                findings.list.folded.insert(id);
+            } else if is_late.is_none() {
+                findings.list.unknown.insert(id);
+            }
+            continue;
+        }
+        let oldest_ms = group.lag.since_ms.unwrap_or(now_ms);
+        let mut problem = Problem::new(
+            Kind::GroupLate,
+            name,
+            resource,
+            oldest_ms.saturating_add(limits.lag_ms()),
+        );
+        let noun = if group.is_queue { "Queue" } else { "Consumer group" };
+        problem.title = format!(
+            "{noun} {name} is more than {} behind",
+            duration(limits.lag_ms().unsigned_abs())
+        );
+        // AMQP consumers are not members.
+        let state = if group.has_members || system_topics::jobs::is_of_amqp(name) {
+            "its consumers are slow or stuck"
+        } else {
+            "it has no active members"
+        };
+        // It may be the group of a job that is not reported right now.
+        if seen.jobs.is_partial {
+            problem.due_ms = now_ms + crate::kinds::RECOVERY_MS;
+        }
+        let waited = duration(now_ms.abs_diff(oldest_ms));
+        findings.fold(root, problem.because(format!("{state}; a record has waited {waited}")));
+    }
+}
+
+pub(super) fn dead_letters(findings: &mut Findings<'_>, seen: &Observations) {
+    for (name, dead_letters) in &seen.consumers.dead_letters {
+        let resource = Resource::Queue { name: name.clone() };
+        let problem = Problem::new(Kind::DeadLetters, name, resource, findings.now_ms);
+        match dead_letters {
+            None => _ = findings.list.unknown.insert(problem.id()),
+            Some(0) => _ = findings.list.checked.insert(problem.id()),
+            Some(number) => {
+                let push = Some(format!("push/{name}"))
+                    .filter(|it| findings.found.get(it).is_some_and(Problem::is_error));
+                let cause =
+                    format!("{} not processed", count(number, "record was", "records were"));
+                findings.fold(push, problem.because(cause));
+            }
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The problems of jobs. A job that is stale only because its input is has no problem of its own.
+
+use job_status::{Cause, Fault, Health, JobState, JobStatus, assess};
+
+use super::Findings;
+use crate::kinds::MIRROR_LAG_MAX_MS;
+use crate::observe::Observations;
+use crate::words::duration;
+use crate::{Kind, Problem, Resource, Thresholds};
+
+const CAUSE_CHARS_MAX: usize = 400;
+/// What the failure of each kind of job is. Its area is that of all the job's problems.
+const FAILURES: [(&str, Kind); 7] = [
+    ("source", Kind::ConnectorFailed),
+    ("sink", Kind::ConnectorFailed),
+    ("query", Kind::QueryFailed),
+    ("view", Kind::QueryFailed),
+    ("push", Kind::PushFailing),
+    ("table", Kind::IcebergTableFailing),
+    ("link", Kind::MirrorProblem),
+];
+
+fn failure(job: &JobStatus) -> Kind {
+    FAILURES.iter().find(|it| it.0 == job.kind).map_or(Kind::JobFailed, |it| it.1)
+}
+
+pub(super) fn all_unknown(findings: &mut Findings<'_>) {
+    for kind in FAILURES.iter().map(|it| it.1).chain([Kind::JobFailed]) {
+        findings.unknown_prefix(&format!("{}/", kind.row().area));
+    }
+}
+
+pub(super) fn check(findings: &mut Findings<'_>, seen: &Observations, limits: &Thresholds) {
+    if seen.jobs.is_partial || !findings.brokers.is_empty() {
+        all_unknown(findings);
+    }
+    // The storage report says more about backups.
+    let mut jobs: Vec<JobStatus> =
+        seen.jobs.all.iter().filter(|it| it.kind != "backup").cloned().collect();
+    for job in &mut jobs {
+        job.lag_ms = lag_ms(job, seen, limits, findings.now_ms);
+        if job.kind == "link" {
+            // The threshold for groups does not apply.
+            job.commit_interval_ms = Some(MIRROR_LAG_MAX_MS - limits.lag_ms());
+        }
+    }
+    let health = assess(&jobs, &|topic| findings.offline.contains_key(topic), limits.lag_ms());
+    let roots: Vec<_> =
+        jobs.iter().zip(&health).map(|(job, it)| check_one(findings, job, it)).collect();
+    for (job, health) in jobs.iter().zip(&health) {
+        let root = match &health.upstream {
+            Some(Cause::Topic(name)) => findings.offline.get(name).cloned(),
+            Some(Cause::Job(index, _)) => roots[*index].clone(),
+            None => None,
+        };
+        if let Some(root) = root.filter(|_| job.state != JobState::Paused) {
+            findings.affect(&root, Resource::of_job(job));
+        }
+    }
+    findings.found.retain(|_, it| it.kind != Kind::JobPaused || !it.affects.is_empty());
+}
+
+fn lag_ms(job: &JobStatus, seen: &Observations, limits: &Thresholds, now_ms: i64) -> Option<i64> {
+    if job.kind == "link" && job.state == JobState::Paused {
+        // It does not measure its source, which may have grown ever since.
+        return job.since_ms.map(|it| now_ms - it);
+    }
+    let Some(name) = job.group() else { return job.lag_ms };
+    if limits.excepts(name) {
+        return Some(0);
+    }
+    let lag = seen.consumers.groups.get(name).map(|it| it.lag);
+    job.lag_ms
+        .or_else(|| lag.filter(|it| it.exceeds(limits.lag_ms(), now_ms).is_some())?.ms(now_ms))
+}
+
+/// Returns the identity of the problem that the job has, or is a consequence of.
+fn check_one(findings: &mut Findings<'_>, job: &JobStatus, health: &Health) -> Option<String> {
+    let id = format!("{}/{}", failure(job).row().area, Resource::of_job(job).name()?);
+    findings.list.checked.insert(id.clone());
+    let before = findings.before.get(&id).filter(|it| it.is_raised()).map(|it| it.kind);
+    let is_link_behind = job.kind == "link" && job.lag_ms > Some(MIRROR_LAG_MAX_MS);
+    let kind = match health.fault {
+        Some(Fault::Failed | Fault::Blocked | Fault::Retrying) => failure(job),
+        // A paused link still decides what a failover loses.
+        Some(Fault::Lagging | Fault::Paused) if is_link_behind => Kind::MirrorBehind,
+        Some(Fault::Lagging) => Kind::JobBehind,
+        Some(Fault::Skipping) => Kind::JobSkipping,
+        Some(Fault::Paused) => Kind::JobPaused,
+        Some(Fault::Unknown) => Kind::JobNotRunning,
+        None if job.state == JobState::Starting => Kind::JobNotRunning,
+        None => {
+            let was_behind = matches!(before, Some(Kind::JobBehind | Kind::MirrorBehind));
+            if matches!(health.upstream, Some(Cause::Topic(_))) {
+                findings.list.folded.insert(id);
+            } else if was_behind && job.lag_ms.is_none() && job.state == JobState::Running {
+                findings.list.unknown.insert(id);
+            }
+            return None;
+        }
+    };
+    // A restart is not a repair yet.
+    if kind == Kind::JobNotRunning && before.is_some_and(|it| it != kind && it.alerts()) {
+        findings.list.unknown.insert(id);
+        return None;
+    }
+    // The lag that it gathers is a consequence of the pause.
+    if kind == Kind::JobPaused {
+        findings.list.paused.insert(id);
+    }
+    let root = match (&health.upstream, job.broker) {
+        _ if kind != Kind::JobNotRunning => None,
+        (Some(Cause::Topic(name)), _) => findings.offline.get(name),
+        (_, Some(broker)) => findings.brokers.get(&broker),
+        _ => findings.brokers.values().next(),
+    };
+    let (root, problem) = (root.cloned(), problem(job, kind, findings.now_ms));
+    Some(findings.fold(root, problem))
+}
+
+fn problem(job: &JobStatus, kind: Kind, now_ms: i64) -> Problem {
+    let resource = Resource::of_job(job);
+    let (subject, label) = (resource.name().unwrap_or_default(), resource.describe());
+    let is_of_state = !matches!(kind, Kind::JobBehind | Kind::MirrorBehind | Kind::JobSkipping);
+    let since_ms = job.since_ms.filter(|_| is_of_state).map_or(now_ms, |it| it.min(now_ms));
+    let mut problem = Problem::new(kind, &subject, resource, since_ms);
+    if let Some(predicate) = kind.row().title.strip_prefix("Job {}") {
+        problem.title = format!("The {label}{predicate}");
+    }
+    match job.state {
+        JobState::Failed => problem.due_ms = since_ms,
+        JobState::Retrying => problem.title = problem.title.replace(" has failed", " is retrying"),
+        JobState::Blocked => problem.title = problem.title.replace(" has failed", " is blocked"),
+        _ => {}
+    }
+    let reason = job.reason.as_deref().and_then(|it| it.lines().next());
+    let cause = match (kind, job.lag_ms) {
+        (Kind::JobBehind | Kind::MirrorBehind, Some(ms)) => {
+            Some(format!("a record has waited {}", duration(ms.unsigned_abs())))
+        }
+        _ => reason.map(|it| it.chars().take(CAUSE_CHARS_MAX).collect()),
+    };
+    let area = failure(job).row().area.to_owned();
+    Problem { area, cause, tenant: job.tenant.clone(), owner: job.owner.clone(), ..problem }
+}

@@ -1,0 +1,80 @@
+//! The problems in the reports of Ottla's brokers: their health, the balancer, tiering and backups.
+
+use super::Findings;
+use crate::observe::Observations;
+use crate::words::duration;
+use crate::{Kind, Problem, Resource};
+
+fn new(kind: Kind, subject: &str, topic: Option<&String>, now_ms: i64) -> Problem {
+    Problem::new(kind, subject, Resource::Report { topic: topic.cloned() }, now_ms)
+}
+
+pub(super) fn health(findings: &mut Findings<'_>, seen: &Observations) {
+    if seen.reports.is_partial {
+        for prefix in ["broker/health/", "replica/balancer/", "storage/"] {
+            findings.unknown_prefix(prefix);
+        }
+    }
+    let health = &seen.reports.health;
+    for (kind, reasons) in
+        [(Kind::BrokerDegraded, &health.degraded), (Kind::BrokerDemoted, &health.demoted)]
+    {
+        for (id, reason) in reasons {
+            let mut problem = new(kind, &id.to_string(), None, findings.now_ms).below("health");
+            problem.title = format!("{}: {reason}", problem.title);
+            let root = findings.fold(findings.brokers.get(id).cloned(), problem);
+            if kind.alerts() {
+                findings.brokers.entry(*id).or_insert(root);
+            }
+        }
+    }
+}
+
+pub(super) fn balancer(findings: &mut Findings<'_>, seen: &Observations) {
+    for it in seen.reports.balancer.iter().flat_map(|status| &status.problems) {
+        let problem = new(Kind::BalancerStuck, &it.kind, it.topic.as_ref(), findings.now_ms);
+        let (title, advice) = (it.title.clone(), it.advice.clone());
+        let root = seen.absent.iter().find_map(|id| findings.brokers.get(id).cloned());
+        findings.fold(root, Problem { title, advice, ..problem.below("balancer") });
+    }
+}
+
+pub(super) fn storage(findings: &mut Findings<'_>, seen: &Observations) {
+    let (storage, now_ms) = (&seen.reports.storage, findings.now_ms);
+    // Only a partition's leader reports on it.
+    if !findings.offline.is_empty() {
+        findings.list.unknown.extend(["storage/uploads", "storage/damage"].map(str::to_owned));
+    }
+    let refused = storage.refusal.clone().map(|cause| {
+        findings.add(new(Kind::TieredStoreRefused, "owner", None, now_ms).because(cause))
+    });
+    let behind = || storage.remote.iter().filter(|it| it.1.is_behind());
+    if let Some(lag_ms) = behind().map(|it| it.1.lag_ms).max() {
+        let cause = format!("a closed segment has waited {}", duration(lag_ms));
+        let root = findings
+            .fold(refused, new(Kind::UploadsBehind, "uploads", None, now_ms).because(cause));
+        behind().for_each(|it| findings.affect(&root, Resource::topic(it.0)));
+    }
+    for damage in &storage.damage {
+        let problem = new(Kind::RemoteRecordsDamaged, "damage", Some(&damage.topic), now_ms);
+        let root = findings.add(problem.because(damage.to_string()));
+        findings.affect(&root, Resource::topic(&damage.topic));
+    }
+    let Some(backups) = &storage.backups else {
+        // The schedule may not have started yet.
+        if seen.jobs.is_partial {
+            findings.unknown_prefix("storage/backup");
+        }
+        return;
+    };
+    for (topic, reason) in &backups.failed {
+        let problem = new(Kind::BackupLacksTopic, topic, Some(topic), now_ms).below("backup");
+        findings.fold(findings.offline.get(topic).cloned(), problem.because(reason.clone()));
+    }
+    if backups.is_behind() {
+        let mut problem = new(Kind::BackupsBehind, "backups", None, now_ms);
+        problem.title = format!("No backup was completed for {}", duration(backups.age_ms));
+        problem.cause = backups.error.clone().or_else(|| backups.waiting.clone());
+        findings.add(problem);
+    }
+}

@@ -1,0 +1,193 @@
+//! The table of what can be wrong, with its fixed thresholds.
+
+use serde::{Deserialize, Serialize};
+
+/// Replace the delay of [`Kind::BrokerDown`] if it is known how the broker left.
+pub(crate) const CRASH_DELAY_MS: i64 = 10_000;
+pub(crate) const SHUTDOWN_DELAY_MS: i64 = 120_000;
+/// How long a consequence may outlast its cause.
+pub(crate) const RECOVERY_MS: i64 = 120_000;
+/// A voter is down if it has not fetched for this long.
+pub(crate) const VOTER_SILENCE_MS: i64 = 15_000;
+pub(crate) const MIRROR_LAG_MAX_MS: i64 = 300_000;
+/// Uploads are behind when a closed segment has waited this long.
+pub(crate) const UPLOAD_LAG_MAX_MS: u64 = 900_000;
+/// Backups are behind when the newest is older than two intervals and this.
+pub(crate) const BACKUP_GRACE_MS: u64 = 300_000;
+
+/// The worst is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    Error,
+    Warning,
+}
+
+impl Severity {
+    /// The name in Prometheus and PagerDuty.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Error => "critical",
+            Self::Warning => "warning",
+        }
+    }
+}
+
+pub(crate) struct Row {
+    pub(crate) kind: Kind,
+    pub(crate) name: &'static str,
+    pub(crate) severity: Severity,
+    pub(crate) area: &'static str,
+    /// How long a problem is pending. A job in the state `Failed` never is.
+    pub(crate) delay_seconds: i64,
+    /// The alert's name in `deploy/prometheus`, then in the console's export if that differs.
+    pub(crate) rules: &'static [&'static str],
+    /// The label in which the alert repeats the name of its subject, or empty.
+    pub(crate) label: &'static str,
+    /// `{}` is the subject.
+    pub(crate) title: &'static str,
+    pub(crate) advice: &'static str,
+}
+
+macro_rules! kinds {
+    ($(
+        $(#[$attribute:meta])*
+        $kind:ident: $severity:ident in $area:literal after $seconds:literal,
+        rules [$($rule:literal),*] by $label:literal, $title:literal, $advice:literal;
+    )*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        pub enum Kind {
+            $($(#[$attribute])* $kind,)*
+        }
+
+        pub(crate) const KINDS: &[Row] = &[$(Row {
+            kind: Kind::$kind,
+            name: stringify!($kind),
+            severity: Severity::$severity,
+            area: $area,
+            delay_seconds: $seconds,
+            rules: &[$($rule),*],
+            label: $label,
+            title: $title,
+            advice: $advice,
+        },)*];
+    };
+}
+
+kinds! {
+    ClusterUnreachable: Error in "broker" after 45, rules ["ClusterUnreachable"] by "",
+        "The cluster is unreachable",
+        "Check that the brokers are running and reachable from this host.";
+    ChecksIncomplete: Warning in "broker" after 120, rules ["ChecksIncomplete"] by "",
+        "Some health checks fail",
+        "Other problems may go unnoticed. Check the brokers' logs.";
+    NoController: Error in "broker" after 30, rules ["AbnormalControllerState"] by "",
+        "The cluster has no active controller",
+        "Start a majority of the controllers.";
+    ControllerDown: Error in "broker" after 45, rules ["ControllerDown"] by "",
+        "Controller {} is down",
+        "Restart it, or remove it from the quorum.";
+    BrokerDown: Error in "broker" after 45, rules ["BrokerDown"] by "broker",
+        "Broker {} is down",
+        "Restart it. If it is permanently lost, reassign its replicas.";
+    BrokerFenced: Warning in "broker" after 120, rules [] by "",
+        "Broker {} is fenced",
+        "It hosts no replicas. Restart it, or unregister it.";
+    BrokerDegraded: Warning in "broker" after 120, rules ["BrokerDegraded"] by "broker",
+        "Broker {} is degraded",
+        "Check its log. If most brokers are degraded, look for a common cause.";
+    BrokerDemoted: Warning in "broker" after 0, rules [] by "",
+        "Broker {} is demoted",
+        "It gives up its leaderships until you run ottla cluster promote.";
+    PartitionsOffline: Error in "leader" after 45,
+        rules ["OfflinePartitions", "PartitionsWithoutLeader"] by "",
+        "Partitions are offline (no leader)",
+        "Producing and consuming fail until an in-sync replica returns.";
+    PartitionsUnderReplicated: Warning in "replica" after 300,
+        rules ["UnderReplicatedPartitions", "PartitionsLackCopies"] by "",
+        "Partitions are under-replicated",
+        "A follower is behind. Check the brokers' disks and network.";
+    BalancerStuck: Warning in "replica" after 300, rules ["BalancerProblem"] by "kind",
+        "Self-balancing cannot solve a problem ({})",
+        "Run ottla cluster balancer.";
+    DiskOffline: Error in "disk" after 0,
+        rules ["OfflineLogDirectoryCount", "DiskLost"] by "logDirectory",
+        "Log directory {} is offline",
+        "See the broker's log for the error, fix the disk, and restart the broker.";
+    DiskAlmostFull: Warning in "disk" after 0,
+        rules ["LogDirectoryAlmostFull", "DiskAlmostFull"] by "logDirectory",
+        "The disk of {} is almost full",
+        "Shorten the retention of the largest topics, or add disk space.";
+    TieredStoreRefused: Error in "storage" after 0, rules ["TieredStoreRefused"] by "",
+        "A broker cannot use the store of tiered storage",
+        "See the broker's log.";
+    UploadsBehind: Warning in "storage" after 0,
+        rules ["TieredUploadsBehind", "UploadsBehind"] by "",
+        "Uploads to tiered storage are behind",
+        "Segments stay on the brokers' disks. Test the store with ottla doctor.";
+    RemoteRecordsDamaged: Error in "storage" after 0, rules ["RemoteRecordsDamaged"] by "",
+        "Tiered storage has damaged ranges",
+        "Run ottla tier verify to list them.";
+    BackupsBehind: Error in "storage" after 0, rules ["BackupsBehind"] by "",
+        "Scheduled backups are behind",
+        "Test the store with ottla doctor, and check the brokers' logs.";
+    BackupLacksTopic: Error in "storage" after 0, rules ["BackupLacksTopic"] by "topic",
+        "The backup of topic {} failed",
+        "Fix the cause. The next backup tries again.";
+    GroupLate: Warning in "lag" after 0,
+        rules ["ConsumerGroupFarBehind", "GroupLate"] by "consumergroup",
+        "Consumer group {} is behind",
+        "Start, fix or add consumers, or delete the group if it is unused.";
+    DeadLetters: Warning in "queue" after 0, rules ["DeadLetters"] by "group",
+        "Queue {} has dead letters",
+        "Fix the cause, then redrive or purge them.";
+    ConnectorFailed: Error in "connector" after 120, rules ["ConnectorFailed"] by "connector",
+        "Connector {} has failed",
+        "Fix the cause, and restart the connector if it does not retry.";
+    QueryFailed: Error in "query" after 120, rules ["QueryFailed"] by "",
+        "SQL query or view {} has failed",
+        "Its result is stale until the cause is fixed.";
+    PushFailing: Error in "push" after 120, rules ["PushFailing"] by "group",
+        "The push subscription of queue {} is failing",
+        "Check its endpoint, and see ottla queue show.";
+    IcebergTableFailing: Error in "table" after 120, rules ["IcebergTableFailing"] by "topic",
+        "The Iceberg table of topic {} is not being written",
+        "Fix the cause, and resume the table if it has stopped.";
+    MirrorProblem: Error in "mirror" after 120, rules ["MirrorProblem"] by "link",
+        "Mirror link {} has a problem",
+        "See ottla mirror status.";
+    MirrorBehind: Warning in "mirror" after 60, rules ["MirrorBehind"] by "link",
+        "Mirror link {} is behind",
+        "A failover now would lose the records that are not copied.";
+    JobFailed: Error in "job" after 120, rules ["JobFailed"] by "",
+        "Job {} has failed",
+        "See ottla job list.";
+    JobBehind: Warning in "job" after 0, rules ["JobBehind"] by "",
+        "Job {} is behind",
+        "Its result is not current. Check its target, or give it more tasks.";
+    JobSkipping: Warning in "job" after 0, rules ["JobSkipping"] by "",
+        "Job {} is skipping records",
+        "Its result is incomplete. Fix the records, or the job's format.";
+    JobNotRunning: Warning in "job" after 300, rules ["JobNotRunning"] by "",
+        "Job {} is not running",
+        "It is still starting, or no broker reports it. Check the brokers' logs.";
+    JobPaused: Warning in "job" after 0, rules [] by "",
+        "Job {} is paused",
+        "The jobs that read its output are stale until you resume it.";
+    /// A cause that the caller may not see, or a kind of a later release.
+    #[serde(other)]
+    Other: Warning in "job" after 0, rules [] by "",
+        "A problem elsewhere affects {}",
+        "Ask an administrator for the cause.";
+}
+
+impl Kind {
+    pub(crate) fn row(self) -> &'static Row {
+        &KINDS[self as usize]
+    }
+
+    /// What a person did on purpose is listed, but alerts nobody.
+    pub fn alerts(self) -> bool {
+        !self.row().rules.is_empty()
+    }
+}

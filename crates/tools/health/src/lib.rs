@@ -1,0 +1,28 @@
+//! The list of a cluster's problems, which the console, alerts, `ottla doctor` and a metric show.
+//!
+//! `observe` reads any Kafka cluster. `evaluate` is a pure function from those observations and the
+//! previous list to the next list. `kinds` is the table of what can be wrong, from which
+//! [`prometheus`] generates rules. A [`Monitor`] gets the list from a broker, or else evaluates it.
+
+mod evaluate;
+mod kinds;
+mod monitor;
+mod observe;
+mod problem;
+pub mod prometheus;
+mod resource;
+pub mod storage;
+#[cfg(test)]
+mod tests;
+mod thresholds;
+mod visibility;
+pub mod words;
+
+pub use evaluate::add_external_jobs;
+pub use kinds::{Kind, Severity};
+pub use monitor::{Evaluator, Monitor, Query};
+pub use observe::{Absence, Absences};
+pub use problem::{Problem, ProblemList, State};
+pub use resource::Resource;
+pub use thresholds::Thresholds;
+pub use visibility::Viewer;

@@ -1,0 +1,269 @@
+//! Reads the state of a cluster. The parts are requested at once, and one that is late is unknown.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client_core::lag::TimeLag;
+use client_core::{Admin, BoxFuture, ClusterHealth, Error, ErrorCode};
+use env::Instant;
+use futures_util::future::join_all;
+use job_status::{JobStatus, NoReport};
+use reassignment::status::Status;
+use security::Operation;
+use tokio::time::timeout_at;
+use wire::extension::report::STORAGE;
+
+use crate::kinds::VOTER_SILENCE_MS;
+use crate::storage::Storage;
+
+/// What a node's metadata says about a fenced broker, and Kafka's protocol does not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Absence {
+    pub since_ms: i64,
+    /// It left by a controlled shutdown, or is starting.
+    pub is_planned: bool,
+}
+
+pub type Absences = BTreeMap<i32, Absence>;
+
+#[derive(Default)]
+pub(crate) struct Observations {
+    /// Why nothing is known.
+    pub(crate) failure: Option<String>,
+    pub(crate) cluster_id: String,
+    /// The brokers that are fenced, or host replicas without being registered.
+    pub(crate) absent: BTreeSet<i32>,
+    pub(crate) absences: Absences,
+    /// The brokers that host replicas.
+    pub(crate) hosts: BTreeSet<i32>,
+    /// Only those that lack a leader or an in-sync replica.
+    pub(crate) partitions: Vec<Partition>,
+    pub(crate) nodes: Nodes,
+    pub(crate) reports: Reports,
+    pub(crate) consumers: Consumers,
+    pub(crate) jobs: Jobs,
+}
+
+pub(crate) struct Partition {
+    pub(crate) topic: String,
+    pub(crate) is_offline: bool,
+    /// The replicas that are out of sync; all, if it is offline.
+    pub(crate) missing: Vec<i32>,
+}
+
+#[derive(Default)]
+pub(crate) struct Nodes {
+    pub(crate) lacks_controller: bool,
+    /// Whether each voter is up.
+    pub(crate) voters: BTreeMap<i32, bool>,
+    pub(crate) disks: Vec<Disk>,
+    /// The brokers that did not describe their disks.
+    pub(crate) unknown: Vec<i32>,
+}
+
+pub(crate) struct Disk {
+    pub(crate) broker: i32,
+    pub(crate) path: String,
+    pub(crate) is_offline: bool,
+    pub(crate) free_percent: Option<i64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Reports {
+    pub(crate) health: ClusterHealth,
+    pub(crate) storage: Storage,
+    pub(crate) balancer: Option<Status>,
+    pub(crate) is_partial: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Consumers {
+    pub(crate) groups: BTreeMap<String, Group>,
+    /// By queue; `None` if they cannot be counted.
+    pub(crate) dead_letters: Vec<(String, Option<i64>)>,
+    pub(crate) is_partial: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Group {
+    pub(crate) is_queue: bool,
+    pub(crate) has_members: bool,
+    pub(crate) lag: TimeLag,
+    pub(crate) topics: BTreeSet<String>,
+}
+
+#[derive(Default)]
+pub(crate) struct Jobs {
+    pub(crate) all: Vec<JobStatus>,
+    /// The brokers that did not respond, although they have the response in memory.
+    pub(crate) silent: BTreeSet<i32>,
+    /// A broker that is not fenced may have further jobs.
+    pub(crate) is_partial: bool,
+}
+
+pub(crate) struct Observer<'a> {
+    pub(crate) admin: &'a Admin,
+    /// Has connections of its own, because a request to the controller holds up those behind it.
+    pub(crate) slow: &'a Admin,
+    pub(crate) deadline: Instant,
+}
+
+impl Observer<'_> {
+    pub(crate) async fn observe(&self) -> Observations {
+        let mut seen = Observations::default();
+        let failed = |text| Observations { failure: Some(text), ..Observations::default() };
+        let (live, operations) =
+            match timeout_at(self.deadline, Box::pin(self.metadata(&mut seen))).await {
+                Ok(Ok(found)) => found,
+                Ok(Err(error)) => return failed(error.to_string()),
+                Err(_) => return failed("no broker responded in time".to_owned()),
+            };
+        // A denied request would be an event in the audit log.
+        let is_outside = self.admin.cluster().known_tenant().is_none();
+        let may = |it: Operation| is_outside && (operations == i32::MIN || it.is_in(operations));
+        let (describes, reads_reports) =
+            (may(Operation::Describe), may(Operation::DescribeConfigs));
+        (seen.jobs, seen.nodes, seen.reports, seen.consumers) = tokio::join!(
+            Box::pin(self.jobs(&live)),
+            Box::pin(self.nodes(&live, describes)),
+            Box::pin(self.reports(&live, reads_reports)),
+            Box::pin(self.consumers()),
+        );
+        seen
+    }
+
+    async fn in_time<T, E>(&self, call: BoxFuture<'_, Result<T, E>>) -> Option<T> {
+        timeout_at(self.deadline, call).await.ok()?.ok()
+    }
+
+    /// Returns the live brokers, and the client's operations on the cluster.
+    async fn metadata(&self, seen: &mut Observations) -> Result<(Vec<i32>, i32), Error> {
+        let metadata = self.admin.cluster().metadata(None).await?;
+        let live: Vec<i32> = metadata.brokers.iter().map(|it| it.node_id).collect();
+        seen.cluster_id = metadata.cluster_id.as_deref().unwrap_or_default().to_owned();
+        for topic in &metadata.topics {
+            for it in &topic.partitions {
+                seen.hosts.extend(&it.replica_nodes);
+                let is_offline = it.leader_id < 0;
+                if is_offline || it.isr_nodes.len() < it.replica_nodes.len() {
+                    let mut missing = it.replica_nodes.clone();
+                    missing.retain(|id| is_offline || !it.isr_nodes.contains(id));
+                    let topic = topic.name.as_deref().unwrap_or_default().to_owned();
+                    seen.partitions.push(Partition { topic, is_offline, missing });
+                }
+            }
+        }
+        // Apache Kafka before 4.0 cannot list fenced brokers.
+        let registered = self.admin.describe_cluster(true).await.unwrap_or_default().brokers;
+        seen.absent.clone_from(&seen.hosts);
+        seen.absent.extend(registered.iter().map(|it| it.broker_id));
+        seen.absent.retain(|id| !live.contains(id));
+        Ok((live, self.admin.cluster().own_cluster_operations().await.unwrap_or(i32::MIN)))
+    }
+
+    async fn nodes(&self, live: &[i32], is_allowed: bool) -> Nodes {
+        let mut nodes = Nodes::default();
+        if !is_allowed {
+            return nodes;
+        }
+        let mut asked = Vec::new();
+        for id in live {
+            asked.push(self.in_time(self.admin.describe_log_dirs(*id, Some(Vec::new()))));
+        }
+        let quorum = timeout_at(self.deadline, self.slow.describe_quorum());
+        let (responses, quorum) = tokio::join!(join_all(asked), quorum);
+        for (broker, dirs) in live.iter().copied().zip(responses) {
+            nodes.unknown.extend(dirs.is_none().then_some(broker));
+            nodes.disks.extend(dirs.into_iter().flatten().map(|dir| {
+                Disk {
+                    broker,
+                    path: dir.log_dir.to_string(),
+                    is_offline: dir.error_code != 0,
+                    free_percent: (dir.total_bytes > 0)
+                        .then(|| dir.usable_bytes.saturating_mul(100) / dir.total_bytes),
+                }
+            }));
+        }
+        match quorum {
+            Ok(Ok(quorum)) => {
+                let (leader, voters) = (quorum.state.leader_id, quorum.state.current_voters);
+                // The times are of the leader's clock.
+                let newest = voters.iter().map(|it| it.last_fetch_timestamp).max().unwrap_or(0);
+                for it in voters {
+                    let is_recent =
+                        newest.saturating_sub(it.last_fetch_timestamp) < VOTER_SILENCE_MS;
+                    nodes.voters.insert(it.replica_id, is_recent || it.replica_id == leader);
+                }
+            }
+            // A cluster with ZooKeeper has no quorum, and a hosted one may hide it.
+            Ok(Err(
+                Error::Unsupported(_)
+                | Error::Refused {
+                    code: ErrorCode::ClusterAuthorizationFailed | ErrorCode::UnsupportedVersion,
+                    ..
+                },
+            )) => {}
+            _ => nodes.lacks_controller = true,
+        }
+        nodes
+    }
+
+    async fn reports(&self, live: &[i32], is_allowed: bool) -> Reports {
+        let mut reports = Reports::default();
+        if !is_allowed {
+            return reports;
+        }
+        let mut asked = Vec::new();
+        for id in live {
+            asked.push(self.in_time(self.admin.report(*id, STORAGE)));
+        }
+        let (storage, health, balancer) = tokio::join!(
+            join_all(asked),
+            self.in_time(self.admin.cluster_health(live.to_vec())),
+            timeout_at(self.deadline, Status::of(self.admin, live.to_vec())),
+        );
+        reports.is_partial = storage.contains(&None) || health.is_none() || balancer.is_err();
+        reports.health = health.flatten().unwrap_or_default();
+        reports.balancer = balancer.ok().flatten();
+        for entries in storage.iter().flatten() {
+            reports.storage.add(entries.iter().map(|it| (it.0.as_str(), it.1.as_str())));
+        }
+        reports
+    }
+
+    async fn consumers(&self) -> Consumers {
+        let mut consumers = Consumers { is_partial: true, ..Consumers::default() };
+        let (lags, queues) = tokio::join!(
+            self.in_time(self.admin.cluster().lag_meter().groups(self.admin.cluster(), None)),
+            self.in_time(queue_admin::list(self.admin)),
+        );
+        if let Some(lags) = lags {
+            consumers.is_partial = !lags.is_complete || queues.is_none();
+            for it in &lags.groups {
+                let mut topics = BTreeSet::new();
+                topics.extend(it.partitions.keys().map(|at| at.0.to_string()));
+                let is_queue = it.kind.as_str() == "share";
+                let group = Group { is_queue, has_members: it.has_members, lag: it.time(), topics };
+                consumers.groups.insert(it.id.to_string(), group);
+            }
+        }
+        for queue in queues.into_iter().flatten() {
+            let count = queue.dead_letters.or_else(|| queue.errors.is_empty().then_some(0));
+            consumers.dead_letters.push((queue.name, count));
+        }
+        consumers
+    }
+
+    async fn jobs(&self, live: &[i32]) -> Jobs {
+        let Some(list) = self.in_time(job_status::list(self.admin)).await else {
+            return Jobs { is_partial: true, ..Jobs::default() };
+        };
+        let mut jobs = Jobs { all: list.jobs, ..Jobs::default() };
+        for (broker, reason) in list.unknown.iter().filter(|it| live.contains(&it.0)) {
+            jobs.is_partial |= !matches!(reason, NoReport::Unsupported);
+            if matches!(reason, NoReport::Timeout | NoReport::Request(_)) {
+                jobs.silent.insert(*broker);
+            }
+        }
+        jobs
+    }
+}

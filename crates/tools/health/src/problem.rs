@@ -1,0 +1,161 @@
+//! A problem, and the list of them. Brokers and the console's API send the same JSON.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Kind, Resource, Severity};
+
+/// The affected resources that a sentence names.
+const NAMES_MAX: usize = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    /// It may still pass by itself, as in a restart.
+    Pending,
+    Firing,
+    /// It was firing, and cannot be checked now.
+    Unknown,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// Such as `broker`, `lag` or `connector`.
+    #[serde(rename = "kind")]
+    pub area: String,
+    pub subject: String,
+    /// It can change while the problem lasts, as when a lagging job fails.
+    #[serde(rename = "type")]
+    pub kind: Kind,
+    #[serde(rename = "level")]
+    pub severity: Severity,
+    pub state: State,
+    pub resource: Resource,
+    pub tenant: Option<String>,
+    /// The principal of a job.
+    pub owner: Option<String>,
+    pub title: String,
+    pub cause: Option<String>,
+    pub advice: String,
+    /// In ms since the Unix epoch, like the next.
+    pub since_ms: i64,
+    /// When it stops being pending.
+    pub due_ms: i64,
+    /// Its consequences, which are not problems of their own.
+    pub affects: BTreeSet<Resource>,
+    /// A path in the console.
+    pub link: String,
+}
+
+impl Problem {
+    /// A problem that begins at `since_ms`, with the texts and the delay of its kind.
+    pub fn new(kind: Kind, subject: &str, resource: Resource, since_ms: i64) -> Self {
+        let row = kind.row();
+        Self {
+            area: row.area.to_owned(),
+            subject: subject.to_owned(),
+            kind,
+            severity: row.severity,
+            state: if row.delay_seconds == 0 { State::Firing } else { State::Pending },
+            tenant: None,
+            owner: None,
+            title: row.title.replace("{}", subject),
+            cause: None,
+            advice: row.advice.to_owned(),
+            since_ms,
+            due_ms: since_ms.saturating_add(row.delay_seconds * 1_000),
+            affects: BTreeSet::new(),
+            link: if row.area == "storage" { "/storage".to_owned() } else { resource.link() },
+            resource,
+        }
+    }
+
+    pub(crate) fn because(self, cause: String) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+
+    /// Keeps the subject apart from others of its area. The title stays.
+    pub(crate) fn below(self, prefix: &str) -> Self {
+        Self { subject: format!("{prefix}/{}", self.subject), ..self }
+    }
+
+    /// Its identity on all nodes and across releases.
+    pub fn id(&self) -> String {
+        format!("{}/{}", self.area, self.subject)
+    }
+
+    pub fn is_error(&self) -> bool {
+        self.severity == Severity::Error
+    }
+
+    /// Whether it is firing or unknown.
+    pub fn is_raised(&self) -> bool {
+        self.state != State::Pending
+    }
+
+    /// The cause, what it affects, and the advice.
+    pub fn description(&self) -> String {
+        let mut sentences = Vec::new();
+        if let Some(cause) = &self.cause {
+            sentences.push(format!("Cause: {}.", cause.trim_end_matches('.')));
+        }
+        // Jobs and groups say more than topics, and sort last.
+        let names: Vec<_> =
+            self.affects.iter().rev().take(NAMES_MAX).map(Resource::describe).collect();
+        match self.affects.len() - names.len() {
+            _ if names.is_empty() => {}
+            0 => sentences.push(format!("Affects {}.", names.join(", "))),
+            more => sentences.push(format!("Affects {} and {more} more.", names.join(", "))),
+        }
+        sentences.push(self.advice.clone());
+        sentences.join(" ")
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ProblemList {
+    /// When it was evaluated, in ms since the Unix epoch.
+    pub time_ms: i64,
+    /// Empty if the cluster was never reached.
+    pub cluster_id: String,
+    /// Errors first, then by identity.
+    pub problems: Vec<Problem>,
+    /// The prefixes of the identities that could not be checked, except for those in `checked`.
+    pub unknown_prefixes: BTreeSet<String>,
+    pub checked: BTreeSet<String>,
+    /// Single identities that could not be checked.
+    pub unknown: BTreeSet<String>,
+    /// The identities that are consequences of another problem.
+    pub folded: BTreeSet<String>,
+    /// The identities of paused jobs.
+    pub paused: BTreeSet<String>,
+}
+
+impl ProblemList {
+    pub fn raised(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(|it| it.is_raised())
+    }
+
+    pub fn pending(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(|it| !it.is_raised())
+    }
+
+    pub fn get(&self, id: &str) -> Option<&Problem> {
+        let (area, subject) = id.split_once('/')?;
+        self.problems.iter().find(|it| it.subject == subject && it.area == area)
+    }
+
+    /// Whether it is known that there is no such problem.
+    pub fn is_resolved(&self, id: &str) -> bool {
+        !self.is_undecided(id) && self.get(id).is_none()
+    }
+
+    pub(crate) fn is_undecided(&self, id: &str) -> bool {
+        let has_prefix = self.unknown_prefixes.iter().any(|it| id.starts_with(it.as_str()));
+        self.unknown.contains(id)
+            || self.folded.contains(id)
+            || (has_prefix && !self.checked.contains(id))
+    }
+}

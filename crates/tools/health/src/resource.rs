@@ -1,0 +1,89 @@
+//! What a problem is about or affects. It decides who sees the problem, and on which page.
+
+use job_status::JobStatus;
+use serde::{Deserialize, Serialize};
+use web::url::encode;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Resource {
+    /// What the metadata shows to every client.
+    Cluster,
+    /// Disks and the quorum, which need Describe on the cluster.
+    Nodes,
+    /// A report of the brokers, which needs DescribeConfigs on the cluster. Its text may name a topic.
+    Report {
+        topic: Option<String>,
+    },
+    /// Those of the affected topics.
+    Partitions,
+    Topic {
+        name: String,
+    },
+    Group {
+        name: String,
+    },
+    Queue {
+        name: String,
+    },
+    Job {
+        kind: String,
+        tenant: Option<String>,
+        name: String,
+    },
+}
+
+impl Resource {
+    pub fn of_job(job: &JobStatus) -> Self {
+        Self::Job { kind: job.kind.clone(), tenant: job.tenant.clone(), name: job.name.clone() }
+    }
+
+    pub(crate) fn topic(name: &str) -> Self {
+        Self::Topic { name: name.to_owned() }
+    }
+
+    pub fn name(&self) -> Option<String> {
+        match self {
+            Self::Job { tenant: Some(tenant), name, .. } => Some(format!("{tenant}/{name}")),
+            Self::Job { name, .. }
+            | Self::Topic { name }
+            | Self::Group { name }
+            | Self::Queue { name } => Some(name.clone()),
+            _ => None,
+        }
+    }
+
+    /// Such as `view totals`.
+    pub fn describe(&self) -> String {
+        let noun = match self {
+            Self::Topic { .. } => "topic",
+            Self::Group { .. } => "group",
+            Self::Queue { .. } => "queue",
+            Self::Job { kind, .. } => kind.as_str(),
+            _ => return "the cluster".to_owned(),
+        };
+        format!("{noun} {}", self.name().unwrap_or_default())
+    }
+
+    /// The path of its page in the console.
+    pub fn link(&self) -> String {
+        match self {
+            Self::Cluster | Self::Nodes | Self::Report { .. } => "/brokers".to_owned(),
+            Self::Partitions => "/topics?state=bad".to_owned(),
+            Self::Topic { name } => format!("/topics/{}", encode(name)),
+            // A browser would resolve these path segments.
+            Self::Group { name } if name == "." || name == ".." => "/groups".to_owned(),
+            Self::Group { name } => format!("/groups/{}", encode(name)),
+            Self::Queue { name } => format!("/queues/{}", encode(name)),
+            Self::Job { kind, tenant, name } => match (kind.as_str(), tenant) {
+                ("source" | "sink", None) => format!("/connectors/{}", encode(name)),
+                ("query" | "view", None) => format!("/sql?query={}", encode(name)),
+                ("push", None) => format!("/queues/{}", encode(name)),
+                ("table", _) => "/tables".to_owned(),
+                ("link", _) => "/mirrors".to_owned(),
+                ("backup", _) => "/storage".to_owned(),
+                _ => "/flow".to_owned(),
+            },
+        }
+    }
+}

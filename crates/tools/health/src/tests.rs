@@ -1,0 +1,237 @@
+//! Observations in, lists out.
+
+use client_core::lag::TimeLag;
+use job_status::{Endpoint, JobState, JobStatus};
+
+use crate::evaluate::evaluate;
+use crate::kinds::KINDS;
+use crate::observe::{Group, Observations, Partition};
+use crate::{Absence, ProblemList, Resource, Thresholds, Viewer, add_external_jobs, prometheus};
+
+const NONE: [&str; 0] = [];
+
+#[derive(Default)]
+struct Site {
+    seen: Observations,
+    list: ProblemList,
+}
+
+impl Site {
+    /// Evaluates, and returns a line for each raised problem.
+    fn at(&mut self, seconds: i64) -> Vec<String> {
+        let list = evaluate(&self.seen, Some(&Thresholds::default()), &self.list, seconds * 1_000);
+        // Any evaluation may be another node's.
+        self.list = serde_json::from_slice(&serde_json::to_vec(&list).unwrap()).unwrap();
+        lines(&self.list)
+    }
+
+    fn job(&mut self, kind: &str, name: &str, state: JobState, input: &str) {
+        self.seen.jobs.all.push(JobStatus {
+            kind: kind.into(),
+            name: name.into(),
+            state,
+            reason: Some("secret".into()),
+            since_ms: Some(0),
+            reads: vec![Endpoint::Topic(input.into()), Endpoint::Group(name.into())],
+            writes: vec![Endpoint::Topic(name.into())],
+            ..JobStatus::default()
+        });
+    }
+
+    fn group(&mut self, name: &str, lag: TimeLag) {
+        let group = Group { lag, topics: ["t".to_owned()].into(), ..Group::default() };
+        self.seen.consumers.groups.insert(name.into(), group);
+    }
+
+    /// Broker 2 has the only replica of `t`, and one of `u`.
+    fn lose_broker(&mut self, seconds: i64, is_planned: bool) {
+        self.seen.hosts.insert(2);
+        self.seen.absent.insert(2);
+        self.seen.absences.insert(2, Absence { since_ms: seconds * 1_000, is_planned });
+        for topic in ["t", "u"] {
+            self.seen.partitions.push(Partition {
+                topic: topic.into(),
+                is_offline: topic == "t",
+                missing: vec![2],
+            });
+        }
+    }
+
+    fn repair_broker(&mut self) {
+        self.seen.absent.clear();
+        self.seen.partitions.retain(|it| !it.is_offline);
+    }
+}
+
+fn lines(list: &ProblemList) -> Vec<String> {
+    let lines = list.raised().map(|it| {
+        let affects: Vec<_> = it.affects.iter().filter_map(Resource::name).collect();
+        format!("{} {:?} [{}]", it.id(), it.state, affects.join(" "))
+    });
+    lines.collect()
+}
+
+#[test]
+fn a_lost_broker_is_one_problem_and_its_consequences_get_time_to_pass() {
+    let mut site = Site::default();
+    site.lose_broker(0, false);
+    site.job("view", "v", JobState::Retrying, "t");
+    site.job("sink", "s", JobState::Running, "v");
+    site.group("g", TimeLag::UNKNOWN);
+    assert_eq!(site.at(9), NONE);
+    for seconds in [10, 900] {
+        assert_eq!(site.at(seconds), ["broker/2 Firing [t u g s v]"]);
+    }
+    site.repair_broker();
+    site.group("g", TimeLag::since(0));
+    for seconds in [910, 920, 1_000] {
+        assert_eq!(site.at(seconds), NONE);
+    }
+    assert_eq!(site.at(1_030), ["query/v Firing [s]", "lag/g Firing []"]);
+}
+
+#[test]
+fn a_restart_wakes_nobody() {
+    let mut site = Site::default();
+    for start in [0, 150] {
+        site.lose_broker(start, true);
+        assert_eq!(site.at(start + 100), NONE);
+    }
+    assert_eq!(site.at(270), ["broker/2 Firing [t u]"]);
+    let mut site = Site::default();
+    for (seconds, is_down, raised) in [(0, true, 0), (30, false, 0), (60, true, 0), (120, true, 1)]
+    {
+        site.seen.failure = is_down.then(|| "refused".to_owned());
+        assert_eq!(site.at(seconds).len(), raised);
+    }
+}
+
+#[test]
+fn unknown_resolves_nothing() {
+    let blind: [fn(&mut Site); 4] = [
+        |site| site.group("g", TimeLag::UNKNOWN),
+        |site| site.seen.consumers.is_partial = true,
+        |site| site.seen.failure = Some("refused".into()),
+        |site| {
+            site.group("g", TimeLag::UNKNOWN);
+            site.lose_broker(400, true);
+        },
+    ];
+    for hide in blind {
+        let mut site = Site::default();
+        site.group("g", TimeLag::since(0));
+        assert_eq!(site.at(400), ["lag/g Firing []"]);
+        site.seen = Observations::default();
+        hide(&mut site);
+        assert_eq!(site.at(410), ["lag/g Unknown []"]);
+        site.list = ProblemList::default();
+        site.at(420);
+        assert!(!site.list.is_resolved("lag/g"), "also for an evaluator without a past");
+        site.seen = Observations::default();
+        site.at(430);
+        assert!(site.list.is_resolved("lag/g"));
+    }
+}
+
+#[test]
+fn a_failed_job_covers_its_group_and_a_cycle_downstream_until_it_runs() {
+    let mut site = Site::default();
+    site.job("view", "a", JobState::Failed, "c");
+    site.job("view", "b", JobState::Running, "a");
+    site.job("view", "c", JobState::Running, "b");
+    site.group("a", TimeLag::since(0));
+    assert_eq!(site.at(400), ["query/a Firing [b c]"]);
+    site.group("a", TimeLag::NONE);
+    for state in [JobState::Unknown, JobState::Starting] {
+        site.seen.jobs.all[0].state = state;
+        assert_eq!(site.at(410), ["query/a Unknown [b c]"]);
+    }
+    site.seen.jobs.all[0].state = JobState::Running;
+    assert_eq!(site.at(420), NONE);
+}
+
+#[test]
+fn a_paused_job_is_listed_only_if_it_feeds_others_and_alerts_nobody() {
+    let mut site = Site::default();
+    site.job("view", "a", JobState::Paused, "t");
+    site.group("a", TimeLag::since(-400_000));
+    assert_eq!(site.at(0), NONE);
+    site.job("view", "b", JobState::Running, "a");
+    assert_eq!(site.at(10), ["query/a Firing [b]"]);
+    assert!(!site.list.problems[0].kind.alerts());
+    site.seen.jobs.all[0].state = JobState::Running;
+    assert_eq!(site.at(20), NONE, "it gets time to catch up");
+}
+
+#[test]
+fn every_late_group_and_queue_with_dead_letters_is_named() {
+    let mut site = Site::default();
+    (0..600).for_each(|it| site.group(&format!("g{it}"), TimeLag::since(0)));
+    site.group(&format!("{}t", system_topics::ICEBERG_GROUP_PREFIX), TimeLag::since(0));
+    site.seen.consumers.dead_letters = vec![("q".into(), Some(1)), ("r".into(), Some(0))];
+    assert_eq!(site.at(299), ["queue/q Firing []"]);
+    assert_eq!(site.at(301).len(), 601);
+}
+
+#[test]
+fn a_lost_quorum_covers_the_brokers_that_nothing_can_fence() {
+    let mut site = Site::default();
+    site.seen.nodes.lacks_controller = true;
+    site.seen.jobs.silent.extend([2, 3]);
+    site.seen.jobs.is_partial = true;
+    site.at(0);
+    assert_eq!(site.at(150), ["broker/quorum Firing []"]);
+}
+
+#[test]
+fn a_connector_outside_the_brokers_is_unknown_while_connect_is_silent() {
+    let (mut site, mut state) = (Site::default(), ProblemList::default());
+    site.job("sink", "s", JobState::Failed, "t");
+    site.group("s", TimeLag::since(0));
+    let jobs = std::mem::take(&mut site.seen.jobs.all);
+    site.at(400);
+    add_external_jobs(&mut site.list, Some(jobs), &mut state);
+    assert_eq!(lines(&site.list), ["connector/s Firing []"]);
+    let mut list = ProblemList::default();
+    add_external_jobs(&mut list, None, &mut state);
+    assert_eq!(lines(&list), ["connector/s Unknown []"]);
+}
+
+#[test]
+fn a_hidden_cause_is_not_named_but_its_consequence_is() {
+    struct Only(&'static str);
+    impl Viewer for Only {
+        fn local(&self, resource: &Resource) -> Option<Resource> {
+            (resource.name()? == self.0).then(|| resource.clone())
+        }
+
+        fn sees_details(&self, _: &Resource) -> bool {
+            false
+        }
+    }
+    let mut site = Site::default();
+    site.job("source", "theirs", JobState::Failed, "t");
+    site.job("view", "mine", JobState::Running, "theirs");
+    site.at(0);
+    for (own, other) in [("mine", "theirs"), ("theirs", "mine")] {
+        let text = serde_json::to_string(&site.list.visible_to(&Only(own))).unwrap();
+        assert!(text.contains(own) && !text.contains(other) && !text.contains("secret"), "{text}");
+    }
+}
+
+#[test]
+fn the_rule_files_and_the_guide_are_current() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+    let read = |path: &str| std::fs::read_to_string(root.join(path)).unwrap();
+    let rules = prometheus::deployed_rules();
+    for path in ["deploy/prometheus/rules.yml", "deploy/helm/ottla/files/rules.yml"] {
+        if std::env::var_os("UPDATE").is_some() {
+            std::fs::write(root.join(path), &rules).unwrap();
+        }
+        assert!(read(path) == rules, "{path}: run UPDATE=1 cargo test -p ottla-health");
+    }
+    let guide = read("docs/guide/problems.md");
+    for row in KINDS {
+        assert!(guide.contains(&format!("`{}`", row.name)), "the guide lacks {}", row.name);
+    }
+}

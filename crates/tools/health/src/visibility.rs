@@ -1,0 +1,49 @@
+//! Reduces the list to what one caller may see, under the names that the caller knows.
+
+use std::collections::BTreeSet;
+
+use crate::{Kind, Problem, ProblemList, Resource};
+
+pub trait Viewer {
+    /// The resource as the caller knows it; `None` if it is hidden.
+    fn local(&self, resource: &Resource) -> Option<Resource>;
+
+    /// Whether the caller may see the cause and the owner, which can quote settings or records.
+    fn sees_details(&self, resource: &Resource) -> bool;
+}
+
+impl ProblemList {
+    pub fn visible_to(&self, viewer: &dyn Viewer) -> Self {
+        Self {
+            time_ms: self.time_ms,
+            cluster_id: self.cluster_id.clone(),
+            problems: self.problems.iter().filter_map(|it| visible(it, viewer)).collect(),
+            unknown_prefixes: self.unknown_prefixes.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+fn visible(problem: &Problem, viewer: &dyn Viewer) -> Option<Problem> {
+    let mut affects = BTreeSet::new();
+    affects.extend(problem.affects.iter().filter_map(|it| viewer.local(it)));
+    let Some(resource) = viewer.local(&problem.resource) else {
+        // What the caller owns must not look healthy.
+        let own = affects.pop_last()?;
+        let Problem { severity, state, since_ms, due_ms, .. } = *problem;
+        let other = Problem::new(Kind::Other, &own.describe(), own, since_ms);
+        return Some(Problem { severity, state, due_ms, affects, ..other });
+    };
+    if resource == Resource::Partitions && affects.is_empty() {
+        return None;
+    }
+    let mut shown = Problem { affects, resource, ..problem.clone() };
+    if let Some(name) = shown.resource.name().filter(|it| *it != problem.subject) {
+        shown.title = problem.title.replacen(&problem.subject, &name, 1);
+        (shown.subject, shown.link) = (name, shown.resource.link());
+    }
+    if !viewer.sees_details(&problem.resource) {
+        (shown.cause, shown.owner) = (None, None);
+    }
+    Some(shown)
+}
