@@ -135,7 +135,7 @@ def link(source: Any, target: Any, distance: Distance, count: int, delays: Seque
             lambda: mirror("create", name, "--from", address, "--topics", "t"),
         )
         mirror("failover", name, "--execute")
-        ottla("topic", "delete", "t", "--server", target.bootstrap)
+        ottla("topic", "delete", "--erase", "t", "--server", target.bootstrap)
         return figures
 
     figures = dict(zip((CPU, RATE), through("near", source.bootstrap), strict=True))

@@ -97,7 +97,7 @@ def produce_and_read(node: Any, folder: pathlib.Path, count: int, samples: int) 
     def produce(run: int) -> tuple[float]:
         runs.use_memory(2 * count // 1_000_000 + 1)
         cpu = fill(node, f"run-{run}", count // 2, 16)
-        ottla("topic", "delete", f"run-{run}", "--bootstrap-server", node.bootstrap)
+        ottla("topic", "delete", "--erase", f"run-{run}", "--bootstrap-server", node.bootstrap)
         wait(lambda: not any((folder / "store").glob(f"*/run-{run}-*/*.log")))
         return (cpu,)
 
@@ -205,7 +205,7 @@ def start_up(folder: pathlib.Path, segments: int, stack: contextlib.ExitStack) -
         producer.produce("gone", bytes(600), partition=number % 10)
     producer.flush(120)
     wait(lambda: all(len(list(it.glob("*.log"))) == 1 for it in (folder / "node" / "data").glob("gone-?")))
-    ottla("topic", "delete", "gone", "--bootstrap-server", node.bootstrap)
+    ottla("topic", "delete", "--erase", "gone", "--bootstrap-server", node.bootstrap)
     wait(lambda: not any(any(it.iterdir()) for it in (folder / "store").glob("gone-*/*")))
     return figures | runs.repeated([f"the same after {segments:,} more segments were uploaded and deleted, s"], restart)
 

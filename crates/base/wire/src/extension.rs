@@ -8,16 +8,21 @@ use crate::generated::extensions::{
     ActAs, ArrivalsRequest, ArrivalsResponse, CheckRemoteLogRequest, CheckRemoteLogResponse,
     DescribePrincipalsRequest, DescribePrincipalsResponse, DigestRequest, DigestResponse,
     ExportCredentialsRequest, ExportCredentialsResponse, Health, HoldRequest, HoldResponse,
-    ImportRequest, ImportResponse, PermissionsRequest, PermissionsResponse, Ping, QueueProbe,
-    QueueStats, QueueStatsRequest, RefetchRequest, RefetchResponse, Relay, ScramKeys,
-    ServiceRequest, ServiceResponse, ShareHandoverRequest, ShareHandoverResponse, ShareLocks,
-    StageBranchRequest, StageBranchResponse, TruncateRequest, TruncateResponse,
+    ImportRequest, ImportResponse, ListTrashRequest, ListTrashResponse, PermissionsRequest,
+    PermissionsResponse, Ping, QueueProbe, QueueStats, QueueStatsRequest, RefetchRequest,
+    RefetchResponse, Relay, ScramKeys, ServiceRequest, ServiceResponse, ShareHandoverRequest,
+    ShareHandoverResponse, ShareLocks, StageBranchRequest, StageBranchResponse,
+    StoreOutcomeRequest, StoreOutcomeResponse, TruncateRequest, TruncateResponse,
 };
 use crate::{DecodeError, EncodeError, Message, Reader, TaggedFields, Writer};
 
 /// In CreateTopics, a pseudo-configuration with the first leader epoch of the partitions. It is not
 /// stored, and Apache Kafka rejects it.
 pub const INITIAL_LEADER_EPOCH: &str = "ottla.initial.leader.epoch";
+
+/// In CreateTopics, the only configuration of the only topic: the ID of a topic in the trash, which
+/// is restored under that name. The client repeats the request after REQUEST_TIMED_OUT.
+pub const RESTORE_TOPIC_ID: &str = "ottla.restore.topic.id";
 
 /// Followed by the name of a SCRAM user: the cluster-wide broker setting with that user's ID.
 /// DescribeConfigs does not list it.
@@ -151,6 +156,12 @@ pub mod tag {
     /// Entries of the change history for a broker to store: in DescribeCluster, where it requires
     /// ClusterAction and the response confirms it, and in the responses to Envelope and BrokerHeartbeat.
     pub const STORE_CHANGES: u32 = 10_175;
+    /// DeleteTopics, empty: topics that are named bypass the trash, and IDs are erased from it.
+    pub const ERASE: u32 = 10_180;
+    /// DescribeCluster: the deleted topics in the trash.
+    pub const LIST_TRASH: u32 = 10_181;
+    /// DeleteTopics: how a transaction has ended that may be open in deleted topics.
+    pub const STORE_OUTCOME: u32 = 10_182;
 }
 
 /// Reserved config keys. DescribeConfigs for one of them alone returns a report instead of settings.
@@ -256,6 +267,8 @@ requests! {
     DESCRIBE_PRINCIPALS DescribePrincipalsRequest -> DescribePrincipalsResponse;
     PERMISSIONS PermissionsRequest -> PermissionsResponse;
     SERVICE ServiceRequest -> ServiceResponse;
+    LIST_TRASH ListTrashRequest -> ListTrashResponse;
+    STORE_OUTCOME StoreOutcomeRequest -> StoreOutcomeResponse;
 }
 
 impl Extension for Relay {

@@ -241,7 +241,8 @@ impl Lifecycle {
         &mut self,
         want_shut_down: bool,
     ) -> Result<BrokerHeartbeatResponse, NoController> {
-        let unknown_tagged_fields = LogReport::to_tagged(&self.log_reports());
+        let reports = [self.broker.replicas.copy_reports(), self.log_reports()].concat();
+        let unknown_tagged_fields = LogReport::to_tagged(&reports);
         let offline = self.dirs.dirs().iter().filter(|dir| dir.is_offline());
         let request = BrokerHeartbeatRequest {
             broker_id: self.broker.node_id,

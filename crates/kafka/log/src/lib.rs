@@ -37,10 +37,12 @@ pub use compaction::{
 };
 pub use dir::LogDir;
 pub use dir::space::Writer;
+pub use dir::trash::{TrashItem, TrashKind};
 pub use dirs::branch::{BranchPoint, StagedBranch};
 pub use dirs::identity::check_identity;
 pub use dirs::locked::LockedLog;
 pub use dirs::stray::Stray;
+pub use dirs::trashed_log::TrashedLog;
 pub use dirs::{FailedReplica, Loaded, LoadedLog, LogDirs, LogDirsOptions, SettingsOf};
 pub use error::Error;
 pub use format::checkpoint::{Malformed, OffsetCheckpoint};

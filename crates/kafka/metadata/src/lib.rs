@@ -21,6 +21,6 @@ pub use features::LevelRange;
 pub use ids::{BrokerIds, Directories, NO_LEADER, directory};
 pub use image::*;
 pub use loader::{LoadError, Loader, RecordBatch};
-pub use log_report::{LOG_REPORTS_MAX, LogEnd, LogReport};
+pub use log_report::{CopyReport, LOG_REPORTS_MAX, LogEnd, LogReport};
 pub use metadata_version::MetadataVersion;
 pub use record_version::{RecordOptions, record_version};

@@ -6,6 +6,8 @@
 use wire::extension::tag::LOG_REPORT;
 use wire::{Bytes, TaggedFields, Uuid};
 
+use crate::TrashedTopic;
+
 const REPORT_BYTES: usize = 36;
 
 /// The maximum number of reports in one heartbeat. The rest follows when those have leaders.
@@ -26,6 +28,38 @@ pub struct LogReport {
     /// The partition's epoch without a leader. The log does not change while it lasts.
     pub leader_epoch: i32,
     pub end: LogEnd,
+}
+
+/// A broker's copy of a partition that is being restored from the trash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyReport {
+    Missing,
+    /// `is_intact`: it provably has all that the replica had at the deletion.
+    Found {
+        end: LogEnd,
+        is_intact: bool,
+    },
+}
+
+impl CopyReport {
+    /// The report has the leader epoch of the restore, negated unless the copy is intact. The
+    /// partition is never leaderless in that epoch, so no unclean recovery uses it.
+    pub fn encode(self, topic: &TrashedTopic, index: i32) -> LogReport {
+        let (end, is_intact) = match self {
+            Self::Missing => (LogEnd { epoch: -1, offset: -1 }, false),
+            Self::Found { end, is_intact } => (end, is_intact),
+        };
+        let epoch = topic.leader_epoch;
+        let leader_epoch = if is_intact { epoch } else { epoch.wrapping_neg() };
+        LogReport { topic_id: topic.id, index, leader_epoch, end }
+    }
+
+    /// `None` if the report is not about this attempt to restore the topic.
+    pub(crate) fn decode(topic: &TrashedTopic, leader_epoch: i32, end: LogEnd) -> Option<Self> {
+        let found = Self::Found { end, is_intact: leader_epoch > 0 };
+        let report = if end.offset < 0 { Self::Missing } else { found };
+        (leader_epoch.wrapping_abs() == topic.leader_epoch).then_some(report)
+    }
 }
 
 impl LogReport {

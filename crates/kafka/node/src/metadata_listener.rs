@@ -81,6 +81,9 @@ impl MetadataListener {
                     self.broker.tell_controller();
                 }
             }
+            if update.changes.trash && !self.replicas.copy_reports().is_empty() {
+                self.broker.tell_controller();
+            }
             // Some quotas are about connections.
             if !update.changes.client_quotas.is_empty() {
                 self.reconfigured.notify_one();

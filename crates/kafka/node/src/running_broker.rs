@@ -301,9 +301,9 @@ async fn put_broker_together(
     let (of_directories, of_throttles) = (Arc::clone(config), Arc::clone(config));
     let settings_of = settings::topic_settings(Arc::clone(config));
     let began = env.now();
-    let logs = load_logs(dirs, &settings_of, metadata).await;
-    let loaded = (logs.logs.len(), env.now().saturating_duration_since(began));
     let node_id = config.load().node.node_id;
+    let logs = load_logs(env, node_id, dirs, &settings_of, view.cell().load_full()).await;
+    let loaded = (logs.logs.len(), env.now().saturating_duration_since(began));
     let options = ReplicasOptions {
         node_id,
         dirs: Arc::clone(dirs),
@@ -365,11 +365,17 @@ fn look_after_directories(
 }
 
 async fn load_logs(
+    env: &Env,
+    node_id: i32,
     dirs: &Arc<LogDirs>,
     settings_of: &Arc<replication::TopicSettingsOf>,
-    metadata: &Metadata,
+    image: Arc<metadata::Image>,
 ) -> log::Loaded {
-    let (image, settings_of) = (metadata.image(), Arc::clone(settings_of));
+    if image.trash.entries().next().is_some() {
+        let (dirs, image) = (Arc::clone(dirs), Arc::clone(&image));
+        env.blocking(move || Replicas::trash_before_load(&dirs, &image, node_id)).await;
+    }
+    let settings_of = Arc::clone(settings_of);
     let topics = image.topics.clone();
     let loading = dirs.load_replicas(
         Arc::new(move |name| Arc::clone(&settings_of(&image, &name.topic).log)),

@@ -420,6 +420,8 @@ pub(crate) fn directories(config: &ServerConfig) -> DirectorySettings {
         metadata_only: metadata_only_dir(config).map(Into::into),
         lost: config.log_manager.lost_log_dirs.iter().filter_map(|id| id.parse().ok()).collect(),
         deletes_replaced: config.is_self_balancing(),
+        trash_retention_ms: config.log_manager.trash_retention_ms,
+        trash_max_disk_percent: non_negative(config.log_manager.trash_max_disk_percent),
         move_bytes_per_second_max: non_negative(limit),
         rate_samples: u32::try_from(replication.alter_log_dirs_replication_quota_window_num)
             .unwrap_or(1),

@@ -108,6 +108,7 @@ fn kafka_storage_5_retention_follows_settings_that_change_and_files_go_after_the
         );
         assert_eq!(produce(&cluster, "k", Some("v"), -1).await, 5);
 
+        set_config(&cluster, BROKER_RESOURCE, "", "trash.retention.ms", "0").await;
         let request = DeleteTopicsRequest {
             topic_names: vec![TOPIC],
             timeout_ms: 10_000,

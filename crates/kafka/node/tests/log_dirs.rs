@@ -251,6 +251,7 @@ fn a_topic_that_is_deleted_takes_its_copy_along() {
         throttle(&cluster, "100").await;
         assert_eq!(alter(&cluster, &TOPIC, to).await, 0);
         env.sleep(Duration::from_secs(1)).await;
+        set_for_all_brokers(&cluster, "trash.retention.ms", "0").await;
         let topic = DeleteTopicState { name: Some(TOPIC), ..Default::default() };
         let request =
             DeleteTopicsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() };

@@ -7,8 +7,13 @@ use wire::Str;
 
 use super::Context;
 
-/// Does nothing unless both input and output are a terminal.
-pub(super) async fn confirm(context: &mut Context<'_>, topics: &[String]) -> Result<(), Error> {
+/// Does nothing unless both input and output are a terminal. With `has_warned`, it also asks about
+/// topics without dependents.
+pub(super) async fn confirm(
+    context: &mut Context<'_>,
+    topics: &[String],
+    has_warned: bool,
+) -> Result<(), Error> {
     if !(io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()) {
         return Ok(());
     }
@@ -17,10 +22,11 @@ pub(super) async fn confirm(context: &mut Context<'_>, topics: &[String]) -> Res
     if !found.is_complete {
         context.terminal.print_error("warning: some jobs or groups could not be checked");
     }
-    if found.names.is_empty() {
+    if !found.names.is_empty() {
+        context.terminal.print_error(format!("These depend on {}:", topics.join(", ")));
+    } else if !has_warned {
         return Ok(());
     }
-    context.terminal.print_error(format!("These depend on {}:", topics.join(", ")));
     for name in &found.names {
         context.terminal.print_error(format!("  {}", name.escape_debug()));
     }

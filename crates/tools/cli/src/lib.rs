@@ -26,6 +26,7 @@ mod tenant;
 mod tier;
 mod top;
 mod topic;
+mod trash;
 mod user;
 mod whoami;
 
@@ -50,6 +51,17 @@ pub enum ClusterCommand {
         /// The command.
         #[command(subcommand)]
         command: Option<topic::TopicCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Lists, restores and erases deleted topics.
+    ///
+    /// Example: ottla trash list
+    Trash {
+        /// The command.
+        #[command(subcommand)]
+        command: Option<trash::TrashCommand>,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -265,6 +277,7 @@ impl ClusterCommand {
     fn to(&self) -> &ClusterOptions {
         match self {
             Self::Topic { to, .. }
+            | Self::Trash { to, .. }
             | Self::Group { to, .. }
             | Self::Queue { to, .. }
             | Self::Table { to, .. }
@@ -410,6 +423,7 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Queue { command, .. } => {
             queue::run(command.unwrap_or(queue::QueueCommand::List), &mut context).await
         }
+        ClusterCommand::Trash { command, .. } => trash::run(command, &mut context).await,
         ClusterCommand::Table { command, .. } => table::run(command, &mut context).await,
         ClusterCommand::Job { .. } => job::list(&mut context).await,
         ClusterCommand::Record { command, .. } => record::run(command, &mut context).await,

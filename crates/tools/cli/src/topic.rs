@@ -48,11 +48,14 @@ pub enum TopicCommand {
         #[arg(long, value_name = "TIME")]
         at: Option<backup::Time>,
     },
-    /// Deletes topics and all their records.
+    /// Deletes topics. `ottla trash restore` brings them back, by default for a day.
     Delete {
         /// The names of the topics.
         #[arg(required = true)]
         names: Vec<String>,
+        /// Bypasses the trash. This cannot be undone.
+        #[arg(long)]
+        erase: bool,
     },
 }
 
@@ -70,7 +73,7 @@ pub(super) async fn run(command: TopicCommand, context: &mut Context<'_>) -> Res
         TopicCommand::Branch { parent, name, at } => {
             backup::branch(context, &parent, &name, at).await
         }
-        TopicCommand::Delete { names } => delete(context, &names).await,
+        TopicCommand::Delete { names, erase } => delete(context, &names, erase).await,
     }
 }
 
@@ -173,10 +176,20 @@ async fn create(
     Ok(())
 }
 
-async fn delete(context: &mut Context<'_>, names: &[String]) -> Result<(), Error> {
-    super::dependents::confirm(context, names).await?;
-    let names: Vec<Str> = names.iter().map(|name| Str::copy_from(name)).collect();
-    for (name, result) in context.admin.delete_topics(&names).await? {
+async fn delete(context: &mut Context<'_>, topics: &[String], erase: bool) -> Result<(), Error> {
+    let names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
+    let admin = context.admin.clone();
+    let too_large = if erase { Ok(None) } else { admin.too_large_for_trash(&names).await };
+    let too_large = too_large.ok().flatten().unwrap_or_default();
+    for name in &too_large {
+        context.terminal.print_error(format!(
+            "warning: {name} does not fit into the trash (trash.max.disk.percent), so its deletion \
+             may be final"
+        ));
+    }
+    super::dependents::confirm(context, topics, !too_large.is_empty()).await?;
+    let deletion = if erase { admin.erase_topics(&names) } else { admin.delete_topics(&names) };
+    for (name, result) in deletion.await? {
         result?;
         context.terminal.print_error(format!("deleted {name}"));
     }

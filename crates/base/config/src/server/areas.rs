@@ -155,6 +155,9 @@ typed! {
         retention_check_interval_ms: i64 = "log.retention.check.interval.ms",
         /// 0: closed segments are not read in search of bit rot.
         scrub_bytes_per_second: f64 = "log.scrub.bytes.per.second",
+        trash_max_disk_percent: i32 = "trash.max.disk.percent",
+        /// 0: deleted data is not kept.
+        trash_retention_ms: i64 = "trash.retention.ms",
     }
 }
 

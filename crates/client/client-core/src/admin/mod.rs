@@ -23,6 +23,7 @@ mod streams_groups;
 mod tenants;
 mod topics;
 mod transactions;
+mod trash;
 mod users;
 
 use std::collections::BTreeMap;
@@ -46,6 +47,7 @@ pub use share_state::Deliveries;
 pub use tenants::TenantDescription;
 pub use topics::{NewTopic, Reassignments, TopicDescription};
 pub use transactions::{AbortedProducer, TransactionFilter};
+pub use trash::{DeletedTopic, Trash};
 
 use crate::cluster::Cluster;
 

@@ -18,7 +18,7 @@ use wire::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
     DescribeTopicPartitionsRequest, ListPartitionReassignmentsRequest,
 };
-use wire::{ApiKey, ErrorCode, Str, Uuid};
+use wire::{ApiKey, ErrorCode, Str, TaggedFields, Uuid};
 
 use super::{Admin, CHANGE_TIMEOUT_MS};
 use crate::CallFuture;
@@ -97,6 +97,14 @@ impl Admin {
         &'a self,
         names: &'a [Str],
     ) -> CallFuture<'a, Vec<(Str, Result<(), Error>)>> {
+        self.delete_topics_tagged(names, TaggedFields::new())
+    }
+
+    pub(super) fn delete_topics_tagged<'a>(
+        &'a self,
+        names: &'a [Str],
+        tags: TaggedFields,
+    ) -> CallFuture<'a, Vec<(Str, Result<(), Error>)>> {
         Box::pin(async move {
             let connection = self.cluster.any().await?;
             let by_name = connection.version(ApiKey::DeleteTopics, i16::MAX)? < 6;
@@ -108,7 +116,8 @@ impl Admin {
                 topics: if by_name { Vec::new() } else { names.iter().map(state).collect() },
                 topic_names: if by_name { names.to_vec() } else { Vec::new() },
                 timeout_ms: CHANGE_TIMEOUT_MS,
-                ..DeleteTopicsRequest::default()
+                // Older versions may have no tagged fields, and their brokers have no trash.
+                unknown_tagged_fields: if by_name { TaggedFields::new() } else { tags },
             };
             let response = connection.call(&request).await?;
             let results = response.responses.into_iter().map(|topic| {
@@ -268,7 +277,7 @@ impl Admin {
     }
 }
 
-fn creatable(topic: NewTopic) -> CreatableTopic {
+pub(super) fn creatable(topic: NewTopic) -> CreatableTopic {
     let assigned = topic.assignment.into_iter().zip(0..);
     let assigned = assigned.map(|(broker_ids, partition_index)| CreatableReplicaAssignment {
         partition_index,

@@ -4,7 +4,7 @@
 use requests::Resource;
 use wire::extension::Extension as _;
 use wire::extension::tag::TENANT;
-use wire::extensions::PermissionsRequest;
+use wire::extensions::{ListTrashRequest, PermissionsRequest};
 use wire::messages::{
     DescribeClusterRequest, DescribeClusterResponse,
     describe_cluster_response::DescribeClusterBroker,
@@ -73,6 +73,9 @@ pub(crate) async fn handle(
         response.error_message = Some(Str::from(reason));
     }
     add_permissions(&request, &message, &mut response);
+    if let Some(Ok(list)) = ListTrashRequest::from_tags(&message.unknown_tagged_fields) {
+        Box::pin(super::list_trash::add(&request, list, &mut response)).await;
+    }
     Box::pin(crate::history::answer(&request, &message.unknown_tagged_fields, &mut response)).await;
     let command = request.broker.services.command(&request, &message.unknown_tagged_fields);
     if let Some((tag, result)) = command {

@@ -44,6 +44,11 @@ impl Broker {
             transaction_version: version.level(),
         };
         let image = self.image();
+        let deleted = self.topics_without_outcome(&image, &partitions, producer.id);
+        if !deleted.is_empty() && !Box::pin(self.store_outcome(deleted, end)).await {
+            let results = partitions.into_iter().map(|it| (it, MarkerResult::Retry)).collect();
+            return MarkersWritten { transactional_id, producer, results };
+        }
         let mut results = Vec::with_capacity(partitions.len());
         let mut here = Vec::new();
         let mut elsewhere: BTreeMap<i32, BTreeSet<TopicPartition>> = BTreeMap::new();

@@ -4,6 +4,7 @@ pub(crate) mod marker_request;
 pub(crate) mod markers;
 pub(crate) mod membership;
 pub(crate) mod membership_request;
+mod outcomes;
 pub(crate) mod producing;
 pub(crate) mod rejections;
 

@@ -27,6 +27,11 @@ impl Handle {
         mut request: CreateTopicsRequest,
     ) -> CreateTopicsResponse {
         let mut denied = take_denied(context, &mut request.topics);
+        if let Some((id, name)) = super::trash::to_restore(&request) {
+            let step = self.restore_topic(context, id, name.clone(), request.validate_only);
+            let topics = [to_wire(name, Box::pin(step).await)].into_iter().chain(denied).collect();
+            return CreateTopicsResponse { topics, ..CreateTopicsResponse::default() };
+        }
         let mut topics = Vec::new();
         request.topics.retain(|topic| {
             let checked = check_for_tenant(context, topic).and_then(|()| {

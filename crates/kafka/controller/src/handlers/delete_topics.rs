@@ -1,8 +1,10 @@
 //! DeleteTopics.
 
-use metadata::controller::{Error, Reason, TopicReference, TopicRights};
+use metadata::controller::{Error, Reason, TopicReference, TopicRights, not_in_trash};
 use requests::Operation::{Delete, Describe};
 use requests::{RequestContext, Resource, error_map};
+use wire::extension::{Extension as _, tag};
+use wire::extensions::StoreOutcomeRequest;
 use wire::messages::delete_topics_response::DeletableTopicResult;
 use wire::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
 use wire::{Str, Uuid};
@@ -21,6 +23,11 @@ impl Handle {
         context: &RequestContext,
         request: DeleteTopicsRequest,
     ) -> DeleteTopicsResponse {
+        if let Some(Ok(outcome)) = StoreOutcomeRequest::from_tags(&request.unknown_tagged_fields) {
+            return Box::pin(self.store_outcome(context, outcome)).await;
+        }
+        let erases = request.unknown_tagged_fields.as_slice().iter().any(|it| it.0 == tag::ERASE);
+        let (by, now_ms) = (Str::from(context.principal.to_string()), self.env().clock().wall_ms());
         let by_name = request
             .topic_names
             .iter()
@@ -38,7 +45,21 @@ impl Handle {
                 let rights = rights(context.clone());
                 let counted = quota.clone();
                 self.ask(timeout_ms, move |ctx| {
-                    ctx.machine.delete_topics(&asked, rights, &|count| counted.take(count))
+                    let machine = &*ctx.machine;
+                    // Somebody may have restored the topic since the client saw it in the trash.
+                    if erases
+                        && asked.iter().any(|it| machine.image().topics.by_id(it.id).is_some())
+                    {
+                        return Err(not_in_trash());
+                    }
+                    let mut decision =
+                        machine.delete_topics(&asked, &rights, &|count| counted.take(count))?;
+                    if erases {
+                        machine.erase_from_trash(&mut decision, &rights);
+                    } else {
+                        machine.keep_in_trash(&mut decision, &by, now_ms);
+                    }
+                    Ok(decision)
                 })
                 .await
             }

@@ -26,6 +26,7 @@ mod incremental_alter_configs;
 mod job_owner;
 mod list_partition_reassignments;
 mod queue_rights;
+mod trash;
 mod unregister_broker;
 mod unregister_controller;
 mod update_features;

@@ -6,6 +6,7 @@ pub(crate) mod home;
 pub(crate) mod open_files;
 pub(crate) mod space;
 pub(crate) mod stalls;
+pub(crate) mod trash;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -55,6 +56,7 @@ struct State {
     /// Why the directory is offline, if it is.
     offline: OnceLock<Arc<str>>,
     room: Room,
+    trash: trash::Trash,
     writes: Writes,
     replicas: AtomicUsize,
     removals: Mutex<Vec<Removal>>,
@@ -114,6 +116,7 @@ impl LogDir {
             open_files,
             offline,
             room: Room::new(min_free_bytes, total),
+            trash: trash::Trash::default(),
             writes: Writes::default(),
             replicas: AtomicUsize::new(0),
             removals: Mutex::default(),
@@ -240,6 +243,7 @@ impl LogDir {
         match result {
             Err(error) if is_full(&error) => {
                 self.0.room.check_next_append();
+                self.free_trash(u64::MAX);
                 ballast::release(self.files(), self.path());
                 Err(Error::NoSpace { path: path.to_owned() })
             }

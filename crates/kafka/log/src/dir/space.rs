@@ -63,6 +63,11 @@ impl Room {
         LOOK_AFTER_BYTES.min(self.min_free / 4)
     }
 
+    /// The free space that periodic checks keep by evicting trash, so that appends rarely have to.
+    pub(super) fn free_beside_trash(&self) -> u64 {
+        self.min_free.saturating_mul(2)
+    }
+
     fn reserve(&self, writer: Writer) -> u64 {
         match writer {
             Writer::Client => self.min_free,
@@ -126,6 +131,7 @@ impl LogDir {
         if appended < room.margin() && !self.is_low() {
             return Ok(());
         }
+        self.free_trash(room.min_free.saturating_add(bytes).saturating_add(2 * room.margin()));
         let Some(free) = room.look(self.files(), self.path(), bytes) else { return Ok(()) };
         if free < room.reserve(writer).saturating_add(bytes) {
             let dir = self.path().to_owned();
@@ -146,6 +152,7 @@ impl LogDir {
         if self.is_offline() {
             return;
         }
+        self.free_trash(room.free_beside_trash());
         ballast::release_if_full(files, path);
         let enough = room.min_free.saturating_add(4 * room.margin());
         if room.min_free > 0 && room.look(files, path, 0).is_some_and(|free| free >= enough) {

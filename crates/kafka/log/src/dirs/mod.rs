@@ -5,6 +5,7 @@ pub(crate) mod identity;
 pub(crate) mod locked;
 pub(crate) mod promote;
 pub(crate) mod stray;
+pub(crate) mod trashed_log;
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -23,6 +24,7 @@ use crate::dir::{LogDir, Stop, ballast};
 use crate::dirs::identity::Identity;
 use crate::dirs::locked::LockedLog;
 use crate::dirs::stray::Stray;
+use crate::dirs::trashed_log::TrashedLog;
 use crate::format::checkpoint::OffsetCheckpoint;
 use crate::format::meta_properties::META_PROPERTIES_FILE;
 use crate::log::recovery::Known;
@@ -76,6 +78,7 @@ pub struct Loaded {
     pub future: Vec<LoadedLog>,
     /// Replicas that had been set aside in an earlier run.
     pub strays: Vec<Stray>,
+    pub trashed: Vec<TrashedLog>,
     /// Replicas that could not be loaded. Their directories stay as they are.
     pub failed: Vec<FailedReplica>,
     /// Replicas whose keys are not available, with all other logs of their partitions.
@@ -444,10 +447,14 @@ impl LogDirs {
     }
 
     fn retire(&self, log: &Log, kind: ReplicaKind) -> Result<(), Error> {
+        Self::retire_as(log, &ReplicaDirName::format(log.topic_partition(), kind, self.unique()))
+    }
+
+    fn retire_as(log: &Log, name: &str) -> Result<(), Error> {
         log.home().close();
         log.home().count(false);
         log.close_files();
-        log.home().rename(&ReplicaDirName::format(log.topic_partition(), kind, self.unique()))?;
+        log.home().rename(name)?;
         if log.log_start_offset() != 0 {
             log.dir().forget_log_start(log.topic_partition())?;
         }
@@ -530,6 +537,9 @@ impl Found {
     fn load(self, loaded: &mut Loaded) {
         let Self { dir, name, known, .. } = &self;
         let path = dir.path().join(name);
+        if let Some(trashed) = TrashedLog::at(dir, &path) {
+            return loaded.trashed.push(trashed);
+        }
         let into = match self.kind {
             ReplicaKind::Delete => return dir.remove_later(path, i64::MIN),
             ReplicaKind::Stray => return loaded.strays.push(Stray::new(self.dir, self.name)),
@@ -569,6 +579,7 @@ impl Loaded {
         self.logs.extend(other.logs);
         self.future.extend(other.future);
         self.strays.extend(other.strays);
+        self.trashed.extend(other.trashed);
         self.failed.extend(other.failed);
         self.locked.extend(other.locked);
     }

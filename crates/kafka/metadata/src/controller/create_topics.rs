@@ -182,7 +182,7 @@ impl Controller {
 
     /// Rejects a topic whose partitions would have the directories of another. `earlier` has the
     /// topics of the same request.
-    fn check_case(&self, name: &str, earlier: &CreateTopicsResult) -> Result<()> {
+    pub(super) fn check_case(&self, name: &str, earlier: &CreateTopicsResult) -> Result<()> {
         if !self.settings.has_case_insensitive_dir || self.image.topics.id(name).is_some() {
             return Ok(());
         }
@@ -198,7 +198,7 @@ impl Controller {
         Err(Error::new(Reason::InvalidTopic, text))
     }
 
-    fn check_new_name(&self, name: &str) -> Result<()> {
+    pub(super) fn check_new_name(&self, name: &str) -> Result<()> {
         // An existing name also collides with itself: the error for an existing topic is more
         // precise.
         if self.image.topics.id(name).is_some() {

@@ -29,10 +29,12 @@ mod placement;
 mod producer_ids;
 mod reassignment;
 mod registration;
+mod restore_topic;
 mod scram;
 mod settings;
 mod tenants;
 mod topic_policy;
+mod trash;
 mod unclean_recovery;
 mod update_features;
 mod users;
@@ -68,8 +70,10 @@ pub use heartbeat::{BrokerHeartbeat, HeartbeatReply};
 pub use names::validate_topic_name;
 pub use producer_ids::{PRODUCER_ID_BLOCK_LEN, ProducerIdBlock};
 pub use registration::{QuorumState, RegisterBroker, RegisterController};
+pub use restore_topic::{RestoreTopic, not_in_trash};
 pub use scram::{AlterScram, AlterScramResult};
 pub use settings::Settings;
+pub use trash::TRASH_PARTITIONS_MAX;
 pub use update_features::{
     FeatureUpdate, FeaturesUpdated, QuorumFeatures, UpdateFeatures, UpgradeType,
 };

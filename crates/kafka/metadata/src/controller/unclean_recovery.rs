@@ -13,8 +13,8 @@ use wire::stored::metadata::MetadataRecord;
 use super::leadership::BrokerChange;
 use super::partition_change::Election;
 use super::{Controller, Millis};
-use crate::image::{BrokerRegistration, Partition, Topic};
-use crate::{LogEnd, LogReport};
+use crate::image::{BrokerRegistration, Partition, Topic, TrashedTopic};
+use crate::{CopyReport, LogEnd, LogReport};
 
 /// The last reports of each broker, in memory only; `None` for a broker that does not report.
 #[derive(Clone, Debug, Default)]
@@ -48,6 +48,11 @@ impl LogReports {
         let reports = reports.map(|reports| reports.iter().map(entry).collect());
         self.0.insert(id, reports);
         before.is_none()
+    }
+
+    pub(super) fn of_copy(&self, id: i32, topic: &TrashedTopic, index: i32) -> Option<CopyReport> {
+        let reported = self.0.get(&id)?.as_ref()?.get(&(topic.id, index))?;
+        CopyReport::decode(topic, reported.leader_epoch, reported.end)
     }
 
     fn never_reports(&self, id: i32) -> bool {

@@ -17,8 +17,9 @@ pub struct Changes {
     pub controllers: BTreeSet<i32>,
     /// Topics of the new image that were created or changed.
     pub topics: BTreeMap<Uuid, TopicChange>,
-    /// Topics of the old image that do not exist any more.
+    /// Topics of the old image that were deleted. One that was restored since is in `topics` too.
     pub deleted_topics: Vec<Arc<Topic>>,
+    pub trash: bool,
     /// Resources whose configurations changed, including deleted topics.
     pub configs: BTreeSet<ConfigResource>,
     /// Entities whose quotas changed.
@@ -51,6 +52,7 @@ impl Changes {
             && self.controllers.is_empty()
             && self.topics.is_empty()
             && self.deleted_topics.is_empty()
+            && !self.trash
             && self.configs.is_empty()
             && self.client_quotas.is_empty()
             && !self.producer_ids
@@ -99,6 +101,7 @@ impl Changes {
                 self.acls.insert(id);
             }
             Replayed::Scram => self.scram = true,
+            Replayed::Trash => self.trash = true,
             Replayed::DelegationTokens => self.delegation_tokens = true,
         }
     }
@@ -119,6 +122,7 @@ impl Changes {
             features: before.features != after.features,
             producer_ids: before.next_producer_id != after.next_producer_id,
             scram: before.scram != after.scram,
+            trash: before.trash != after.trash,
             delegation_tokens: before.delegation_tokens != after.delegation_tokens,
             brokers: differing(&before.cluster.brokers, &after.cluster.brokers),
             controllers: differing(&before.cluster.controllers, &after.cluster.controllers),
@@ -138,7 +142,7 @@ impl Changes {
 
     fn topics_between(&mut self, before: &Image, after: &Image) {
         for topic in after.topics.iter() {
-            let Some(old) = before.topics.by_id(topic.id) else {
+            let Some(old) = before.topics.by_id(topic.id).filter(|it| it.name == topic.name) else {
                 self.topics.insert(topic.id, TopicChange::Created);
                 continue;
             };
@@ -149,7 +153,7 @@ impl Changes {
                 self.topics.insert(topic.id, TopicChange::Changed(indexes));
             }
         }
-        let gone = before.topics.iter().filter(|topic| after.topics.by_id(topic.id).is_none());
+        let gone = before.topics.iter().filter(|it| after.topics.id(&it.name) != Some(it.id));
         self.deleted_topics.extend(gone.cloned());
     }
 

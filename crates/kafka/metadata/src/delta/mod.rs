@@ -8,9 +8,10 @@ use std::sync::Arc;
 pub use changes::{Changes, TopicChange};
 pub use local_replicas::{LocalReplica, LocalReplicaChanges};
 use wire::stored::metadata::MetadataRecord;
+use wire::{Str, Uuid};
 
 use crate::error::Result;
-use crate::image::{Image, Provenance};
+use crate::image::{Image, Provenance, Topic, TrashedTopic};
 
 /// Records that are being applied to a copy of an image, while readers still use the original.
 #[derive(Clone, Debug)]
@@ -58,6 +59,24 @@ impl Update {
     pub fn from_snapshot(before: Arc<Image>, after: Image) -> Self {
         let changes = Changes::between(&before, &after);
         Self { before, after: Arc::new(after), changes }
+    }
+
+    /// The topics that existed or could be restored before the update, and are now gone for good.
+    pub fn erased_topics(&self) -> Vec<(Uuid, Str)> {
+        let deleted = self.changes.deleted_topics.iter().map(|it| (it.id, &it.name));
+        let trashed = self.before.trash.iter().take_while(|_| self.changes.trash);
+        let all = deleted.chain(trashed.map(|it| (it.id, &it.name)));
+        all.filter(|it| !self.after.keeps_topic(it.0)).map(|it| (it.0, it.1.clone())).collect()
+    }
+
+    /// The topics that the update has restored, each after its entry in the trash.
+    pub fn restored_topics(&self) -> Vec<(&Arc<TrashedTopic>, &Arc<Topic>)> {
+        let created = self.changes.topics.iter().filter(|it| *it.1 == TopicChange::Created);
+        let restored = created.filter_map(|(id, _)| {
+            let entry = self.after.trash.restored(*id).or_else(|| self.before.trash.get(*id))?;
+            Some((entry, self.after.topics.by_id(*id)?))
+        });
+        restored.collect()
     }
 
     /// Returns the effects of the update on the replicas of `broker`.

@@ -16,6 +16,8 @@ mod tenant_entries;
 mod tenants;
 mod topic;
 mod topics;
+mod trash;
+mod trashed_topic;
 
 use std::sync::Arc;
 
@@ -35,6 +37,9 @@ pub use tables::TopicTable;
 pub use tenants::{Tenant, TenantLimits, TenantState, TenantsImage};
 pub use topic::Topic;
 pub use topics::TopicsImage;
+pub use trash::TrashImage;
+pub(crate) use trashed_topic::STATE_FIELD;
+pub use trashed_topic::{TransactionOutcome, TrashState, TrashedPartition, TrashedTopic};
 
 /// The position of an image in the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +79,7 @@ pub struct Image {
     pub features: Arc<FeaturesImage>,
     pub cluster: Arc<ClusterImage>,
     pub topics: TopicsImage,
+    pub trash: Arc<TrashImage>,
     pub configs: ConfigsImage,
     /// Derived from `configs`.
     pub tenants: Arc<TenantsImage>,

@@ -21,6 +21,7 @@ impl Image {
         self.cluster_records(&mut records);
         self.topic_records(&mut records);
         self.config_records(&mut records);
+        self.trash.write_records(&mut records);
         records.extend(self.client_quotas.to_records().map(MetadataRecord::ClientQuota));
         if let Some(next_producer_id) = self.next_producer_id {
             records.push(MetadataRecord::ProducerIds(ProducerIdsRecord {

@@ -35,6 +35,7 @@ pub(crate) enum Replayed {
     Acl(Uuid),
     Scram,
     DelegationTokens,
+    Trash,
 }
 
 /// The kind of election in a change, for the metrics that count them.
@@ -121,6 +122,10 @@ impl Image {
         if let Some((kind, id)) = super::Demotion::of(record) {
             Arc::make_mut(&mut self.cluster).replay_demotion(kind, id, record.value.as_ref());
             return Ok(Replayed::Broker(id));
+        }
+        if let Some((id, field)) = super::TrashImage::field_of(record) {
+            Arc::make_mut(&mut self.trash).replay(id, field, record.value.as_ref());
+            return Ok(Replayed::Trash);
         }
         let changed = self.configs.replay(record)?;
         if let Some((tenant, _)) = config::tenant::split(&record.name) {

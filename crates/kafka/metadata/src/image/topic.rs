@@ -19,7 +19,8 @@ const GAP_MAX: usize = 10_000;
 #[derive(Clone, Debug)]
 pub struct Topic {
     pub name: Str,
-    /// The id, which is never used again after the topic is deleted (kafka-semantics 200).
+    /// The id, which no other topic ever has (kafka-semantics 200). It returns if the topic is
+    /// restored from the trash, possibly with another name.
     pub id: Uuid,
     blocks: Vec<Arc<Vec<Option<Partition>>>>,
     partition_count: usize,

@@ -30,6 +30,10 @@ pub(crate) async fn write(sources: &Sources, text: &mut Text) {
     known().for_each(|(name, space)| family.sample([name], space.total));
     let mut family = text.family(&table::DIRECTORY_FREE_BYTES);
     known().for_each(|(name, space)| family.sample([name], space.free));
+    let mut family = text.family(&table::TRASH_BYTES);
+    named().for_each(|(name, dir)| family.sample([name], dir.trash_bytes()));
+    let mut family = text.family(&table::TRASH_EVICTED);
+    named().for_each(|(name, dir)| family.sample([name], dir.trash_evicted_bytes()));
 
     let flushes = replicas.flush_times();
     let (before, _) = sources.earlier().flushes.compare(sources.env.now(), &flushes);

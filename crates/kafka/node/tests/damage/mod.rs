@@ -3,6 +3,7 @@
 mod degraded;
 mod segments;
 mod space;
+mod trash;
 
 use std::time::Duration;
 

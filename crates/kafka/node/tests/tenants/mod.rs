@@ -6,6 +6,7 @@ mod isolation;
 mod lifetimes;
 mod limits;
 mod queues;
+mod trash;
 mod users;
 
 use std::time::Duration;

@@ -50,6 +50,10 @@ pub struct DirectorySettings {
     pub lost: Vec<Uuid>,
     /// `balancer.enable`: replicas that were replaced while the broker was down are deleted.
     pub deletes_replaced: bool,
+    /// `trash.retention.ms`; 0 if deleted data is not kept.
+    pub trash_retention_ms: i64,
+    /// `trash.max.disk.percent`.
+    pub trash_max_disk_percent: u64,
     /// `replica.alter.log.dirs.io.max.bytes.per.second`: of all moves together.
     pub move_bytes_per_second_max: u64,
     /// `alter.log.dirs.replication.quota.window.num` samples of

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use encryption::{KeyringFigures, Wanted};
-use log::{LockedLog, Log, ReplicaKind, TopicPartition};
+use log::{LockedLog, Log, ReplicaKind, TopicPartition, TrashedLog};
 use metadata::Image;
 use parking_lot::{Mutex, MutexGuard};
 use sorting::SharedSort as _;
@@ -81,6 +81,7 @@ impl Replicas {
 
     fn wanted_keys(&self) -> BTreeSet<Wanted> {
         let new = self.placement.without_key().into_iter().map(Wanted::AnyOf);
+        let new = new.chain(self.copies.wanted_keys());
         let locked = self.locked();
         let waiting = locked.values().filter(|logs| !logs.iter().any(|log| log.is_final));
         waiting.flatten().filter_map(|log| log.wanted.clone()).chain(new).collect()
@@ -208,12 +209,18 @@ impl Replicas {
         self.keys.is_wanted.notify_one();
     }
 
-    /// Deletes the locked logs of a replica that the metadata no longer has here.
-    pub(super) fn delete_locked(&self, name: &TopicPartition) {
+    /// Deletes the locked logs of a replica that the metadata no longer has here, unless they were
+    /// `trashed`.
+    pub(super) fn delete_locked(&self, name: &TopicPartition, trashed: &[TrashedLog]) {
         self.placement.stop_waiting(name);
         let logs = self.locked().remove(name);
         for locked in logs.into_iter().flatten() {
-            self.retire(|| self.dirs().retire_locked(&locked, ReplicaKind::Delete));
+            let is_current = locked.path().ends_with(name.to_string());
+            if is_current && trashed.iter().any(|copy| copy.dir.is(locked.dir())) {
+                locked.release();
+            } else {
+                self.retire(|| self.dirs().retire_locked(&locked, ReplicaKind::Delete));
+            }
             self.has_left(locked.dir(), name);
         }
     }

@@ -31,6 +31,13 @@ impl Leaderless {
     }
 }
 
+pub(super) fn log_end(log: &log::Log) -> LogEnd {
+    let (offset, epochs) = (log.log_end_offset(), log.leader_epochs());
+    // A log that retention has emptied still ends where its last epoch did.
+    let epoch = epochs.epoch_for_offset(offset - 1).or_else(|| Some(epochs.earliest()?.epoch));
+    LogEnd { epoch: epoch.filter(|_| offset > 0).unwrap_or(-1), offset }
+}
+
 impl Replicas {
     /// Returns the ends of the logs whose partitions need an unclean recovery.
     pub fn log_reports(&self) -> Vec<LogReport> {
@@ -44,12 +51,7 @@ impl Replicas {
             if state.is_placeholder {
                 return None;
             }
-            let offset = state.log.log_end_offset();
-            // A log that retention has emptied still ends where its last epoch did.
-            let epochs = state.log.leader_epochs();
-            let epoch =
-                epochs.epoch_for_offset(offset - 1).or_else(|| Some(epochs.earliest()?.epoch));
-            let end = LogEnd { epoch: epoch.filter(|_| offset > 0).unwrap_or(-1), offset };
+            let end = log_end(&state.log);
             Some(LogReport { topic_id, index, leader_epoch, end })
         };
         leaderless.into_iter().filter_map(report).take(LOG_REPORTS_MAX).collect()

@@ -7,6 +7,7 @@ mod leaderless;
 mod placement;
 mod start;
 mod strays;
+mod trash;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
@@ -86,6 +87,7 @@ pub struct Replicas {
     leaderless: Leaderless,
     branches: Branches,
     keys: Keys,
+    copies: trash::Copies,
     /// Held while creating, removing or moving replicas.
     change: Mutex<()>,
     pub(crate) written: Mutex<Written>,
@@ -150,6 +152,7 @@ impl Replicas {
             leaderless: Leaderless::default(),
             branches: Branches::default(),
             keys: Keys::default(),
+            copies: trash::Copies::default(),
             change: Mutex::default(),
             written: Mutex::default(),
             losses: Arc::default(),
@@ -158,6 +161,7 @@ impl Replicas {
         replicas.look_for_missing(&image);
         replicas.take_in(&image, loaded);
         replicas.lead_and_follow_all(&image);
+        replicas.follow_trash(&image);
         replicas
     }
 
@@ -280,14 +284,21 @@ impl Replicas {
         self.losses.forget_returned(update);
         let local = update.local_replicas(self.node_id);
         let left: HashSet<PathBuf> =
-            local.deleted.iter().filter_map(|gone| self.delete(gone)).collect();
+            local.deleted.iter().filter_map(|gone| self.delete(update, gone)).collect();
         if !left.is_empty() {
             // A deleted log's checkpoint entries must not apply to a later log with its name.
             self.write_checkpoints(|dir| left.contains(dir));
         }
+        if update.changes.trash {
+            self.pin_copies(&update.after);
+        }
         for replica in local.leaders.iter().chain(&local.followers) {
             self.place(&update.after, replica);
         }
+        if update.changes.trash || !local.deleted.is_empty() {
+            self.follow_trash(&update.after);
+        }
+        self.write_missed_markers(&update.after);
         if !local.leaders.is_empty() {
             self.led_since.send_replace(Some(self.env.now()));
         }
@@ -375,15 +386,30 @@ impl Replicas {
     }
 
     /// Removes a replica. Returns its log directory if it was online.
-    fn delete(&self, gone: &LocalReplica) -> Option<PathBuf> {
+    fn delete(&self, update: &Update, gone: &LocalReplica) -> Option<PathBuf> {
+        let id = gone.topic.id;
+        // One update can have both the deletion and the restore.
+        let is_kept = update.after.trash.contains(id)
+            || self.assigned(&update.after, id, gone.index).is_some();
         match self.slot(&gone.topic.name, gone.index) {
             Slot::Online(replica) if replica.topic_id() == gone.topic.id => {
                 let dir = replica.dir().path().to_owned();
-                self.remove(&replica);
+                if is_kept {
+                    self.move_to_trash(&replica, &update.before);
+                } else {
+                    self.remove(&replica);
+                }
                 Some(dir)
             }
             Slot::Offline => {
-                self.delete_locked(&TopicPartition::new(&*gone.topic.name, gone.index));
+                let name = TopicPartition::new(&*gone.topic.name, gone.index);
+                let kept = is_kept.then(|| (name.clone(), id));
+                let trashed = self.dirs.trash_unloaded(kept.as_slice());
+                self.delete_locked(&name, &trashed);
+                for copy in trashed {
+                    self.has_left(&copy.dir, &name);
+                    self.copies.pin(copy);
+                }
                 self.set(&gone.topic.name, gone.index, Slot::Elsewhere);
                 None
             }
@@ -392,13 +418,17 @@ impl Replicas {
     }
 
     pub(crate) fn remove(&self, replica: &Partition) {
+        self.remove_with(replica, &|state| self.dirs.delete(&state.log));
+    }
+
+    fn remove_with(&self, replica: &Partition, retire: &dyn Fn(&State) -> Result<(), log::Error>) {
         self.set(replica.topic(), replica.index(), Slot::Elsewhere);
         self.leaderless.remove(replica.topic_id(), replica.index());
         self.context.leader_changed(replica, None);
         // Delete the future log first: startup would promote one that has no current log.
         self.retire(|| self.end_move(replica));
         let state = replica.lock();
-        self.retire(|| self.dirs.delete(&state.log));
+        self.retire(|| retire(&state));
         let (dir, name) = (state.log.dir().clone(), state.log.topic_partition().clone());
         drop(state);
         self.has_left(&dir, &name);

@@ -91,9 +91,12 @@ impl Replicas {
             self.forget_checkpoints(&dir, &name);
             self.dirs().create(&dir, &name, topic.id, Arc::clone(&settings.log))
         };
-        match self.adopt_branch(topic, &name, &settings).map_or_else(create, Ok) {
-            Ok(log) => {
-                self.admit(image, topic, index, log, 0);
+        let made = self.restore_copy(topic, &name, &settings).unwrap_or_else(|| {
+            self.adopt_branch(topic, &name, &settings).map_or_else(create, Ok).map(|log| (log, 0))
+        });
+        match made {
+            Ok((log, high_watermark)) => {
+                self.admit(image, topic, index, log, high_watermark);
                 if let Slot::Online(partition) = self.slot(&topic.name, index) {
                     self.context.new_logs().push(Arc::downgrade(&partition));
                 }
@@ -191,10 +194,14 @@ impl Replicas {
     }
 
     /// Creates the pending logs that now have a directory and a key, and applies key changes to
-    /// existing logs. Returns whether a replica went online or offline. Blocks on disk I/O.
+    /// existing logs and to the trash. Returns whether a replica went online or offline. Blocks on
+    /// disk I/O.
     pub fn make_waiting(&self) -> bool {
         let (_one_at_a_time, image) = (self.change(), self.image());
-        self.follow_keys(&image) | self.make_unmade(&image)
+        let has_changed = self.follow_keys(&image) | self.make_unmade(&image);
+        self.follow_trash(&image);
+        self.write_missed_markers(&image);
+        has_changed
     }
 
     /// Creates pending logs and returns whether any came online. Call under the `change` lock.

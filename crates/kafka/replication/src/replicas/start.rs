@@ -24,6 +24,7 @@ impl Replicas {
     /// Brings the loaded logs online and resumes moves. Logs that the image does not assign to this
     /// broker are set aside as strays (kafka-storage §4.9).
     pub(crate) fn take_in(&self, image: &Image, loaded: Loaded) {
+        loaded.trashed.into_iter().for_each(|copy| self.copies.pin(copy));
         for failed in loaded.failed {
             let TopicPartition { topic, partition } = failed.topic_partition;
             self.set(&Str::copy_from(&topic), partition, Slot::Offline);

@@ -47,6 +47,7 @@ impl Replicas {
     fn take_back(&self, image: &Image, topic: &Topic, index: i32, stray: &Stray) {
         let current = match self.slot(&topic.name, index) {
             Slot::Online(current) => Some(current),
+            Slot::Elsewhere if self.copies.is_pinned(topic.id, index) => return,
             Slot::Elsewhere => None,
             Slot::Offline => return,
         };

@@ -234,6 +234,7 @@ impl Controller {
         for record in altered.iter().chain(omitted) {
             self.check_min_isr_change(record)?;
             users::check_id(record)?;
+            crate::controller::trash::check_setting(record)?;
             crate::controller::topic_policy::check_setting(record)?;
             self.check_demotion(record)?;
             if !target.is_new && existing.get(&record.name) != record.value.as_ref() {

@@ -24,10 +24,7 @@ impl Controller {
         let own = key_of(configs.get(ENCRYPTION_KEY));
         let default =
             Some(&*self.settings.server.encryption.default_key).filter(|it| !it.is_empty());
-        let of_tenant = tenant_of_topic(topic).and_then(|tenant| {
-            let setting = config::tenant::setting_name(tenant, ENCRYPTION_KEY);
-            key_of(self.image.configs.value(ResourceType::Broker, "", &setting))
-        });
+        let of_tenant = self.key_of_tenant(topic);
         let Some(key) = of_tenant.or(own).or(default) else { return Ok(()) };
         if own.is_some_and(|own| own != key) {
             return Err(invalid_config(format!(
@@ -50,6 +47,26 @@ impl Controller {
         let key = declared.map_or_else(|| Str::from(inherited(key)), Str::copy_from);
         configs.insert(Str::from_static(ENCRYPTION_KEY), key);
         Ok(())
+    }
+
+    fn key_of_tenant(&self, topic: &str) -> Option<&str> {
+        let setting = config::tenant::setting_name(tenant_of_topic(topic)?, ENCRYPTION_KEY);
+        key_of(self.image.configs.value(ResourceType::Broker, "", &setting))
+    }
+
+    /// A restored topic keeps its encryption, and must not outlast the key of its tenant.
+    pub(in crate::controller) fn check_restored_key(
+        &self,
+        topic: &str,
+        configs: &ConfigMap,
+    ) -> Result<()> {
+        match self.key_of_tenant(topic) {
+            Some(key) if key_of(configs.get(ENCRYPTION_KEY)) != Some(key) => {
+                let text = format!("The topic is not encrypted with its tenant's key {key}.");
+                Err(invalid_config(text))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Checks a change of a setting of an existing resource, which had the value `before`.

@@ -1,0 +1,107 @@
+//! The extension of DescribeCluster that lists deleted topics, with this broker's copies of them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use log::{TrashKind, TrashedLog};
+use metadata::controller::TRASH_PARTITIONS_MAX;
+use metadata::{TrashState, TrashedTopic};
+use requests::{Operation, Resource};
+use wire::extension::Extension as _;
+use wire::extensions::list_trash_response::TrashEntry;
+use wire::extensions::{ListTrashRequest, ListTrashResponse};
+use wire::messages::DescribeClusterResponse;
+use wire::{Str, Uuid};
+
+use crate::request::Request;
+
+/// The most topics whose sizes one request checks.
+const CHECKED_MAX: usize = 10_000;
+
+pub(super) async fn add(
+    request: &Request,
+    message: ListTrashRequest,
+    response: &mut DescribeClusterResponse,
+) {
+    let is_supported = request.image.broker_without_trash().is_none();
+    let retention_ms = request.broker.config().log_manager.trash_retention_ms;
+    let mut list = ListTrashResponse {
+        retention_ms: if is_supported { retention_ms } else { 0 },
+        ..ListTrashResponse::default()
+    };
+    if message.topics.is_empty() {
+        list.entries = entries(request);
+    } else {
+        list.too_large = too_large(request, message.topics).await;
+    }
+    for (tag, value) in list.to_tags().unwrap_or_default().as_slice() {
+        response.unknown_tagged_fields.push(*tag, value.clone());
+    }
+}
+
+fn entries(request: &Request) -> Vec<TrashEntry> {
+    let mut entries = BTreeMap::<Uuid, TrashEntry>::new();
+    let trash = &request.image.trash;
+    entries.extend(trash.iter().filter_map(|it| Some((it.id, entry(request, it)?))));
+    for dir in request.broker.replicas.dirs().dirs().iter().filter(|dir| !dir.is_offline()) {
+        for item in dir.trash_items().iter().filter(|it| it.kind != TrashKind::Segments) {
+            if let Some(copy) = TrashedLog::at(dir, &item.path)
+                && let Some(entry) = entries.get_mut(&item.topic_id)
+                && let Some(topic) = trash.get(item.topic_id)
+                && let Some(partition) = topic.partitions.get(copy.partition as usize)
+            {
+                entry.size += item.bytes as i64;
+                if partition.candidates().contains(&request.broker.node_id) {
+                    entry.copies.push(copy.partition);
+                }
+            }
+        }
+    }
+    entries.into_values().collect()
+}
+
+/// `None` if the client may not know of the topic.
+fn entry(request: &Request, topic: &TrashedTopic) -> Option<TrashEntry> {
+    let name = request.local_name(&topic.name).filter(|_| may_describe(request, &topic.name))?;
+    let deleted_by = match request.access.tenant() {
+        None => topic.deleted_by.clone(),
+        Some(tenant) if tenant.name != topic.tenant => return None,
+        Some(tenant) => {
+            let user = topic.deleted_by.strip_prefix("User:").and_then(|it| tenant.local_user(it));
+            user.map(|it| Str::from(format!("User:{it}"))).unwrap_or_default()
+        }
+    };
+    Some(TrashEntry {
+        topic_id: topic.id,
+        name: Str::copy_from(name),
+        deleted_ms: topic.deleted_ms,
+        deleted_by,
+        partitions: topic.partitions.len() as i32,
+        is_restoring: topic.state == TrashState::Restoring,
+        ..TrashEntry::default()
+    })
+}
+
+async fn too_large(request: &Request, names: Vec<Str>) -> Vec<Str> {
+    let mut topics = Vec::new();
+    for name in names.into_iter().take(CHECKED_MAX) {
+        let stored = request.access.tenant().map_or_else(|| name.clone(), |it| it.stored(&name));
+        if let Some(topic) = request.image.topics.by_name(&stored)
+            && may_describe(request, &stored)
+        {
+            topics.push((name, Arc::clone(topic)));
+        }
+    }
+    let replicas = Arc::clone(&request.broker.replicas);
+    let check = move || -> Vec<Str> {
+        topics.retain(|(_, topic)| {
+            topic.partition_count() > TRASH_PARTITIONS_MAX || !replicas.fits_in_trash(&topic.name)
+        });
+        topics.into_iter().map(|it| it.0).collect()
+    };
+    request.broker.env.blocking(check).await
+}
+
+fn may_describe(request: &Request, topic: &str) -> bool {
+    request.may_unlogged(Operation::Describe, Resource::Topic(topic))
+}

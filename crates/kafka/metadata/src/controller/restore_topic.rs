@@ -1,0 +1,158 @@
+//! Restores a topic from the trash.
+//!
+//! **Invariant:** the topic is created only after brokers have pinned, recovered and reported their
+//! copies. So a replica that has evicted or lost records neither leads nor is in the ISR.
+
+use wire::stored::metadata::{MetadataRecord, TopicRecord};
+use wire::{Str, Uuid};
+
+use super::error::{Error, Reason, Result};
+use super::tenants::{Counted, TenantUsage};
+use super::topic_policy::TopicPolicy;
+use super::trash::state_record;
+use super::{Controller, Decision};
+use crate::CopyReport;
+use crate::image::{Partition, TrashState, TrashedPartition, TrashedTopic};
+
+/// After this long, a restore does without the brokers that have not reported.
+const REPORT_TIMEOUT_MS: i64 = 60_000;
+
+#[derive(Clone, Debug)]
+pub struct RestoreTopic {
+    pub id: Uuid,
+    pub name: Str,
+    pub validate_only: bool,
+    pub now_ms: i64,
+}
+
+impl Controller {
+    /// Takes the next step of a restore. The response is `RequestTimedOut` until the brokers have
+    /// reported; the client then repeats its request. `authorize` gets the topic's old name.
+    ///
+    /// # Errors
+    /// The topic is not in the trash, or cannot have that name.
+    pub fn restore_topic(
+        &self,
+        request: &RestoreTopic,
+        authorize: &dyn Fn(&str) -> Result<()>,
+    ) -> Result<Decision<Result<()>>> {
+        let RestoreTopic { id, name, now_ms, .. } = request;
+        let is_done = self.image.topics.id(name) == Some(*id);
+        let entry = if is_done { self.image.trash.entry(*id) } else { self.image.trash.get(*id) };
+        let entry = entry.filter(|it| !self.has_lost_tenant(it)).ok_or_else(not_in_trash)?;
+        authorize(&entry.name)?;
+        if is_done {
+            return Ok(Decision::read_only(Ok(())));
+        }
+        self.check_restore(entry, name)?;
+        let is_restoring = entry.state == TrashState::Restoring;
+        let pending = Error::new(Reason::RequestTimedOut, "The brokers are checking their copies.");
+        let has_time = now_ms.saturating_sub(entry.changed_ms) < REPORT_TIMEOUT_MS;
+        if is_restoring && has_time && self.awaits_copies(entry) {
+            return Ok(Decision::read_only(Err(pending)));
+        }
+        if request.validate_only {
+            return Ok(Decision::read_only(Ok(())));
+        }
+        let (mut records, state, response) = if is_restoring {
+            match self.restore_records(entry, name) {
+                Ok(records) => (records, TrashState::Restored, Ok(())),
+                Err(error) => (Vec::new(), TrashState::Deleted, Err(error)),
+            }
+        } else {
+            (Vec::new(), TrashState::Restoring, Err(pending))
+        };
+        records.push(state_record(entry, state, *now_ms));
+        Ok(Decision::atomic(records, response))
+    }
+
+    fn check_restore(&self, entry: &TrashedTopic, name: &str) -> Result<()> {
+        let refuse = |text: String| Err(Error::new(Reason::PolicyViolation, text));
+        self.check_new_name(name)?;
+        self.check_case(name, &Vec::new())?;
+        if let Some(broker) = self.image.broker_without_trash() {
+            return refuse(format!(
+                "Broker {broker} has no trash: it runs Apache Kafka or an older Ottla."
+            ));
+        }
+        if name != entry.name.as_str() {
+            TopicPolicy::new(self).check_name(name)?;
+            if system_topics::find(name).is_some() || name == system_topics::CLUSTER_METADATA {
+                return refuse("The new name is that of a system topic.".to_owned());
+            }
+        }
+        if self.tenant_with_topic(name) != entry.tenant {
+            return refuse("A restore cannot move a topic into or out of a tenant.".to_owned());
+        }
+        self.check_restored_key(name, &entry.configs)?;
+        let added = [(Counted::Topics, 1), (Counted::Partitions, entry.partitions.len())];
+        TenantUsage::new(&self.image).add(self.image.tenants.owner(name), &added)
+    }
+
+    fn awaits_copies(&self, entry: &TrashedTopic) -> bool {
+        (0..).zip(&entry.partitions).any(|(index, partition)| {
+            partition.candidates().iter().any(|id| {
+                self.image.cluster.is_active(*id)
+                    && self.log_reports.of_copy(*id, entry, index).is_none()
+            })
+        })
+    }
+
+    fn restore_records(&self, entry: &TrashedTopic, name: &Str) -> Result<Vec<MetadataRecord>> {
+        let topic = TopicRecord { name: name.clone(), topic_id: entry.id, ..Default::default() };
+        let mut records = vec![MetadataRecord::Topic(topic)];
+        records.extend(entry.config_records(name).into_iter().map(MetadataRecord::Config));
+        let options = self.image.features.record_options();
+        for (index, old) in (0..).zip(&entry.partitions) {
+            let Some(partition) = self.restored_partition(entry, index, old) else {
+                let text = format!(
+                    "No complete copy of partition {index} is available. Its brokers {:?} are \
+                     down, lack its encryption key, or have evicted it for disk space.",
+                    old.candidates()
+                );
+                return Err(Error::new(Reason::PolicyViolation, text));
+            };
+            records.push(MetadataRecord::Partition(partition.to_record(entry.id, index, options)));
+        }
+        Ok(records)
+    }
+
+    /// The longest copy leads. It has all committed records if any in-sync copy is intact. Without
+    /// one, all copies must be compared, as after a power loss of all replicas.
+    fn restored_partition(
+        &self,
+        entry: &TrashedTopic,
+        index: i32,
+        old: &TrashedPartition,
+    ) -> Option<Partition> {
+        let mut copies = Vec::new();
+        for id in old.replicas.iter().filter(|id| old.candidates().contains(id)) {
+            if self.image.cluster.is_active(*id)
+                && let Some(CopyReport::Found { end, is_intact }) =
+                    self.log_reports.of_copy(*id, entry, index)
+            {
+                copies.push((*id, end, is_intact && old.in_sync.contains(id)));
+            }
+        }
+        if copies.len() < old.candidates().len() && !copies.iter().any(|it| it.2) {
+            return None;
+        }
+        // Of equal copies the last one wins, which is the preferred replica.
+        let (leader, longest, _) = *copies.iter().rev().max_by_key(|it| (it.1, it.2))?;
+        let isr = copies.iter().filter(|it| it.2 || it.1 == longest).map(|it| it.0).collect();
+        let directories = old.replicas.iter().map(|id| self.default_directory(*id)).collect();
+        Some(Partition {
+            leader,
+            leader_epoch: entry.leader_epoch,
+            partition_epoch: entry.partition_epoch.saturating_add(1),
+            adding_replicas: old.adding_replicas.clone(),
+            removing_replicas: old.removing_replicas.clone(),
+            ..Partition::new(old.replicas.clone(), directories, isr)
+        })
+    }
+}
+
+/// Also the error for a topic that the client may not know of.
+pub fn not_in_trash() -> Error {
+    Error::new(Reason::UnknownTopicId, "The topic is not in the trash.")
+}

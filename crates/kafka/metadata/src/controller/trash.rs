@@ -1,0 +1,200 @@
+//! Adds deleted topics to the trash, and removes them: on request, by age, and above its bounds.
+
+use sorting::SharedSort as _;
+use wire::stored::metadata::{ConfigRecord, MetadataRecord};
+use wire::{Str, Uuid};
+
+use super::error::{Error, Reason, Result};
+use super::{Controller, Decision, DeletedTopic, RECORDS_PER_REQUEST_MAX, TopicRights};
+use crate::image::{
+    ConfigMap, ResourceType, STATE_FIELD, TenantState, Topic, TransactionOutcome, TrashImage,
+    TrashState, TrashedPartition, TrashedTopic,
+};
+
+const TOPICS_MAX: usize = 1_000;
+/// The most partitions of all topics in the trash.
+pub const TRASH_PARTITIONS_MAX: usize = 20_000;
+/// The most bytes that entries add to the batch of a deletion.
+const BATCH_BYTES_MAX: usize = 4 << 20;
+/// Copies stay pinned for at most this long if the client of a restore goes away.
+const RESTORING_MAX_MS: i64 = 90_000;
+
+impl Controller {
+    /// Adds an entry for each topic that `decision` deletes.
+    pub fn keep_in_trash(&self, decision: &mut Decision<Vec<DeletedTopic>>, by: &Str, now_ms: i64) {
+        if self.trash_retention_ms() == 0 || self.image.broker_without_trash().is_some() {
+            return;
+        }
+        let deleted = decision.response.iter().filter(|it| it.result.is_ok());
+        let topics = deleted.filter_map(|it| self.image.topics.by_id(it.topic.id));
+        let mut bytes = 0;
+        for entry in topics.filter_map(|it| self.trash_entry(it, by, now_ms)).take(TOPICS_MAX) {
+            let description = entry.encode_description();
+            bytes += description.iter().map(String::len).sum::<usize>();
+            if bytes > BATCH_BYTES_MAX {
+                return;
+            }
+            decision.records.extend(self.image.trash.removal(entry.id));
+            for (nth, value) in description.into_iter().enumerate() {
+                let record = TrashImage::record(entry.id, &nth.to_string(), Some(value.into()));
+                decision.records.push(record);
+            }
+            decision.records.push(state_record(&entry, TrashState::Deleted, now_ms));
+        }
+    }
+
+    fn trash_entry(&self, topic: &Topic, by: &Str, now_ms: i64) -> Option<TrashedTopic> {
+        let partitions = || topic.partitions().map(|(_, partition)| partition);
+        let configs = self.image.configs.of(ResourceType::Topic, &topic.name);
+        let entry = TrashedTopic {
+            id: topic.id,
+            name: topic.name.clone(),
+            tenant: self.tenant_with_topic(&topic.name),
+            deleted_ms: now_ms,
+            deleted_by: by.clone(),
+            leader_epoch: partitions().map(|it| it.leader_epoch).max()?,
+            partition_epoch: partitions().map(|it| it.partition_epoch).max()?,
+            configs: configs.map(|it| ConfigMap::clone(it)).unwrap_or_default(),
+            partitions: partitions().map(TrashedPartition::of).collect(),
+            ..TrashedTopic::default()
+        };
+        // Coordinators create their topics again at once, and must not go back to an earlier state.
+        let is_kept = !system_topics::is_of_coordinator(&topic.name)
+            && entry.partitions.len() <= TRASH_PARTITIONS_MAX
+            && !self.has_lost_tenant(&entry);
+        is_kept.then_some(entry)
+    }
+
+    /// The tenant whose data a topic of this name has; empty if there is none.
+    pub(super) fn tenant_with_topic(&self, name: &str) -> Str {
+        let owner = || self.image.tenants.owner(name).map(|it| it.name.clone());
+        system_topics::tenant_of(name).map(Str::copy_from).or_else(owner).unwrap_or_default()
+    }
+
+    pub(super) fn has_lost_tenant(&self, entry: &TrashedTopic) -> bool {
+        !entry.tenant.is_empty()
+            && self
+                .image
+                .tenants
+                .get(&entry.tenant)
+                .is_none_or(|it| it.state == TenantState::Deleted)
+    }
+
+    /// Erases the topics that `decision` did not find by their IDs, because they are in the trash.
+    pub fn erase_from_trash(
+        &self,
+        decision: &mut Decision<Vec<DeletedTopic>>,
+        rights: &dyn Fn(&str) -> TopicRights,
+    ) {
+        for deleted in &mut decision.response {
+            if deleted.result.as_ref().is_err_and(|it| it.reason == Reason::UnknownTopicId)
+                && let Some(entry) = self.image.trash.get(deleted.topic.id)
+            {
+                deleted.result = match rights(&entry.name) {
+                    TopicRights::Delete => {
+                        decision.records.extend(self.image.trash.removal(entry.id));
+                        deleted.topic.name = Some(entry.name.clone());
+                        Ok(())
+                    }
+                    TopicRights::Describe => Err(Error::standard(Reason::TopicAuthorizationFailed)),
+                    TopicRights::None => continue,
+                };
+            }
+        }
+    }
+
+    /// Stores how a transaction has ended that may be open in deleted topics.
+    ///
+    /// # Errors
+    /// `TopicAlreadyExists` if one of them is back under its name, and takes the marker itself.
+    pub fn store_outcome(
+        &self,
+        topic_ids: &[Uuid],
+        producer_id: i64,
+        outcome: TransactionOutcome,
+    ) -> Result<Decision<()>> {
+        let (mut records, field) = (Vec::new(), format!("p{producer_id}"));
+        for entry in topic_ids.iter().take(TOPICS_MAX).filter_map(|id| self.image.trash.entry(*id))
+        {
+            if self.image.topics.id(&entry.name) == Some(entry.id) {
+                return Err(Error::standard(Reason::TopicAlreadyExists));
+            }
+            if entry.lacks_outcome(producer_id) {
+                records.push(TrashImage::record(entry.id, &field, Some(outcome.encode().into())));
+            }
+        }
+        Ok(Decision::atomic(records, ()))
+    }
+
+    /// The wall time at which [`Self::expire_trash`] has work.
+    pub fn trash_due_ms(&self) -> Option<i64> {
+        self.image.trash.entries().next()?;
+        let retention_ms = self.trash_retention_ms();
+        let (mut topics, mut partitions, mut due_ms) = (0, 0, i64::MAX);
+        for entry in self.image.trash.entries() {
+            topics += 1;
+            partitions += entry.partitions.len();
+            due_ms = due_ms.min(self.entry_due_ms(entry, retention_ms));
+        }
+        Some(if is_too_much(topics, partitions) { i64::MIN } else { due_ms })
+    }
+
+    /// Removes the entries that have expired or exceed the bounds, and ends abandoned restores.
+    pub fn expire_trash(&self, now_ms: i64) -> Decision<()> {
+        let retention_ms = self.trash_retention_ms();
+        let mut entries: Vec<_> =
+            self.image.trash.entries().map(|it| (!it.is_routine(), it)).collect();
+        entries.shared_sort_by_key(|it| (it.0, it.1.changed_ms));
+        let (mut topics, mut partitions, mut records) = (0, 0, Vec::new());
+        for (_, entry) in entries.into_iter().rev() {
+            let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
+            if is_due && entry.state == TrashState::Restoring {
+                records.push(state_record(entry, TrashState::Deleted, now_ms));
+            } else if is_due || is_too_much(topics + 1, partitions + entry.partitions.len()) {
+                records.extend(self.image.trash.removal(entry.id));
+            } else {
+                topics += 1;
+                partitions += entry.partitions.len();
+            }
+            if records.len() >= RECORDS_PER_REQUEST_MAX {
+                break;
+            }
+        }
+        Decision::atomic(records, ())
+    }
+
+    fn entry_due_ms(&self, entry: &TrashedTopic, retention_ms: i64) -> i64 {
+        match entry.state {
+            _ if retention_ms == 0 || self.has_lost_tenant(entry) => i64::MIN,
+            TrashState::Deleted => entry.deleted_ms.saturating_add(retention_ms),
+            TrashState::Restoring => entry.changed_ms.saturating_add(RESTORING_MAX_MS),
+            TrashState::Restored if self.image.topics.by_id(entry.id).is_none() => i64::MIN,
+            TrashState::Restored => entry.changed_ms.saturating_add(retention_ms),
+        }
+    }
+
+    fn trash_retention_ms(&self) -> i64 {
+        let dynamic = self.image.configs.value(ResourceType::Broker, "", "trash.retention.ms");
+        let dynamic = dynamic.and_then(|it| it.trim().parse::<i64>().ok()).filter(|ms| *ms >= 0);
+        let configured = self.settings.server.log_manager.trash_retention_ms;
+        dynamic.unwrap_or(configured)
+    }
+}
+
+fn is_too_much(topics: usize, partitions: usize) -> bool {
+    topics > TOPICS_MAX || partitions > TRASH_PARTITIONS_MAX
+}
+
+/// Each restore takes a new leader epoch, so that the reports of an earlier attempt do not count.
+pub(super) fn state_record(entry: &TrashedTopic, state: TrashState, now_ms: i64) -> MetadataRecord {
+    let leader_epoch = entry.leader_epoch.saturating_add(i32::from(state == TrashState::Restoring));
+    TrashImage::record(entry.id, STATE_FIELD, Some(state.encode(now_ms, leader_epoch).into()))
+}
+
+/// A client that could alter an entry could rename it to a topic that it may read.
+pub(super) fn check_setting(record: &ConfigRecord) -> Result<()> {
+    if TrashImage::field_of(record).is_none() {
+        return Ok(());
+    }
+    Err(Error::new(Reason::InvalidConfig, format!("Only the controller sets {}.", record.name)))
+}

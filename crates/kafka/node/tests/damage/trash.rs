@@ -1,0 +1,178 @@
+//! Deleted topics return from the trash, whatever has happened to some of their copies.
+
+use client_core::{Admin, Error};
+use wire::Uuid;
+
+use super::*;
+
+fn admin(world: &World<'_>) -> Admin {
+    Admin::new(&connect(&world.env, "n2:9092"))
+}
+
+async fn delete(world: &World<'_>) -> Uuid {
+    let id = world.image().topics.id(&TOPIC).expect("the topic");
+    let mut results = admin(world).delete_topics(&[TOPIC]).await.expect("a response");
+    results.remove(0).1.expect("a deletion");
+    world.pass(2).await;
+    id
+}
+
+async fn restore(world: &World<'_>, id: Uuid, name: &'static str) -> Result<(), ErrorCode> {
+    let restored = admin(world).restore_topic(id, &name.into(), false).await;
+    world.pass(2).await;
+    restored.map_err(|error| match error {
+        Error::Refused { code, .. } => code,
+        other => panic!("{other}"),
+    })
+}
+
+/// The directories of a node that are in the trash or wait for their removal.
+fn copies(world: &World<'_>, id: usize) -> Vec<String> {
+    let entries = world.host(id).disk().files().read_dir("/data").expect("a directory");
+    entries.into_iter().map(|it| it.name).filter(|name| name.ends_with("-delete")).collect()
+}
+
+#[test]
+fn a_topic_returns_on_all_replicas_also_on_one_that_was_down_throughout() {
+    with_topic(&[("retention.ms", "123456789")], async |world| {
+        let mut keys = world.fill(0..5).await;
+        world.stop(1).await;
+        keys.extend(world.fill(5..6).await);
+        let (configs, id) = (world.image().configs, delete(world).await);
+        let listed = admin(world).list_trash().await.expect("a list").topics.remove(0);
+        assert!(
+            listed.id == id && listed.missing_partitions.is_empty() && listed.bytes > 3_000_000
+        );
+        assert!(
+            world.metrics(2).await.contains("ottla_log_trash_bytes{logDirectory=\"/data\"} 150")
+        );
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        assert_eq!(world.state(), (2, vec![2, 3]));
+        assert_eq!((world.image().topics.id("t"), world.image().configs), (Some(id), configs));
+        keys.extend(world.fill(6..7).await);
+        world.start(&[1]).await;
+        world.await_state(60, 1, &[1, 2, 3]).await;
+        world.assert_everywhere(0, &keys).await;
+        assert!((1..=3).all(|id| copies(world, id).is_empty()));
+    });
+}
+
+#[test]
+fn a_copy_that_was_evicted_or_has_lost_records_does_not_lead() {
+    with_topic(&[], async |world| {
+        let keys = world.fill(0..6).await;
+        let first = connect(&world.env, "n1:9092");
+        set_config(&first, OF_BROKERS, "1", "trash.max.disk.percent", "0").await;
+        let id = delete(world).await;
+        assert!(copies(world, 1).is_empty());
+        let last = format!("/data/{}/00000000000000000004.log", copies(world, 2)[0]);
+        world.host(2).disk().files().write_atomically(last, b"").expect("a file");
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        world.pass(10).await;
+        world.assert_everywhere(0, &keys).await;
+    });
+}
+
+#[test]
+fn the_trash_survives_crashes_and_is_filled_by_a_node_that_missed_the_deletion() {
+    with_topic(&[], async |world| {
+        let keys = world.fill(0..6).await;
+        world.stop(3).await;
+        let id = delete(world).await;
+        world.host(1).power_loss();
+        world.host(2).kill();
+        world.start(&[1, 2, 3]).await;
+        assert_eq!(copies(world, 3).len(), 1);
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        world.pass(10).await;
+        world.assert_everywhere(0, &keys).await;
+    });
+}
+
+#[test]
+fn a_topic_whose_name_is_taken_returns_under_another() {
+    with_topic(&[], async |world| {
+        let keys = world.fill(0..2).await;
+        let id = delete(world).await;
+        create_assigned(admin(world).cluster(), TOPIC, &[1, 2, 3]).await;
+        assert_eq!(restore(world, id, "t").await, Err(ErrorCode::TopicAlreadyExists));
+        assert_eq!(restore(world, id, "old").await, Ok(()));
+        assert!(admin(world).erase_trash(id).await.is_err(), "it is no longer in the trash");
+        assert_eq!(world.image().topics.id("old"), Some(id));
+        world.assert_everywhere(0, &[]).await;
+        admin(world).erase_topics(&[TOPIC]).await.expect("a response");
+        admin(world).delete_topics(&["old".into()]).await.expect("a response");
+        assert_eq!(world.image().trash.iter().count(), 1);
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        world.assert_everywhere(0, &keys).await;
+    });
+}
+
+#[test]
+fn the_trash_gives_way_before_a_write_is_rejected_and_an_evicted_topic_stays_deleted() {
+    with_topic(&[], async |world| {
+        world.fill(0..8).await;
+        assert_eq!(world.configure(OF_BROKERS, "trash.max.disk.percent", Some("100")).await, 0);
+        let id = delete(world).await;
+        let leader = connect(&world.env, "n1:9092");
+        create_assigned(&leader, TOPIC, &[1, 2, 3]).await;
+        world.hosts.iter().for_each(|host| host.disk().set_room(3_000_000));
+        for _ in 0..7 {
+            produce(&leader, &"v".repeat(VALUE_BYTES)).await;
+        }
+        let listed = admin(world).list_trash().await.expect("a list").topics.remove(0);
+        assert_eq!(listed.missing_partitions, [0]);
+        assert_eq!(restore(world, id, "old").await, Err(ErrorCode::PolicyViolation));
+        assert_eq!(world.image().topics.id("old"), None);
+        let too_large = admin(world).too_large_for_trash(&[TOPIC]).await.expect("a response");
+        assert_eq!(too_large, Some(vec![TOPIC]));
+    });
+}
+
+#[test]
+fn expiry_and_erasure_leave_neither_files_nor_metadata() {
+    for erases in [false, true] {
+        with_topic(&[], async |world| {
+            assert_eq!(world.configure(OF_BROKERS, "trash.retention.ms", Some("20000")).await, 0);
+            let id = delete(world).await;
+            assert_eq!(copies(world, 1).len(), 1);
+            let forged = world.configure(OF_BROKERS, &format!("trash.topic.{id}.0"), None).await;
+            assert_eq!(forged, ErrorCode::InvalidConfig.code());
+            if erases {
+                admin(world).erase_trash(id).await.expect("an erasure");
+            } else {
+                world.pass(20).await;
+            }
+            assert_eq!(restore(world, id, "t").await, Err(ErrorCode::UnknownTopicId));
+            assert_eq!(*world.image().trash, metadata::TrashImage::default());
+            assert!((1..=3).all(|id| copies(world, id).is_empty()));
+        });
+    }
+}
+
+#[test]
+fn transactions_that_ended_while_the_topic_was_deleted_end_alike_in_it() {
+    with_topic(&[], async |world| {
+        let (cluster, mut producers) = (connect(&world.env, "n1:9092"), Vec::new());
+        for name in ["commits", "aborts"] {
+            let config =
+                ProducerConfig { transactional_id: Some(name.into()), ..Default::default() };
+            let producer = Producer::new(&cluster, config);
+            producer.init_transactions().await.expect("an ID");
+            producer.begin_transaction().expect("a transaction");
+            let record = ProducerRecord { topic: TOPIC, ..Default::default() };
+            producer.send(record).await.expect("room").settled().await.expect("an offset");
+            producers.push(producer);
+        }
+        let id = delete(world).await;
+        producers[0].commit_transaction().await.expect("a commit");
+        producers[1].abort_transaction().await.expect("an abort");
+        world.pass(2).await;
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        let request = FetchRequest { isolation_level: 1, ..fetch_request(0) };
+        let data = fetch_one(&connect(&world.env, "n1:9092"), &request).await;
+        let aborted =
+            Vec::from_iter(data.aborted_transactions.iter().flatten().map(|it| it.first_offset));
+        assert_eq!((data.last_stable_offset, aborted), (4, vec![1]));
+    });
+}

@@ -1,0 +1,48 @@
+//! Who may see and restore deleted topics, and how many are kept.
+
+use wire::ErrorCode::{PolicyViolation, UnknownTopicId};
+
+use super::*;
+
+async fn trashed(by: &Admin) -> Vec<String> {
+    let topics = by.list_trash().await.expect("a list").topics;
+    topics.iter().map(|it| format!("{} by {}", it.name, it.deleted_by)).collect()
+}
+
+#[test]
+fn the_trash_of_a_tenant_is_its_own_and_ends_with_it() {
+    with_tenants(AUTHORIZER, async |world| {
+        let (acme, names) = (world.user("acme/admin"), [Str::from("t")]);
+        let id = create(&acme, topic("t", 2)).await.expect("a topic");
+        acme.delete_topics(&names).await.expect("a response");
+        assert_eq!(trashed(&acme).await, ["t by User:admin"]);
+        for other in ["globex/admin", "acme/ann", "bob"].map(|name| world.user(name)) {
+            assert!(trashed(&other).await.is_empty());
+            assert!(other.restore_topic(id, &names[0], false).await.is_err());
+            assert_refused(other.erase_trash(id).await, UnknownTopicId, "");
+        }
+        let moved = world.operator.restore_topic(id, &"globex.t".into(), false).await;
+        assert_refused(moved, PolicyViolation, "tenant");
+        acme.restore_topic(id, &names[0], false).await.expect("a restore");
+        assert_eq!(topics(&acme).await, ["t"]);
+        acme.delete_topics(&names).await.expect("a response");
+        world.set("acme", &[("state", "deleted")]).await;
+        world.env.sleep(Duration::from_secs(1)).await;
+        assert!(trashed(&world.operator).await.is_empty());
+    });
+}
+
+#[test]
+fn routine_deletions_are_bounded_and_displace_no_other_topic() {
+    with_tenants(&[], async |world| {
+        let admin = &world.operator;
+        create(admin, topic("orders", 1)).await.expect("a topic");
+        admin.delete_topics(&["orders".into()]).await.expect("a response");
+        let names = Vec::from_iter((0..1_000).map(|nth| Str::from(format!("{nth}-repartition"))));
+        admin.create_topics(names.iter().map(|it| topic(it, 1)).collect()).await.expect("topics");
+        admin.delete_topics(&names).await.expect("a response");
+        world.env.sleep(Duration::from_secs(5)).await;
+        let kept = trashed(admin).await;
+        assert!(kept.len() == 1_000 && kept.iter().any(|it| it == "orders by User:node"));
+    });
+}

@@ -1,0 +1,308 @@
+//! This broker's copies of deleted topics, kept in step with the trash in the image.
+//!
+//! **Invariant:** a copy is either in the trash of its log directory, which may evict it, or pinned
+//! here. It is pinned before it is reported, and for as long as the image has its topic as being
+//! restored or as existing. After a start, all copies are pinned until the image was consulted.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use encryption::Wanted;
+use log::{Log, LogDirs, TopicPartition, TrashItem, TrashKind, TrashedLog};
+use metadata::{CopyReport, Image, LogReport, Topic, TrashState, TrashedTopic};
+use parking_lot::Mutex;
+use records::EndTxnMarker;
+use replica::TransactionEnd;
+use wire::Uuid;
+
+use super::leaderless::log_end;
+use super::{Replicas, Slot};
+use crate::partition::Partition;
+use crate::settings::TopicSettings;
+
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    /// By topic ID and partition index. Changed only under the `change` lock.
+    pinned: Mutex<BTreeMap<(Uuid, i32), Pinned>>,
+    reports: Mutex<Vec<LogReport>>,
+}
+
+#[derive(Debug)]
+struct Pinned {
+    copy: TrashedLog,
+    recovered: Option<Log>,
+    /// The data key that the recovery waits for.
+    wanted: Option<Wanted>,
+}
+
+impl Copies {
+    /// An interrupted move between directories leaves two copies. The larger one is kept.
+    pub(super) fn pin(&self, copy: TrashedLog) {
+        let mut new = Pinned { copy, recovered: None, wanted: None };
+        if let Some(mut other) = self.take(new.copy.topic_id, new.copy.partition) {
+            if other.copy.bytes() > new.copy.bytes() {
+                std::mem::swap(&mut other, &mut new);
+            }
+            other.discard();
+        }
+        self.put(new);
+    }
+
+    pub(super) fn is_pinned(&self, topic_id: Uuid, index: i32) -> bool {
+        self.pinned.lock().contains_key(&(topic_id, index))
+    }
+
+    fn take(&self, topic_id: Uuid, index: i32) -> Option<Pinned> {
+        self.pinned.lock().remove(&(topic_id, index))
+    }
+
+    fn put(&self, pinned: Pinned) {
+        self.pinned.lock().insert((pinned.copy.topic_id, pinned.copy.partition), pinned);
+    }
+
+    pub(super) fn wanted_keys(&self) -> Vec<Wanted> {
+        self.pinned.lock().values().filter_map(|it| it.wanted.clone()).collect()
+    }
+}
+
+impl Pinned {
+    fn recover(
+        &mut self,
+        settings: &TopicSettings,
+        replicas: &[i32],
+        now_ms: i64,
+    ) -> Result<Log, log::Error> {
+        let recovered = match self.recovered.take() {
+            Some(log) => Ok(log),
+            None => self.copy.load(Arc::clone(&settings.log), replicas.len() > 1, now_ms),
+        };
+        self.wanted = match &recovered {
+            Err(log::Error::NoKey { wanted, .. }) => wanted.as_deref().cloned(),
+            _ => None,
+        };
+        recovered
+    }
+
+    fn discard(self) {
+        self.copy.dir.discard(vec![self.copy.path()]);
+    }
+}
+
+impl Replicas {
+    /// Moves the logs of topics that were deleted while the broker was down to the trash. Call before
+    /// the logs are loaded, since their names do not lead to their settings. Blocks on disk I/O.
+    pub fn trash_before_load(dirs: &LogDirs, image: &Image, node_id: i32) {
+        let mut replicas = Vec::new();
+        for entry in image.trash.entries().filter(|it| image.topics.id(&it.name) != Some(it.id)) {
+            let here = (0..).zip(&entry.partitions).filter(|it| it.1.replicas.contains(&node_id));
+            replicas.extend(here.map(|it| (TopicPartition::new(&*entry.name, it.0), entry.id)));
+        }
+        dirs.trash_unloaded(&replicas);
+    }
+
+    /// The reports for the restores that are in progress.
+    pub fn copy_reports(&self) -> Vec<LogReport> {
+        self.copies.reports.lock().clone()
+    }
+
+    /// Whether this broker's replicas of a topic would stay in the trash. Blocks on disk I/O.
+    pub fn fits_in_trash(&self, topic: &str) -> bool {
+        let percent = self.directory_settings().trash_max_disk_percent;
+        let slots = self.slots_of(topic).map(|it| it.1).unwrap_or_default();
+        self.dirs().dirs().iter().all(|dir| {
+            let here = slots.iter().filter_map(Slot::online).filter(|it| it.dir().is(dir));
+            let bytes: u64 = here.map(|it| it.lock().log.size()).sum();
+            bytes == 0 || dir.trash_fits(bytes, percent)
+        })
+    }
+
+    /// Removes the replica of a deleted topic, and pins its log. `before` precedes the deletion.
+    pub(super) fn move_to_trash(&self, replica: &Partition, before: &Image) {
+        self.remove_with(replica, &|state| {
+            let is_whole = self.is_registered_in(before) && !state.is_placeholder;
+            let (id, high_watermark) = (replica.topic_id(), state.replica.high_watermark());
+            self.copies.pin(self.dirs().trash(&state.log, id, high_watermark, is_whole)?);
+            Ok(())
+        });
+    }
+
+    /// Whether the controller has accounted for what this process may have lost before its start.
+    fn is_registered_in(&self, image: &Image) -> bool {
+        image.cluster.broker(self.node_id).is_some_and(|it| it.epoch == self.broker_epoch())
+    }
+
+    /// The topic, if it exists and has this partition on this broker.
+    pub(super) fn assigned<'a>(&self, image: &'a Image, id: Uuid, index: i32) -> Option<&'a Topic> {
+        let topic: &Topic = image.topics.by_id(id)?;
+        topic.partition(index)?.replicas.contains(&self.node_id).then_some(topic)
+    }
+
+    /// Pins the copies of the topics that are being restored, or exist again.
+    pub(super) fn pin_copies(&self, image: &Image) {
+        let is_needed = |item: &TrashItem| {
+            item.kind != TrashKind::Segments
+                && match image.trash.get(item.topic_id) {
+                    Some(entry) => entry.state == TrashState::Restoring,
+                    None => image.keeps_topic(item.topic_id),
+                }
+        };
+        for dir in self.dirs().dirs() {
+            let items = dir.trash_take_all(&is_needed);
+            let copies = items.iter().filter_map(|item| TrashedLog::at(dir, &item.path));
+            copies.for_each(|copy| self.copies.pin(copy));
+        }
+    }
+
+    /// Takes the log and high watermark of a restored replica out of the trash. `None` if the replica
+    /// is to start empty.
+    pub(super) fn restore_copy(
+        &self,
+        topic: &Topic,
+        name: &TopicPartition,
+        settings: &TopicSettings,
+    ) -> Option<Result<(Log, i64), log::Error>> {
+        let partition = topic.partition(name.partition)?;
+        let mut pinned = self.copies.take(topic.id, name.partition)?;
+        self.forget_checkpoints(&pinned.copy.dir, name);
+        let recovered = pinned.recover(settings, &partition.replicas, self.context.wall_ms());
+        match recovered.and_then(|log| pinned.copy.restore(log, name)) {
+            Ok(mut log) => {
+                log.set_settings(Arc::clone(&settings.log));
+                let (start, end) = (log.log_start_offset(), log.log_end_offset());
+                Some(Ok((log, pinned.copy.high_watermark().clamp(start, end))))
+            }
+            Err(error)
+                if partition.has_leader()
+                    && !partition.isr.contains(&self.node_id)
+                    && !partition.eligible_leader_replicas.contains(&self.node_id) =>
+            {
+                tracing::warn!("cannot restore {name}; fetching it from its leader: {error}");
+                pinned.discard();
+                None
+            }
+            Err(error) => {
+                self.copies.put(pinned);
+                Some(Err(error))
+            }
+        }
+    }
+
+    /// Releases the copies that no restore needs, applies the limits of the trash, and does this
+    /// broker's part in restores. Call under the `change` lock, after replicas were placed.
+    pub(super) fn follow_trash(&self, image: &Image) {
+        self.release_copies(image);
+        let settings = self.directory_settings();
+        let expired_ms = self.context.expiry_ms().saturating_sub(settings.trash_retention_ms);
+        for dir in self.dirs().dirs() {
+            dir.trash_erase(|item| {
+                !image.keeps_topic(item.topic_id)
+                    || (item.kind == TrashKind::Segments && item.deleted_ms <= expired_ms)
+            });
+            dir.trash_trim(settings.trash_max_disk_percent);
+        }
+        let mut reports = Vec::new();
+        for entry in image.trash.iter().filter(|it| it.state == TrashState::Restoring) {
+            self.report_copies(image, entry, &mut reports);
+        }
+        *self.copies.reports.lock() = reports;
+        if !self.copies.wanted_keys().is_empty() {
+            self.keys.is_wanted.notify_one();
+        }
+    }
+
+    fn release_copies(&self, image: &Image) {
+        let all = std::mem::take(&mut *self.copies.pinned.lock());
+        for ((topic_id, index), pinned) in all {
+            let is_offline = |topic: &Topic| self.slot(&topic.name, index).online().is_none();
+            match image.trash.get(topic_id) {
+                Some(entry) if entry.state == TrashState::Deleted => {
+                    pinned.copy.dir.trash_put(TrashItem {
+                        path: pinned.copy.path(),
+                        topic_id,
+                        deleted_ms: entry.deleted_ms,
+                        bytes: pinned.copy.bytes(),
+                        kind: if entry.is_routine() {
+                            TrashKind::Routine
+                        } else {
+                            TrashKind::Topic
+                        },
+                    });
+                }
+                None if !self.assigned(image, topic_id, index).is_some_and(is_offline) => {
+                    pinned.discard();
+                }
+                _ => self.copies.put(pinned),
+            }
+        }
+    }
+
+    fn report_copies(&self, image: &Image, entry: &TrashedTopic, reports: &mut Vec<LogReport>) {
+        let settings = self.settings_of(&image.with_configs_of(entry), &entry.name);
+        for (index, partition) in (0..).zip(&entry.partitions) {
+            if !partition.candidates().contains(&self.node_id) {
+                continue;
+            }
+            let Some(mut pinned) = self.copies.take(entry.id, index) else {
+                reports.push(CopyReport::Missing.encode(entry, index));
+                continue;
+            };
+            match pinned.recover(&settings, &partition.replicas, self.context.wall_ms()) {
+                Ok(log) => {
+                    let (end, is_intact) = (log_end(&log), pinned.copy.is_intact(&log));
+                    reports.push(CopyReport::Found { end, is_intact }.encode(entry, index));
+                    pinned.recovered = Some(log);
+                }
+                Err(_) if pinned.wanted.is_some() => {}
+                Err(error) => {
+                    tracing::warn!("cannot recover {}-{index} in the trash: {error}", entry.name);
+                    reports.push(CopyReport::Missing.encode(entry, index));
+                }
+            }
+            self.copies.put(pinned);
+        }
+    }
+
+    /// Writes the transaction markers that restored partitions have missed, where this broker leads.
+    pub(super) fn write_missed_markers(&self, image: &Image) {
+        // An earlier image may show leaderships of the previous process.
+        if !self.is_registered_in(image) {
+            return;
+        }
+        for entry in image.trash.entries().filter(|it| !it.outcomes.is_empty()) {
+            let Some(topic) = image.topics.by_id(entry.id) else { continue };
+            for (index, _) in topic.partitions().filter(|it| it.1.leader == self.node_id) {
+                if let Slot::Online(replica) = self.slot(&topic.name, index) {
+                    end_transactions(&replica, entry, self.context.wall_ms());
+                }
+            }
+        }
+    }
+}
+
+/// Ends the transactions that began before the restore, and whose outcome is known.
+fn end_transactions(replica: &Partition, entry: &TrashedTopic, now_ms: i64) {
+    let state = replica.lock();
+    let epochs = state.log.leader_epochs();
+    let is_old = |offset: i64| {
+        let epoch = epochs.epoch_for_offset(offset).or_else(|| Some(epochs.earliest()?.epoch));
+        epoch.is_some_and(|epoch| epoch < entry.leader_epoch)
+    };
+    let producers = state.log.producers().active();
+    let open: Vec<_> =
+        producers.filter(|it| it.current_txn_first_offset.is_some_and(is_old)).collect();
+    drop(state);
+    for producer in open {
+        let Some(outcome) = entry.outcomes.get(&producer.producer_id) else { continue };
+        let (committed, coordinator_epoch) = (outcome.committed, outcome.coordinator_epoch);
+        let end = TransactionEnd {
+            producer_id: producer.producer_id,
+            producer_epoch: outcome.producer_epoch,
+            marker: EndTxnMarker { committed, coordinator_epoch },
+            transaction_version: outcome.transaction_version,
+        };
+        // Tried again when the ISR changes, and periodically.
+        if let Err(error) = replica.append_transaction_end(&end, None, now_ms) {
+            tracing::info!("cannot yet end a transaction in the restored {replica:?}: {error}");
+        }
+    }
+}

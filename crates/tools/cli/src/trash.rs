@@ -1,0 +1,135 @@
+//! `ottla trash`.
+
+use clap::Subcommand;
+use client_core::DeletedTopic;
+use kafka_tools::error::Error;
+use wire::{ErrorCode, Str};
+
+use super::show::{Cell, Tint, age, bytes, counted, printable, titled_table};
+use super::{Context, Format};
+
+/// The commands for deleted topics.
+#[derive(Debug, Subcommand)]
+pub enum TrashCommand {
+    /// Lists the deleted topics, the newest first. This is the default command.
+    List,
+    /// Restores a deleted topic with its ID, records and settings.
+    Restore {
+        /// The topic's name, or its ID if several had that name.
+        #[arg(allow_hyphen_values = true)]
+        topic: String,
+        /// Restores it under another name.
+        #[arg(long = "as", value_name = "NAME")]
+        new_name: Option<String>,
+    },
+    /// Erases a deleted topic now. This cannot be undone.
+    Erase {
+        /// A topic ID, or a name for all deleted topics that had it.
+        #[arg(allow_hyphen_values = true, required_unless_present = "all")]
+        topic: Option<String>,
+        /// Erases all deleted topics.
+        #[arg(long, conflicts_with = "topic")]
+        all: bool,
+    },
+}
+
+pub(super) async fn run(
+    command: Option<TrashCommand>,
+    context: &mut Context<'_>,
+) -> Result<(), Error> {
+    let trash = context.admin.list_trash().await?;
+    match command.unwrap_or(TrashCommand::List) {
+        TrashCommand::List => list(context, &trash.topics, trash.retention_ms),
+        TrashCommand::Restore { topic, new_name } => {
+            let found = find(trash.topics, &topic)?;
+            let [only] = &found[..] else {
+                return Err(Error::Refused(format!(
+                    "{} deleted topics had the name {topic}; use an ID from `ottla trash list`",
+                    found.len()
+                )));
+            };
+            restore(context, only, new_name).await
+        }
+        TrashCommand::Erase { topic, .. } => {
+            let topics = match topic {
+                Some(topic) => find(trash.topics, &topic)?,
+                None => trash.topics,
+            };
+            for topic in topics {
+                context.admin.erase_trash(topic.id).await?;
+                context.terminal.print_error(format!("erased {} ({})", topic.name, topic.id));
+            }
+            Ok(())
+        }
+    }
+}
+
+fn find(mut topics: Vec<DeletedTopic>, wanted: &str) -> Result<Vec<DeletedTopic>, Error> {
+    topics.retain(|it| it.name == wanted || wanted.parse().ok() == Some(it.id));
+    if topics.is_empty() {
+        return Err(Error::Refused(format!(
+            "{wanted} is not in the trash; see `ottla trash list`"
+        )));
+    }
+    Ok(topics)
+}
+
+fn list(
+    context: &mut Context<'_>,
+    topics: &[DeletedTopic],
+    retention_ms: i64,
+) -> Result<(), Error> {
+    if retention_ms == 0 {
+        context.terminal.print_error(
+            "deleted topics are not kept: trash.retention.ms is 0, or a broker runs Apache Kafka \
+             or an older Ottla",
+        );
+    }
+    let (now_ms, is_json) = (context.env.clock().wall_ms(), context.format == Format::Json);
+    let either = |number: i64, shown: Cell| if is_json { Cell::Number(number) } else { shown };
+    let rows = topics.iter().map(|topic| {
+        let expires_ms = topic.deleted_ms.saturating_add(retention_ms);
+        let status = match topic.missing_partitions.len() as i64 {
+            0 => Cell::from("restorable"),
+            count => Cell::Text(format!("no copy of {}", counted(count, "partition")))
+                .tinted(Some(Tint::Bad)),
+        };
+        vec![
+            Cell::from(topic.name.as_str()),
+            Cell::Text(topic.id.to_string()),
+            either(topic.bytes, Cell::Measure(bytes(topic.bytes))),
+            either(topic.deleted_ms, age(Some(now_ms.saturating_sub(topic.deleted_ms)))),
+            Cell::Text(printable(&topic.deleted_by)),
+            either(expires_ms, age(Some(expires_ms.saturating_sub(now_ms)))),
+            status,
+        ]
+    });
+    let columns = [
+        ("topic", "topic"),
+        ("id", "id"),
+        ("bytes", "size"),
+        ("deleted ms", "age"),
+        ("deleted by", "deleted by"),
+        ("expires ms", "expires in"),
+        ("status", "status"),
+    ];
+    titled_table(context, &columns, rows.collect())
+}
+
+async fn restore(
+    context: &mut Context<'_>,
+    topic: &DeletedTopic,
+    new_name: Option<String>,
+) -> Result<(), Error> {
+    let name = new_name.map_or_else(|| topic.name.clone(), Str::from);
+    match context.admin.restore_topic(topic.id, &name, false).await {
+        Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
+            return Err(Error::Refused(format!(
+                "another topic has the name {name}; add `--as NAME`, or delete that topic first"
+            )));
+        }
+        restored => restored?,
+    }
+    context.terminal.print_error(format!("restored {name}"));
+    Ok(())
+}
