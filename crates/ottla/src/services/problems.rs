@@ -10,7 +10,7 @@ use env::Env;
 use health::{Absence, Absences, Evaluator, Kind, Monitor, Problem, ProblemList, Query, Viewer};
 use job_status::{Endpoint, JobStatus};
 use metadata::Image;
-use node::{BrokerView, StartError};
+use node::{BrokerView, PendingMetrics, StartError};
 use parking_lot::Mutex;
 use requests::RequestContext;
 use security::{Operation, Resource};
@@ -68,12 +68,13 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             Box::pin(async move { responding.await.unwrap_or_default() })
         }),
     );
-    host.view.metrics.add_source(Box::new(move || {
+    host.view.metrics.add_source(move || {
         let scraping = scrape(scraped.clone());
-        Box::pin(async move {
-            scraping.await.as_deref().map(health::prometheus::metrics).unwrap_or_default()
-        })
-    }));
+        let page = Box::pin(async move {
+            scraping.await.map(|it| health::prometheus::metrics(&it).take()).unwrap_or_default()
+        });
+        vec![PendingMetrics { tenant: None, page }]
+    });
     let mut changes = host.view.changes.clone();
     running.also(host.env.spawn("fenced brokers", async move {
         while problems.follow().is_some() && changes.changed().await.is_ok() {}
