@@ -276,7 +276,6 @@ async fn commit(env: &Env, cluster: &Cluster, group: &'static str, offset: i64) 
     panic!("the offset is not committed");
 }
 
-/// The time of a position within a batch is told in proportion, since only headers are read.
 #[test]
 fn groups_are_behind_in_records_and_in_time() {
     on_a_node(5, async |broker, user| {
@@ -290,6 +289,8 @@ fn groups_are_behind_in_records_and_in_time() {
         produce_at(&cluster, &[now - 1_000]).await;
         let told = async |offset| {
             commit(&user, &cluster, "a \"group\"", offset).await;
+            // The scrape takes less than a second, so the whole seconds of an age are exact.
+            let waited = (env.clock().wall_ms() - now) as f64;
             let (_, page) = get(&env, "/metrics").await;
             let told = samples(&page);
             let labels = "{consumergroup=\"a \\\"group\\\"\",topic=\"t\"";
@@ -301,14 +302,15 @@ fn groups_are_behind_in_records_and_in_time() {
             assert_eq!(of("lag", partition), of("lag_sum", ""));
             assert_eq!(of("lag_ms", partition), of("lag_ms_max", ""));
             let seconds = format!("kafka_consumer_lag_seconds{labels}{partition}}}");
-            let seconds = told.get(&*seconds).map(|seconds| seconds * 1000.0);
+            let seconds = told.get(&*seconds).map(|seconds| (seconds * 1000.0).round());
             assert_eq!(of("lag_ms", partition), seconds);
             let groups = "kafka_coordinator_group_groupmetadatamanager_numgroups";
             assert_eq!(told.get(groups), Some(&1.0));
-            (of("lag", partition), of("lag_ms", partition))
+            let age = |ms: f64| if ms > 0.0 { ((ms - waited) / 1e3).floor() * 1e3 } else { ms };
+            (of("lag", partition), of("lag_ms", partition).map(age))
         };
         for (offset, records, time_ms) in
-            [(0, 5.0, 8_000.0), (1, 4.0, 5_000.0), (2, 3.0, 4_000.0), (4, 1.0, 0.0), (5, 0.0, 0.0)]
+            [(0, 5.0, 9e3), (1, 4.0, 6e3), (2, 3.0, 5e3), (4, 1.0, 1e3), (5, 0.0, 0.0)]
         {
             assert_eq!(told(offset).await, (Some(records), Some(time_ms)), "at {offset}");
         }
