@@ -13,6 +13,7 @@ mod dependents;
 pub mod discovery;
 pub mod doctor;
 mod group;
+mod history;
 mod job;
 mod lag;
 mod mirror;
@@ -106,6 +107,28 @@ pub enum ClusterCommand {
         /// The command.
         #[command(subcommand)]
         command: Option<job::JobCommand>,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Lists administrative changes: who changed what and when, with old and new values.
+    ///
+    /// Example: ottla history orders
+    History {
+        /// The options.
+        #[command(flatten)]
+        arguments: history::HistoryArguments,
+        /// The cluster.
+        #[command(flatten)]
+        to: ClusterOptions,
+    },
+    /// Takes back your last change or another one, such as a deleted topic or an offset reset.
+    ///
+    /// Example: ottla undo
+    Undo {
+        /// The options.
+        #[command(flatten)]
+        arguments: history::UndoArguments,
         /// The cluster.
         #[command(flatten)]
         to: ClusterOptions,
@@ -282,6 +305,8 @@ impl ClusterCommand {
             | Self::Queue { to, .. }
             | Self::Table { to, .. }
             | Self::Job { to, .. }
+            | Self::History { to, .. }
+            | Self::Undo { to, .. }
             | Self::Record { to, .. }
             | Self::Config { to, .. }
             | Self::User { to, .. }
@@ -426,6 +451,8 @@ async fn serve(env: &Env, command: ClusterCommand, terminal: &mut Terminal) -> R
         ClusterCommand::Trash { command, .. } => trash::run(command, &mut context).await,
         ClusterCommand::Table { command, .. } => table::run(command, &mut context).await,
         ClusterCommand::Job { .. } => job::list(&mut context).await,
+        ClusterCommand::History { arguments, .. } => history::list(arguments, &mut context).await,
+        ClusterCommand::Undo { arguments, .. } => history::undo(arguments, &mut context).await,
         ClusterCommand::Record { command, .. } => record::run(command, &mut context).await,
         ClusterCommand::Config { command, .. } => {
             config::run(command.unwrap_or(config::ConfigCommand::List), &mut context).await

@@ -70,6 +70,7 @@ pub(super) const CRATES: &[&str] = &[
     "tenant_admin",
     "tier_admin",
     "tls",
+    "undo",
     "web",
 ];
 

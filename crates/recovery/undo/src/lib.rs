@@ -1,0 +1,54 @@
+//! Reads the change history, and takes a change back, for the command line and the console.
+//!
+//! An undo makes ordinary requests with the caller's client, so it needs the permissions of those.
+
+mod append;
+mod current;
+mod list;
+mod plan;
+mod records;
+mod shown;
+mod step;
+mod topics;
+
+use client_core::BoxFuture;
+use web::client::{ClientRequest, ClientResponse};
+
+pub use self::list::{Listing, list};
+pub use self::plan::{Options, Plan, plan};
+pub use self::shown::{ShownChange, ShownEntry};
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Client(#[from] client_core::Error),
+    #[error("no broker keeps a change history; it needs Ottla with history.max.bytes above 0")]
+    NoHistory,
+    #[error("the history has no change {0} that you may see")]
+    UnknownChange(String),
+    #[error("the history has no change of yours; pass the ID of another")]
+    NoOwnChange,
+    #[error("nothing was changed, because of conflicts")]
+    Conflicts,
+    /// The state of the cluster or of a service does not allow a step.
+    #[error("{0}")]
+    Rejected(String),
+    #[error("the change is only partly undone: {0}")]
+    Incomplete(Box<Error>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Service {
+    Registry,
+    Connect,
+    Sql,
+}
+
+/// Reaches the cluster's services as the caller.
+pub trait Services: Sync {
+    fn send(
+        &self,
+        to: Service,
+        request: ClientRequest,
+    ) -> BoxFuture<'_, Result<ClientResponse, Error>>;
+}

@@ -1,0 +1,109 @@
+//! Plans the undo of a topic's deletion or creation.
+
+use change_history::{Change, Entry, Target, Topic};
+use client_core::{Admin, DeletedTopic};
+use wire::Str;
+
+use crate::append::spans;
+use crate::current::Current;
+use crate::step::Step;
+use crate::{Error, Options, Plan};
+
+/// An SQL statement is recorded within this time after it has deleted a topic.
+const STATEMENT_MS: i64 = 60_000;
+
+/// The entry's changes of topics, and the deletions of the topics of the SQL tables and streams that
+/// it drops.
+pub(crate) fn changes<'a>(entry: &'a Entry, earlier: &'a [Entry]) -> Vec<&'a Change> {
+    let deletion_of = |name: &str| {
+        let recent =
+            earlier.iter().rev().take_while(|it| entry.time_ms - it.time_ms <= STATEMENT_MS);
+        recent.filter(|it| it.author.user == entry.author.user).flat_map(|it| &it.changes).find(
+            |it| {
+                it.new.is_none() && matches!(&it.target, Target::Topic(topic) if topic.name == name)
+            },
+        )
+    };
+    let found = entry.changes.iter().filter_map(|change| match &change.target {
+        Target::Topic(_) => Some(change),
+        Target::Sql { name, topics } if change.new.is_none() => {
+            let has_records = name.starts_with("table ") || name.starts_with("stream ");
+            deletion_of(topics.first().filter(|_| has_records)?)
+        }
+        _ => None,
+    });
+    found.collect()
+}
+
+pub(crate) async fn plan(
+    admin: &Admin,
+    changes: &[&Change],
+    current: &Current,
+    options: &Options,
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let deletions = changes.iter().filter(|it| it.new.is_none()).count();
+    if options.new_name.is_some() && (deletions != 1 || options.append) {
+        let text =
+            "a new name needs a change that has deleted exactly one topic, and excludes appending";
+        return Err(Error::Rejected(text.to_owned()));
+    }
+    let trash = if deletions > 0 { admin.list_trash().await?.topics } else { Vec::new() };
+    for change in changes {
+        let Target::Topic(topic) = &change.target else { continue };
+        match (&change.old, &change.new, current.topics.get(&topic.id)) {
+            (_, None, None) => restore(topic, &trash, current, options, plan),
+            (_, None, Some(name)) => {
+                plan.notes.push(format!("topic {} has been restored as {name}", topic.name))
+            }
+            (Some(_), Some(_), _) => plan
+                .conflicts
+                .push(format!("partitions cannot be removed from topic {}", topic.name)),
+            (None, Some(_), Some(name)) => {
+                if spans(admin, name).await?.values().any(|it| !it.is_empty()) {
+                    plan.conflicts.push(format!("topic {name} has records"));
+                }
+                plan.add(format!("delete topic {name}"), Step::DeleteTopic(name.clone()));
+            }
+            (None, Some(_), None) => {}
+        }
+    }
+    Ok(())
+}
+
+fn restore(
+    topic: &Topic,
+    trash: &[DeletedTopic],
+    current: &Current,
+    options: &Options,
+    plan: &mut Plan,
+) {
+    let old = topic.name.as_str();
+    let Some(deleted) = trash.iter().find(|it| it.id.to_string() == topic.id) else {
+        plan.conflicts.push(format!("topic {old} is not in the trash"));
+        return;
+    };
+    if let Some(partition) = deleted.missing_partitions.first() {
+        plan.conflicts
+            .push(format!("no reachable broker has a complete copy of {old}-{partition}"));
+    }
+    let name = Str::copy_from(options.new_name.as_deref().unwrap_or(old));
+    if !current.topics.values().any(|it| *it == name) {
+        let renamed = if name.as_str() == old { String::new() } else { format!(" as {name}") };
+        plan.add(
+            format!("restore topic {old} from the trash{renamed}"),
+            Step::RestoreTopic(deleted.id, name),
+        );
+    } else if options.append {
+        let text = format!(
+            "restore topic {old} from the trash, append the records of the new topic {old}, and delete the new topic"
+        );
+        plan.notes.push(format!(
+            "stop the producers of {old} first; groups will read the appended records again"
+        ));
+        plan.add(text, Step::AppendTo(deleted.id, name));
+    } else {
+        plan.is_name_in_use = true;
+        plan.conflicts.push(format!("the name {name} is in use by another topic"));
+    }
+}
