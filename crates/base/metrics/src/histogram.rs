@@ -37,6 +37,18 @@ impl Histogram {
         self.sum.add(value);
     }
 
+    /// Counts a duration in microseconds.
+    pub fn record_time(&self, time: std::time::Duration) {
+        self.record(u64::try_from(time.as_micros()).unwrap_or(u64::MAX));
+    }
+
+    /// Returns the values so far.
+    pub fn snapshot(&self) -> Distribution {
+        let mut all = Distribution::default();
+        self.add_to(&mut all);
+        all
+    }
+
     /// Adds the values so far to a distribution.
     pub fn add_to(&self, distribution: &mut Distribution) {
         for (sum, count) in distribution.counts.iter_mut().zip(&self.counts) {
@@ -61,6 +73,21 @@ impl Distribution {
     /// The sum of the values.
     pub fn sum(&self) -> u64 {
         self.sum
+    }
+
+    /// The mean of the values; 0 if there are none.
+    pub fn mean(&self) -> f64 {
+        self.sum as f64 / self.count().max(1) as f64
+    }
+
+    /// The standard deviation of the values, each taken as the largest of its bucket.
+    pub(crate) fn deviation(&self) -> f64 {
+        let mean_of = |power| {
+            let terms =
+                self.buckets().map(|(value, count)| (value as f64).powi(power) * count as f64);
+            terms.sum::<f64>() / self.count().max(1) as f64
+        };
+        (mean_of(2) - mean_of(1).powi(2)).abs().sqrt()
     }
 
     /// Returns the largest value and the count of each bucket that has values, in ascending order.

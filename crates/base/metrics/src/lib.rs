@@ -8,10 +8,12 @@
 mod counter;
 mod histogram;
 mod metric;
+mod sample;
 pub mod table;
 mod text;
 
 pub use counter::{Counter, Inside, Level};
 pub use histogram::{Distribution, Histogram};
-pub use metric::{Kind, Metric, Row};
-pub use text::{Family, Text, Value};
+pub use metric::{Kind, MBean, Metric, Row};
+pub use sample::{Sample, escape};
+pub use text::{Family, STATISTICS, Text, Value};

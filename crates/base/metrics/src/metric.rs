@@ -33,6 +33,30 @@ pub struct Row {
     pub labels: &'static [&'static str],
     /// One or two sentences for the reference.
     pub doc: &'static str,
+    pub mbean: Option<MBean>,
+}
+
+/// Where Apache Kafka has the same value, for the rules of the JMX exporter.
+#[derive(Clone, Copy, Debug)]
+pub struct MBean {
+    /// The object name, with its keys in Kafka's order. A value `{label}` is that label's, and is
+    /// left out if it is empty. A sample with a label that has no place has no bean.
+    pub name: &'static str,
+    /// The attributes that have the value, separated by commas.
+    ///
+    /// - `Count` of a counter or summary also gives a meter's rates, and `x-total` gives `x-rate`.
+    /// - A summary always gives the attributes of a histogram.
+    /// - `x={label}` is a string with the value of that label.
+    pub attributes: &'static str,
+}
+
+impl MBean {
+    pub(crate) const fn declared(parts: &[&'static str]) -> Option<Self> {
+        match *parts {
+            [name, attributes] => Some(Self { name, attributes }),
+            _ => None,
+        }
+    }
 }
 
 /// A metric with `N` labels.
@@ -45,12 +69,13 @@ impl<const N: usize> Metric<N> {
     }
 }
 
-/// Declares metrics: `NAME: kind "name" in unit [labels]; `, each with its documentation. The rows
-/// of the file become `ROWS`.
+/// Declares metrics: `NAME: kind "name" in unit [labels] as "object name" "attributes";`, each with
+/// its documentation. The [`MBean`] is optional. The rows of the file become `ROWS`.
 macro_rules! metrics {
     ($(
         $(#[doc = $doc:literal])+
-        $id:ident: $kind:ident $name:literal in $unit:literal [$($label:literal),*];
+        $id:ident: $kind:ident $name:literal in $unit:literal [$($label:literal),*]
+            $(as $bean:literal $attributes:literal)?;
     )*) => {
         $(
             $(#[doc = $doc])+
@@ -63,6 +88,7 @@ macro_rules! metrics {
                 unit: $unit,
                 labels: &[$($label),*],
                 doc: concat!($($doc),+),
+                mbean: $crate::MBean::declared(&[$($bean, $attributes)?]),
             });
         )*
 

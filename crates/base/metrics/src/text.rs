@@ -1,8 +1,9 @@
 //! Writes the exposition format 0.0.4 of Prometheus.
 
+use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use crate::{Distribution, Kind, Metric, Row};
+use crate::{Distribution, Kind, Metric, Row, Sample, escape};
 
 /// The value of a sample.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,6 +41,7 @@ value_of! {
 #[derive(Debug, Default)]
 pub struct Text {
     out: Vec<u8>,
+    has_statistics: bool,
 }
 
 /// Writes the samples of one metric, and its head before the first one.
@@ -60,7 +62,42 @@ const QUANTILES: [(&str, f64); 6] = [
     ("0.999", 0.999),
 ];
 
+/// The further attributes of a histogram in JMX.
+pub const STATISTICS: [&str; 4] = ["Min", "Max", "Mean", "StdDev"];
+
 impl Text {
+    /// A text whose summaries also have the [`STATISTICS`] as quantiles. The JMX exporter removes
+    /// those lines.
+    pub fn with_statistics() -> Self {
+        Self { out: Vec::new(), has_statistics: true }
+    }
+
+    /// Appends pages that may have the same metrics, so that each metric has one head. The samples of
+    /// a page with a tenant get that label.
+    pub fn merge(&mut self, pages: &[(Option<String>, Vec<u8>)]) {
+        let mut families = BTreeMap::<&str, String>::new();
+        for (tenant, page) in pages {
+            let (mut head, mut is_new) = ("", false);
+            for line in str::from_utf8(page).unwrap_or_default().split_inclusive('\n') {
+                if line.starts_with("# HELP ") {
+                    (head, is_new) = (line, !families.contains_key(line));
+                }
+                let family = families.entry(head).or_default();
+                match (Sample::parse(line), tenant) {
+                    (None, _) if !is_new => {}
+                    (Some(Sample { name, .. }), Some(tenant)) => {
+                        let (rest, tenant) = (&line[name.len()..], escape(tenant));
+                        let (end, rest) =
+                            rest.strip_prefix('{').map_or(("\"}", rest), |it| ("\",", it));
+                        family.extend([name, "{tenant=\"", tenant.as_str(), end, rest]);
+                    }
+                    _ => family.push_str(line),
+                }
+            }
+        }
+        families.values().for_each(|family| self.push(family));
+    }
+
     /// Starts the samples of a metric.
     pub fn family<const N: usize>(&mut self, metric: &'static Metric<N>) -> Family<'_, N> {
         Family { text: self, row: metric.row(), begun: false }
@@ -135,14 +172,7 @@ impl Text {
         if !value.contains(['\\', '"', '\n']) {
             return self.push(value);
         }
-        for c in value.chars() {
-            match c {
-                '\\' => self.push("\\\\"),
-                '"' => self.push("\\\""),
-                '\n' => self.push("\\n"),
-                c => self.push(c.encode_utf8(&mut [0; 4])),
-            }
-        }
+        self.push(&escape(value));
     }
 
     fn value(&mut self, value: Value) {
@@ -200,10 +230,16 @@ impl<const N: usize> Family<'_, N> {
         debug_assert_eq!(self.row.kind, Kind::Summary);
         self.begin();
         let named = || self.row.labels.iter().copied().zip(labels);
-        for (name, share) in QUANTILES {
+        let quantiles = QUANTILES.map(|(name, share)| (name, recent.quantile(share) as f64));
+        // As in Kafka's histograms, these cover all values.
+        let statistics = self.text.has_statistics.then(|| {
+            [all.quantile(0.0) as f64, all.quantile(1.0) as f64, all.mean(), all.deviation()]
+        });
+        let statistics = STATISTICS.into_iter().zip(statistics.into_iter().flatten());
+        for (name, value) in quantiles.into_iter().chain(statistics) {
             self.text.push(self.row.name);
             self.text.labels(named().chain([("quantile", name)]));
-            self.text.value(Value::Float(recent.quantile(share) as f64 / 1_000.0));
+            self.text.value(Value::Float(value / 1_000.0));
         }
         self.text.push(self.row.name);
         self.text.push("_sum");
@@ -256,6 +292,19 @@ mod tests {
             things_total{place=\"here\"} -9223372036854775808\n\
             things_total 0.25\n";
         assert_eq!(text, expected);
+    }
+
+    #[test]
+    fn merged_pages_share_their_heads() {
+        let page = written(|text| {
+            text.one(&NONE, [], 1);
+            text.one(&THINGS, ["a", ""], 2);
+        });
+        let pages = [None, Some("t".to_owned())].map(|it| (it, page.as_bytes().to_vec()));
+        let expected = page
+            .replace(" 1\n", " 1\nnone{tenant=\"t\"} 1\n")
+            .replace(" 2\n", " 2\nthings_total{tenant=\"t\",kind=\"a\"} 2\n");
+        assert_eq!(written(|text| text.merge(&pages)), expected);
     }
 
     #[test]

@@ -121,6 +121,30 @@ impl Regex {
         Ok(Some([&text[..found.start()], &middle, &text[found.end()..]].concat()))
     }
 
+    /// If the whole text matches, expands each replacement with the groups of that match. Also returns
+    /// the position at which the last of the used groups ends.
+    ///
+    /// # Errors
+    /// As [`Regex::replace_whole`].
+    pub fn expand_whole(
+        &self,
+        text: &str,
+        replacements: &[String],
+    ) -> Result<Option<(Vec<String>, usize)>, Error> {
+        let Some(captures) = self.whole.captures(text).map_err(|_| self.backtracking())? else {
+            return Ok(None);
+        };
+        let end = std::cell::Cell::new(0_usize);
+        let group = |number| {
+            let range = captures.get(number).map_or(0..0, |group| group.range());
+            end.set(end.get().max(range.end));
+            &text[range]
+        };
+        let expanded = replacements.iter().map(|it| self.expand(it, &group));
+        let expanded = expanded.collect::<Result<Vec<_>, _>>()?;
+        Ok(Some((expanded, end.get())))
+    }
+
     /// Replaces every match, as `String.replaceAll` does.
     ///
     /// # Errors

@@ -4,12 +4,15 @@ use crate::metric::metrics;
 
 metrics! {
     /// Groups coordinated by this broker.
-    GROUPS: Gauge "kafka_coordinator_group_groupmetadatamanager_numgroups" in "groups" [];
+    GROUPS: Gauge "kafka_coordinator_group_groupmetadatamanager_numgroups" in "groups" []
+        as "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups" "Value";
     /// Committed offsets of the groups coordinated by this broker.
-    OFFSETS: Gauge "kafka_coordinator_group_groupmetadatamanager_numoffsets" in "offsets" [];
+    OFFSETS: Gauge "kafka_coordinator_group_groupmetadatamanager_numoffsets" in "offsets" []
+        as "kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets" "Value";
     /// Partitions of `__consumer_offsets` led by this broker, by state: `active`, `loading`,
     /// `failed`.
-    SHARDS: Gauge "kafka_coordinator_group_num_partitions" in "partitions" ["state"];
+    SHARDS: Gauge "kafka_coordinator_group_num_partitions" in "partitions" ["state"]
+        as "kafka.server:type=group-coordinator-metrics,state={state}" "num-partitions";
     /// Members of a group.
     MEMBERS: Gauge "kafka_consumergroup_members" in "members" ["consumergroup"];
     /// The committed offset of a group.

@@ -4,16 +4,19 @@ use crate::metric::metrics;
 
 metrics! {
     /// Offline log directories.
-    OFFLINE_DIRECTORIES: Gauge "kafka_log_logmanager_offlinelogdirectorycount" in "directories" [];
+    OFFLINE_DIRECTORIES: Gauge "kafka_log_logmanager_offlinelogdirectorycount" in "directories" []
+        as "kafka.log:type=LogManager,name=OfflineLogDirectoryCount" "Value";
     /// Whether a log directory is offline.
     DIRECTORY_OFFLINE: Gauge "kafka_log_logmanager_logdirectoryoffline" in "0 or 1"
-        ["logDirectory"];
+        ["logDirectory"]
+        as "kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory={logDirectory}" "Value";
     /// Disk capacity of a log directory.
     DIRECTORY_TOTAL_BYTES: Gauge "ottla_log_directory_total_bytes" in "bytes" ["logDirectory"];
     /// Free disk space of a log directory.
     DIRECTORY_FREE_BYTES: Gauge "ottla_log_directory_free_bytes" in "bytes" ["logDirectory"];
     /// Time to flush a log to disk.
-    FLUSH_TIME: Summary "kafka_log_logflushstats_logflushrateandtimems" in "ms" [];
+    FLUSH_TIME: Summary "kafka_log_logflushstats_logflushrateandtimems" in "ms" []
+        as "kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs" "Count";
     /// Time to load all logs at startup.
     LOAD_TIME: Gauge "ottla_log_load_seconds" in "s" [];
     /// Logs loaded at startup.
@@ -27,25 +30,36 @@ metrics! {
     /// Segment bytes after compaction.
     CLEANED_BYTES_AFTER: Counter "ottla_log_cleaner_bytes_after_total" in "bytes" [];
     /// Log cleaner threads that failed to start.
-    CLEANER_DEAD_THREADS: Gauge "kafka_log_logcleaner_deadthreadcount" in "threads" [];
+    CLEANER_DEAD_THREADS: Gauge "kafka_log_logcleaner_deadthreadcount" in "threads" []
+        as "kafka.log:type=LogCleaner,name=DeadThreadCount" "Value";
     /// Duration of the last log compaction.
-    CLEANER_TIME: Gauge "kafka_log_logcleaner_max_clean_time_secs" in "s" [];
+    CLEANER_TIME: Gauge "kafka_log_logcleaner_max_clean_time_secs" in "s" []
+        as "kafka.log:type=LogCleaner,name=max-clean-time-secs" "Value";
     /// Percentage of a log retained by the last compaction.
-    CLEANER_RECOPY: Gauge "kafka_log_logcleaner_cleaner_recopy_percent" in "percent" [];
+    CLEANER_RECOPY: Gauge "kafka_log_logcleaner_cleaner_recopy_percent" in "percent" []
+        as "kafka.log:type=LogCleaner,name=cleaner-recopy-percent" "Value";
     /// Utilization of the deduplication buffer in the last compaction.
-    CLEANER_BUFFER: Gauge "kafka_log_logcleaner_max_buffer_utilization_percent" in "percent" [];
+    CLEANER_BUFFER: Gauge "kafka_log_logcleaner_max_buffer_utilization_percent" in "percent" []
+        as "kafka.log:type=LogCleaner,name=max-buffer-utilization-percent" "Value";
     /// Maximum time by which a log exceeded `max.compaction.lag.ms` at the last compaction.
-    CLEANER_DELAY: Gauge "kafka_log_logcleaner_max_compaction_delay_secs" in "s" [];
+    CLEANER_DELAY: Gauge "kafka_log_logcleaner_max_compaction_delay_secs" in "s" []
+        as "kafka.log:type=LogCleaner,name=max-compaction-delay-secs" "Value";
     /// Highest dirty ratio of any log at the last check.
-    MAX_DIRTY: Gauge "kafka_log_logcleanermanager_max_dirty_percent" in "percent" [];
+    MAX_DIRTY: Gauge "kafka_log_logcleanermanager_max_dirty_percent" in "percent" []
+        as "kafka.log:type=LogCleanerManager,name=max-dirty-percent" "Value";
     /// Time since the last check for logs to compact.
-    CLEANER_LAST_RUN: Gauge "kafka_log_logcleanermanager_time_since_last_run_ms" in "ms" [];
+    CLEANER_LAST_RUN: Gauge "kafka_log_logcleanermanager_time_since_last_run_ms" in "ms" []
+        as "kafka.log:type=LogCleanerManager,name=time-since-last-run-ms" "Value";
     /// Logs that cannot be compacted. The server log gives the reason.
     UNCLEANABLE: Gauge "kafka_log_logcleanermanager_uncleanable_partitions_count" in "logs"
-        ["logDirectory"];
+        ["logDirectory"]
+        as "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count,\
+            logDirectory={logDirectory}" "Value";
     /// Bytes of the logs that cannot be compacted.
     UNCLEANABLE_BYTES: Gauge "kafka_log_logcleanermanager_uncleanable_bytes" in "bytes"
-        ["logDirectory"];
+        ["logDirectory"]
+        as "kafka.log:type=LogCleanerManager,name=uncleanable-bytes,logDirectory={logDirectory}"
+        "Value";
     /// Replicas that lack segments, and are fetching them from other brokers.
     INCOMPLETE: Gauge "ottla_log_incomplete_replicas" in "replicas" [];
     /// Bytes verified by the scrubber (`log.scrub.bytes.per.second`).

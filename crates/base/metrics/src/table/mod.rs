@@ -9,6 +9,7 @@ pub mod balancer;
 pub mod cluster;
 pub mod connect;
 pub mod console;
+pub mod coordinators;
 pub mod encryption;
 pub mod groups;
 pub mod health;
@@ -24,6 +25,7 @@ pub mod queues;
 pub mod quorum;
 pub mod quotas;
 pub mod requests;
+pub mod services;
 pub mod sql;
 pub mod tenants;
 pub mod tiered;
@@ -44,6 +46,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Topics", rows: topics::ROWS },
     Area { title: "Partitions", rows: partitions::ROWS },
     Area { title: "Groups and offsets", rows: groups::ROWS },
+    Area { title: "Coordinators", rows: coordinators::ROWS },
     Area { title: "Queues", rows: queues::ROWS },
     Area { title: "AMQP", rows: amqp::ROWS },
     Area { title: "Push subscriptions", rows: push::ROWS },
@@ -62,9 +65,10 @@ pub static AREAS: &[Area] = &[
     Area { title: "Self-balancing", rows: balancer::ROWS },
     Area { title: "Mirror links", rows: mirror::ROWS },
     Area { title: "Process", rows: process::ROWS },
-    Area { title: "Kafka Connect (at /metrics of its REST API)", rows: connect::ROWS },
-    Area { title: "SQL (at /metrics of its REST API)", rows: sql::ROWS },
-    Area { title: "Console (at /metrics of its listener)", rows: console::ROWS },
+    Area { title: "Services", rows: services::ROWS },
+    Area { title: "Kafka Connect (also at /metrics of its REST API)", rows: connect::ROWS },
+    Area { title: "SQL (also at /metrics of its REST API)", rows: sql::ROWS },
+    Area { title: "Console (also at /metrics of its listener)", rows: console::ROWS },
 ];
 
 /// All rows, in the order of the areas.

@@ -16,9 +16,11 @@ metrics! {
     /// Start time of the process.
     START_TIME: Gauge "process_start_time_seconds" in "s since 1970" [];
     /// Bytes read from disk by the process.
-    DISK_READ_BYTES: Counter "kafka_server_kafkaserver_linux_disk_read_bytes" in "bytes" [];
+    DISK_READ_BYTES: Counter "kafka_server_kafkaserver_linux_disk_read_bytes" in "bytes" []
+        as "kafka.server:type=KafkaServer,name=linux-disk-read-bytes" "Value";
     /// Bytes written to disk by the process.
-    DISK_WRITE_BYTES: Counter "kafka_server_kafkaserver_linux_disk_write_bytes" in "bytes" [];
+    DISK_WRITE_BYTES: Counter "kafka_server_kafkaserver_linux_disk_write_bytes" in "bytes" []
+        as "kafka.server:type=KafkaServer,name=linux-disk-write-bytes" "Value";
     /// Memory of the process, for dashboards that show the JVM heap.
     JVM_MEMORY_USED: Gauge "jvm_memory_used_bytes" in "bytes" ["area", "id"];
     /// Threads of the process, for dashboards that show JVM threads.

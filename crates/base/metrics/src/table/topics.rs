@@ -4,30 +4,52 @@ use crate::metric::metrics;
 
 metrics! {
     /// Records produced, per topic; the series without a topic is the total.
-    MESSAGES_IN: Counter "kafka_server_brokertopicmetrics_messagesin_total" in "records" ["topic"];
+    MESSAGES_IN: Counter "kafka_server_brokertopicmetrics_messagesin_total" in "records" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec,topic={topic}" "Count";
     /// Bytes produced, as stored.
-    BYTES_IN: Counter "kafka_server_brokertopicmetrics_bytesin_total" in "bytes" ["topic"];
+    BYTES_IN: Counter "kafka_server_brokertopicmetrics_bytesin_total" in "bytes" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec,topic={topic}" "Count";
     /// Bytes sent to consumers.
-    BYTES_OUT: Counter "kafka_server_brokertopicmetrics_bytesout_total" in "bytes" ["topic"];
+    BYTES_OUT: Counter "kafka_server_brokertopicmetrics_bytesout_total" in "bytes" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=BytesOutPerSec,topic={topic}" "Count";
     /// Bytes of record batches rejected as too large.
     BYTES_REJECTED: Counter "kafka_server_brokertopicmetrics_bytesrejected_total" in "bytes"
-        ["topic"];
+        ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=BytesRejectedPerSec,topic={topic}" "Count";
     /// Replication bytes fetched from leaders.
     REPLICATION_BYTES_IN: Counter "kafka_server_brokertopicmetrics_replicationbytesin_total"
-        in "bytes" ["topic"];
+        in "bytes" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec" "Count";
     /// Replication bytes sent to followers.
     REPLICATION_BYTES_OUT: Counter "kafka_server_brokertopicmetrics_replicationbytesout_total"
-        in "bytes" ["topic"];
+        in "bytes" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesOutPerSec" "Count";
     /// Produce requests, counted per partition.
     PRODUCE_REQUESTS: Counter "kafka_server_brokertopicmetrics_totalproducerequests_total"
-        in "requests" ["topic"];
+        in "requests" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=TotalProduceRequestsPerSec,topic={topic}"
+        "Count";
     /// Produce requests that failed with a server error, counted per partition.
     FAILED_PRODUCE_REQUESTS: Counter "kafka_server_brokertopicmetrics_failedproducerequests_total"
-        in "requests" ["topic"];
+        in "requests" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec,topic={topic}"
+        "Count";
     /// Fetch requests, counted per partition.
     FETCH_REQUESTS: Counter "kafka_server_brokertopicmetrics_totalfetchrequests_total"
-        in "requests" ["topic"];
+        in "requests" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=TotalFetchRequestsPerSec,topic={topic}"
+        "Count";
     /// Fetch requests that failed with a server error, counted per partition.
     FAILED_FETCH_REQUESTS: Counter "kafka_server_brokertopicmetrics_failedfetchrequests_total"
-        in "requests" ["topic"];
+        in "requests" ["topic"]
+        as "kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec,topic={topic}"
+        "Count";
+    /// Always 0: produced records are not converted to another message format.
+    PRODUCE_CONVERSIONS: Counter "kafka_server_brokertopicmetrics_producemessageconversions_total"
+        in "records" []
+        as "kafka.server:type=BrokerTopicMetrics,name=ProduceMessageConversionsPerSec" "Count";
+    /// Always 0: fetched records are not converted to another message format.
+    FETCH_CONVERSIONS: Counter "kafka_server_brokertopicmetrics_fetchmessageconversions_total"
+        in "records" []
+        as "kafka.server:type=BrokerTopicMetrics,name=FetchMessageConversionsPerSec" "Count";
 }
