@@ -59,7 +59,11 @@ async fn admit(
              wait until one closes"
         );
     }
-    let admitted = match shared.admission.admit(listener, peer.ip()).await {
+    let arrived = shared.env.now();
+    let admitted = shared.admission.admit(listener, peer.ip()).await;
+    let waited = shared.env.now().saturating_duration_since(arrived);
+    shard.counters[listener].accept_wait_ns.add(u64::try_from(waited.as_nanos()).unwrap_or(0));
+    let admitted = match admitted {
         Ok(admitted) => admitted,
         Err(refusal) => {
             shard.counters[listener].connections_refused.add(1);
@@ -142,6 +146,7 @@ async fn run(shared: Arc<Shared>, registration: Registration, socket: Socket) {
         requests,
         deadlines,
         transfers,
+        member: Arc::clone(&registration.member),
     });
     let mut served = Served::new(halves, context, Arc::clone(&shared), registration);
     let end = serve(&shared, &mut served).await;

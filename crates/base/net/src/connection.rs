@@ -442,7 +442,7 @@ impl Served {
     /// Moves a reply whose turn has come to the output.
     fn finish(&mut self, reply: Reply, charge: u32, line: Timeline, turn: Instant) {
         self.held.give(charge);
-        self.leaving.push(Leaving { line, turn, mute: reply.mute });
+        self.leaving.push(self.registration.shard.times.leave(line, &reply, turn));
         match reply.outcome {
             Outcome::Frame(frame) => {
                 self.counters().replies.add(1);

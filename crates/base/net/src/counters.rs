@@ -36,6 +36,8 @@ macro_rules! counters {
 counters! {
     /// Connections accepted.
     connections_opened,
+    /// The time that new connections have waited for a connection limit.
+    accept_wait_ns,
     /// Connections that ended.
     connections_closed,
     /// Connections rejected because their IP address exceeded its connection limit or rate.

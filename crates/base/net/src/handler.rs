@@ -9,10 +9,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::Instant;
-use wire::{Frame, Piece};
+use wire::{ErrorCounts, Frame, Piece, Str};
 
 use crate::deadlines::Deadlines;
 use crate::memory::{ExtraMemory, RequestMemory};
+use crate::open_connections::Member;
+
+/// A longer name and version of a client library is not shown in metrics.
+const SOFTWARE_BYTES_MAX: usize = 200;
 
 /// Handles requests. One handler serves all connections of a server.
 pub trait Handler: Send + Sync + 'static {
@@ -68,6 +72,7 @@ pub struct Connection {
     pub(crate) tls: Option<tls::Peer>,
     pub(crate) deadlines: Arc<Deadlines>,
     pub(crate) transfers: Transfers,
+    pub(crate) member: Arc<Member>,
 }
 
 /// Thread time spent on socket I/O, measured from the first `take_transfer_time` on.
@@ -132,6 +137,13 @@ impl Connection {
         self.deadlines.reached(at)
     }
 
+    /// Names the client's library in the metrics. Only the first call counts.
+    pub fn set_software(&self, name: &Str, version: &Str) {
+        if name.len() + version.len() <= SOFTWARE_BYTES_MAX {
+            self.member.software.get_or_init(|| (name.detach(), version.detach()));
+        }
+    }
+
     /// Whether the connection is encrypted.
     #[must_use]
     pub fn has_tls(&self) -> bool {
@@ -187,6 +199,9 @@ pub struct Reply {
     /// The time for which no further request of the connection is handled, from the moment this
     /// reply has its turn (throttling, KIP-219).
     pub mute: Duration,
+    pub errors: ErrorCounts,
+    /// Whether it answers a follower's fetch, which is timed apart from consumers'.
+    pub is_for_follower: bool,
 }
 
 /// What goes over the connection.
@@ -229,7 +244,9 @@ impl Reply {
     #[must_use]
     pub fn then_close(self, reason: String) -> Self {
         match self.outcome {
-            Outcome::Frame(frame) => Outcome::Last(frame, reason).into(),
+            Outcome::Frame(frame) => {
+                Self { errors: self.errors, ..Self::from(Outcome::Last(frame, reason)) }
+            }
             _ => Self::close(reason),
         }
     }
@@ -253,7 +270,12 @@ impl Reply {
 
 impl From<Outcome> for Reply {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, mute: Duration::ZERO }
+        Self {
+            outcome,
+            mute: Duration::ZERO,
+            errors: ErrorCounts::default(),
+            is_for_follower: false,
+        }
     }
 }
 

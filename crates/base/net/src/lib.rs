@@ -39,4 +39,4 @@ pub use limits::Limits;
 pub use listener::{ListenerLimits, ListenerSpec, SecurityProtocol, UnknownSecurityProtocol};
 pub use memory::ExtraMemory;
 pub use server::{BoundServer, Meter, Server, ThreadCounts};
-pub use times::{RequestTimes, Stage};
+pub use times::{FOLLOWER_FETCH, RequestTimes, Stage};

@@ -9,6 +9,7 @@ use env::{Env, Executor, Task};
 use metrics::Counter;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
+use wire::Str;
 
 use crate::Limits;
 use crate::admission::Admitted;
@@ -77,6 +78,8 @@ pub(crate) struct Member {
     pub(crate) requests_held: AtomicUsize,
     /// Bytes of reply memory held until the client reads its replies.
     pub(crate) replies_held: AtomicUsize,
+    /// The name and version of the client's library.
+    pub(crate) software: OnceLock<(Str, Str)>,
     task: OnceLock<Task<()>>,
     pace: Mutex<Pace>,
 }
@@ -114,6 +117,7 @@ impl Member {
             is_polled: AtomicBool::new(false),
             requests_held: AtomicUsize::new(0),
             replies_held: AtomicUsize::new(0),
+            software: OnceLock::new(),
             task: OnceLock::new(),
             pace: Mutex::default(),
         }

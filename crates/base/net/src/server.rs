@@ -1,5 +1,6 @@
 //! A server: its listeners, data threads and limits.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -108,8 +109,34 @@ impl Meter {
     #[must_use]
     pub fn request_times(&self) -> Vec<RequestTimes> {
         let mut sums = Vec::new();
-        self.0.shards.iter().for_each(|shard| shard.times.add_to(&mut sums));
+        self.0.shards.iter().for_each(|shard| shard.times.add_to(&mut sums, false));
         sums
+    }
+
+    /// The same, with followers' fetches apart under [`FOLLOWER_FETCH`](crate::FOLLOWER_FETCH).
+    #[must_use]
+    pub fn split_request_times(&self) -> Vec<RequestTimes> {
+        let mut sums = Vec::new();
+        self.0.shards.iter().for_each(|shard| shard.times.add_to(&mut sums, true));
+        sums
+    }
+
+    /// Adds the counts of the error codes in responses, by API key and code.
+    pub fn add_errors_to(&self, sums: &mut BTreeMap<(i16, i16), u64>) {
+        self.0.shards.iter().for_each(|shard| shard.times.add_errors_to(sums));
+    }
+
+    /// Adds the open connections by the client library's name and version, listener and thread.
+    pub fn add_software_to(&self, sums: &mut BTreeMap<[String; 4], usize>) {
+        for (thread, shard) in self.0.shards.iter().enumerate() {
+            let thread = thread.to_string();
+            for member in shard.select(|_| true) {
+                let software = member.software.get().map(|it| (&*it.0, &*it.1));
+                let (name, version) = software.unwrap_or(("unknown", "unknown"));
+                let key = [name, version, &*self.0.listeners[member.listener], thread.as_str()];
+                *sums.entry(key.map(str::to_owned)).or_default() += 1;
+            }
+        }
     }
 
     /// See [`Server::memory_in_use`].

@@ -1,10 +1,18 @@
 //! How long requests take, by API and stage.
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use env::Instant;
 use metrics::{Counter, Distribution, Histogram};
+use parking_lot::Mutex;
+use wire::ApiKey;
+
+use crate::Reply;
+
+/// Stands for the API key in the times of followers' fetches.
+pub const FOLLOWER_FETCH: i16 = 127;
 
 /// API keys from here on are not counted.
 const KEYS: usize = 128;
@@ -60,6 +68,9 @@ pub(crate) struct Times(Box<[OnceLock<Box<Api>>]>);
 struct Api {
     versions: [Counter; VERSIONS],
     stages: [Histogram; Stage::ALL.len()],
+    /// The count of the error code 0, which takes no lock.
+    successes: Counter,
+    errors: Mutex<BTreeMap<i16, u64>>,
 }
 
 /// The times of one request so far.
@@ -93,13 +104,43 @@ impl Default for Times {
 }
 
 impl Times {
+    fn api(&self, key: i16) -> Option<&Api> {
+        let slot = self.0.get(usize::try_from(key).ok()?)?;
+        Some(&**slot.get_or_init(Box::default))
+    }
+
+    /// Counts the error codes of a reply whose turn has come.
+    pub(crate) fn leave(&self, line: Timeline, reply: &Reply, turn: Instant) -> Leaving {
+        if let Some(api) = self.api(line.api_key) {
+            api.successes.add(reply.errors.none.into());
+            for (code, count) in &reply.errors.others {
+                *api.errors.lock().entry(*code).or_default() += u64::from(*count);
+            }
+        }
+        let api_key = match line.api_key {
+            _ if reply.is_for_follower => FOLLOWER_FETCH,
+            // A client has sent this unknown key.
+            FOLLOWER_FETCH => -1,
+            key => key,
+        };
+        Leaving { line: Timeline { api_key, ..line }, turn, mute: reply.mute }
+    }
+
+    /// Adds the counts by API key and error code.
+    pub(crate) fn add_errors_to(&self, sums: &mut BTreeMap<(i16, i16), u64>) {
+        for (key, slot) in self.0.iter().enumerate() {
+            let Some(api) = slot.get() else { continue };
+            *sums.entry((key as i16, 0)).or_default() += api.successes.get();
+            for (code, count) in &*api.errors.lock() {
+                *sums.entry((key as i16, *code)).or_default() += count;
+            }
+        }
+    }
+
     /// Records a request whose response was sent.
     pub(crate) fn record(&self, leaving: &Leaving, sent: Instant) {
         let Leaving { line, turn, mute } = leaving;
-        let Some(slot) = usize::try_from(line.api_key).ok().and_then(|key| self.0.get(key)) else {
-            return;
-        };
-        let api = slot.get_or_init(Box::default);
+        let Some(api) = self.api(line.api_key) else { return };
         let version = usize::try_from(line.api_version).ok();
         if let Some(count) = version.and_then(|version| api.versions.get(version)) {
             count.add(1);
@@ -119,10 +160,13 @@ impl Times {
     }
 
     /// Adds the recorded times to `sums`, which is sorted by API key.
-    pub(crate) fn add_to(&self, sums: &mut Vec<RequestTimes>) {
+    pub(crate) fn add_to(&self, sums: &mut Vec<RequestTimes>, splits_fetches: bool) {
         for (key, slot) in self.0.iter().enumerate() {
             let Some(api) = slot.get() else { continue };
-            let api_key = key as i16;
+            let api_key = match key as i16 {
+                FOLLOWER_FETCH if !splits_fetches => ApiKey::Fetch.code(),
+                key => key,
+            };
             let at = match sums.binary_search_by_key(&api_key, |sum| sum.api_key) {
                 Ok(at) => at,
                 Err(at) => {
@@ -146,12 +190,16 @@ impl Default for Api {
         Self {
             versions: [const { Counter::new() }; VERSIONS],
             stages: std::array::from_fn(|_| Histogram::default()),
+            successes: Counter::new(),
+            errors: Mutex::default(),
         }
     }
 }
 
 impl RequestTimes {
-    fn new(api_key: i16) -> Self {
+    /// No requests.
+    #[must_use]
+    pub fn new(api_key: i16) -> Self {
         let stages = std::array::from_fn(|_| Distribution::default());
         Self { api_key, versions: Vec::new(), stages }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use env::Env;
 use job_status::{JobStatus, Viewer};
-use node::StartError;
+use node::{PendingMetrics, StartError};
 use tokio::sync::{oneshot, watch};
 
 use crate::job_tracking::InstanceViewer;
@@ -31,6 +31,11 @@ pub trait ClusterService: Send + Sync + 'static {
     /// The instance's jobs that the viewer may see, with the instance's own names. It must not block.
     fn jobs(_: &Self::Instance, _: &dyn Viewer) -> Vec<JobStatus> {
         Vec::new()
+    }
+
+    /// The instance's page of metrics, which becomes a part of the node's.
+    fn metrics(_: &Self::Instance) -> impl Future<Output = Vec<u8>> + Send {
+        std::future::ready(Vec::new())
     }
 
     /// Called before an instance is stopped while the node goes on. `reason` is for its clients.
@@ -69,6 +74,12 @@ impl<T: Clone + Send + Sync + 'static> ClusterInstance<T> {
             InstanceViewer { view: &view, sender, tenant: None }.list(&|it| S::jobs(&instance, it))
         };
         track_jobs(host, running, Box::new(jobs));
+        let measured = self.clone();
+        host.view.metrics.add_source(move || {
+            let Ok(instance) = measured.current() else { return Vec::new() };
+            let page = Box::pin(async move { S::metrics(&instance).await });
+            vec![PendingMetrics { tenant: None, page }]
+        });
         running.until_stop(host.env, "service", |stop| supervisor.follow(env, changes, stop));
         Ok(())
     }

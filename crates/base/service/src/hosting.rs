@@ -68,6 +68,10 @@ impl Services {
                 }
                 Err(error) => tracing::error!("{title} failed to start: {error}"),
             }
+            if running.served.is_some() {
+                let (name, counts) = (service.declaration.name, Arc::clone(&running.requests));
+                view.add_metrics(move |text| counts.write(name, text));
+            }
             services.started.push((service, running));
         }
         crate::job_host::end_list(view);

@@ -13,6 +13,7 @@ mod hosting;
 mod job_host;
 mod job_tracking;
 mod relaying;
+mod request_counts;
 mod running;
 mod tenant_instances;
 mod users;

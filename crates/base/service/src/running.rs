@@ -13,6 +13,7 @@ use web::{Guard, Handler, Limits, Options};
 
 use crate::Host;
 use crate::audit::{Audited, HttpAudit};
+use crate::request_counts::{Counted, RequestCounts};
 use crate::vouching::Vouching;
 
 /// Connections at a time: each producer and consumer may keep one.
@@ -38,6 +39,8 @@ pub struct Running {
     pub is_required: bool,
     /// What the listeners serve, and where it runs.
     pub(crate) served: Option<(Env, Arc<dyn Handler>)>,
+    /// Of the listeners, without the calls inside the process.
+    pub(crate) requests: Arc<RequestCounts>,
     audit: HttpAudit,
     key: Option<Arc<ProcessKey>>,
     tasks: Vec<Task<()>>,
@@ -190,6 +193,8 @@ impl Running {
         let address = port.address();
         let options = options(address);
         let (serving, handler) = (env.clone(), self.wrap(handler));
+        let counts = Arc::clone(&self.requests);
+        let handler: Arc<dyn Handler> = Arc::new(Counted { env: env.clone(), counts, handler });
         let (told, listening) = oneshot::channel();
         // It has to listen on the thread that serves.
         self.tasks.push(env.spawn("http", async move {

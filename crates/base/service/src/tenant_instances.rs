@@ -12,7 +12,7 @@ use client_core::{ClientConfig, Cluster, StateTopic};
 use env::{Env, Instant};
 use job_status::{JobStatus, Viewer};
 use metadata::{Image, ResourceType, TenantState};
-use node::BrokerView;
+use node::{BrokerView, PendingMetrics};
 use parking_lot::Mutex;
 use requests::RequestContext;
 
@@ -57,6 +57,11 @@ pub trait TenantService: Send + Sync + 'static {
     /// The instance's jobs that the viewer may see, with the instance's own names. It must not block.
     fn jobs(_: &Self::Instance, _: &dyn Viewer) -> Vec<JobStatus> {
         Vec::new()
+    }
+
+    /// The instance's page of metrics. In the node's, its series have the label `tenant`.
+    fn metrics(_: &Self::Instance) -> impl Future<Output = Vec<u8>> + Send {
+        std::future::ready(Vec::new())
     }
 
     /// Removes the files that this node has for a tenant, once that or its topic is deleted.
@@ -109,6 +114,10 @@ impl<S: TenantService> TenantInstances<S> {
         });
         let listed = Arc::clone(&instances);
         track_jobs(host, running, Box::new(move |sender| listed.jobs(sender)));
+        let measured = Arc::downgrade(&instances);
+        host.view
+            .metrics
+            .add_source(move || measured.upgrade().map(|it| it.metrics()).unwrap_or_default());
         let stopped = Arc::clone(&instances);
         running.also(env.spawn("tenant services", Arc::clone(&instances).follow()));
         running.on_stop(move || stopped.stop());
@@ -135,6 +144,15 @@ impl<S: TenantService> TenantInstances<S> {
         for (tenant, instance) in &listed {
             let viewer = InstanceViewer { view: &self.view, sender, tenant: Some(tenant) };
             all.extend(viewer.list(&|it| S::jobs(instance, it)));
+        }
+        all
+    }
+
+    fn metrics(&self) -> Vec<PendingMetrics> {
+        let (listed, mut all) = (self.listed.lock().clone(), Vec::new());
+        for (tenant, instance) in listed {
+            let page = Box::pin(async move { S::metrics(&instance).await });
+            all.push(PendingMetrics { tenant: Some(tenant), page });
         }
         all
     }

@@ -4,7 +4,7 @@ use crate::api::Encode;
 use crate::error::{DecodeError, EncodeError};
 use crate::generated::api_key::ApiKey;
 use crate::generated::header::{RequestHeader, ResponseHeader};
-use crate::primitives::{Frame, Reader, Str, Writer};
+use crate::primitives::{ErrorCounts, Frame, Reader, Str, Writer};
 
 impl RequestHeader {
     /// Reads a header. Its version follows from the API key and the API version at its start
@@ -52,11 +52,22 @@ pub fn response_frame(
     correlation_id: i32,
     body: &impl Encode,
 ) -> Result<Frame, EncodeError> {
+    Ok(counted_response_frame(api, version, correlation_id, body)?.0)
+}
+
+/// Returns the same as [`response_frame`], and the error codes in it.
+pub fn counted_response_frame(
+    api: ApiKey,
+    version: i16,
+    correlation_id: i32,
+    body: &impl Encode,
+) -> Result<(Frame, ErrorCounts), EncodeError> {
     let header = ResponseHeader { correlation_id, ..ResponseHeader::default() };
     let mut w = Writer::framed();
     header.encode(&mut w, api.response_header_version(version))?;
     body.encode(&mut w, version)?;
-    w.finish()
+    let errors = std::mem::take(&mut w.errors);
+    Ok((w.finish()?, errors))
 }
 
 #[cfg(test)]

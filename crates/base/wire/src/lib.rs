@@ -23,13 +23,13 @@ pub use bytes::Bytes;
 pub use control::ControlRecord;
 pub use error::{DecodeError, EncodeError};
 pub use error_code::{ErrorCode, Remedy};
-pub use framing::{request_frame, response_frame};
+pub use framing::{counted_response_frame, request_frame, response_frame};
 pub use generated::api_key::ApiKey;
 pub use generated::header::{RequestHeader, ResponseHeader};
 pub use generated::request::Request;
 pub use generated::response::Response;
 pub use generated::{consumer_protocol, extensions, header, messages, principal, stored};
 pub use primitives::{
-    Element, FileRange, Frame, ParseUuidError, Piece, RangeSource, Reader, Records, Str,
-    TaggedFields, Uuid, Writer, varint,
+    Element, ErrorCounts, FileRange, Frame, ParseUuidError, Piece, RangeSource, Reader, Records,
+    Str, TaggedFields, Uuid, Writer, varint,
 };

@@ -39,6 +39,7 @@ mod schemas;
 mod service_registry;
 mod share;
 mod state;
+mod state_metrics;
 mod storage;
 mod streams_topics;
 mod succession;

@@ -60,7 +60,16 @@ pub async fn start(
 ) -> (Handle, Task<()>) {
     let (sender, queue) = mpsc::channel(QUEUED_REQUESTS_MAX);
     let events = metadata.subscribe().await;
-    let task = ControllerTask::new(env, settings.clone(), bootstrap, quorum.clone(), events, queue);
+    let statistics = Arc::clone(&metadata.statistics);
+    let task = ControllerTask::new(
+        env,
+        settings.clone(),
+        bootstrap,
+        quorum.clone(),
+        events,
+        queue,
+        statistics,
+    );
     let task = env.spawn("controller", task.run());
     let quota = &settings.server.quota;
     let (samples, seconds) =

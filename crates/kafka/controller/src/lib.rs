@@ -23,6 +23,7 @@ mod publisher;
 mod registration;
 mod replay;
 mod snapshots;
+mod statistics;
 mod task;
 mod timers;
 
@@ -35,3 +36,4 @@ pub use liveness::Liveness;
 pub use publisher::{LeaderChange, Metadata, MetadataEvent, follow};
 pub use registration::{Displaced, Introduction, keep_registered};
 pub use replay::{MetadataError, check_features, check_stored};
+pub use statistics::Statistics;

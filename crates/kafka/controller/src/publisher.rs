@@ -9,6 +9,7 @@ use quorum_node::{CommittedBatch, LoadedSnapshot, QuorumEvent, Subscription};
 use tokio::sync::mpsc;
 
 use crate::replay::{MetadataError, check_features, load_batches, load_snapshot};
+use crate::statistics::Statistics;
 
 /// Events queued per subscriber. A full queue blocks the publisher.
 const QUEUED_EVENTS_MAX: usize = 64;
@@ -39,6 +40,7 @@ pub struct LeaderChange {
 /// The cluster's metadata as this node knows it. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Metadata {
+    pub statistics: Arc<Statistics>,
     image: Arc<ArcSwap<Image>>,
     reached: watch::Receiver<i64>,
     newcomers: mpsc::Sender<mpsc::Sender<MetadataEvent>>,
@@ -84,7 +86,12 @@ pub fn follow(env: &Env, subscription: Subscription) -> (Metadata, Task<Metadata
     let image = Arc::new(ArcSwap::from_pointee(Image::default()));
     let (reached, watching) = watch::channel(-1);
     let (newcomers, joining) = mpsc::channel(QUEUED_EVENTS_MAX);
-    let metadata = Metadata { image: Arc::clone(&image), reached: watching, newcomers };
+    let metadata = Metadata {
+        statistics: Arc::default(),
+        image: Arc::clone(&image),
+        reached: watching,
+        newcomers,
+    };
     let publisher = Publisher {
         subscription,
         loader: Loader::default(),
@@ -93,6 +100,8 @@ pub fn follow(env: &Env, subscription: Subscription) -> (Metadata, Task<Metadata
         joining,
         subscribers: Vec::new(),
         leader: None,
+        statistics: Arc::clone(&metadata.statistics),
+        history_end: None,
     };
     (metadata, env.spawn("metadata-publisher", publisher.run()))
 }
@@ -105,6 +114,9 @@ struct Publisher {
     joining: mpsc::Receiver<mpsc::Sender<MetadataEvent>>,
     subscribers: Vec<mpsc::Sender<MetadataEvent>>,
     leader: Option<LeaderChange>,
+    statistics: Arc<Statistics>,
+    /// The first high watermark that this node has heard of.
+    history_end: Option<i64>,
 }
 
 impl Publisher {
@@ -189,6 +201,11 @@ impl Publisher {
         // In the log's history, a feature may have had a level that was lowered again.
         if status.leader_high_watermark.is_some_and(|committed| offset + 1 >= committed) {
             check_features(&update.after, status.kraft_version)?;
+        }
+        self.history_end = self.history_end.or(status.leader_high_watermark);
+        let first_offset = self.image.load().provenance.last_contained_offset + 1;
+        if self.history_end.is_some_and(|end| first_offset >= end) {
+            self.statistics.unclean_elections.add(update.changes.unclean_election_count);
         }
         self.image.store(Arc::clone(&update.after));
         self.reached.send_replace(offset);

@@ -14,6 +14,7 @@ use wire::stored::metadata::{MetadataRecord, NoOpRecord};
 use crate::active::{Active, AppendFailure, Stopwatch, not_controller};
 use crate::operation::QueuedRequest;
 use crate::publisher::{LeaderChange, MetadataEvent};
+use crate::statistics::Statistics;
 use crate::timers::Timers;
 
 /// A longer step of the task extends broker sessions, because it delayed their heartbeats.
@@ -34,6 +35,7 @@ pub(crate) struct ControllerTask {
     leader: Option<i32>,
     active: Option<Active>,
     timers: Timers,
+    statistics: Arc<Statistics>,
 }
 
 impl ControllerTask {
@@ -44,6 +46,7 @@ impl ControllerTask {
         quorum: quorum_node::Handle,
         events: mpsc::Receiver<MetadataEvent>,
         requests: mpsc::Receiver<QueuedRequest>,
+        statistics: Arc<Statistics>,
     ) -> Self {
         Self {
             timers: Timers::new(&settings, env.now()),
@@ -58,6 +61,7 @@ impl ControllerTask {
             image: Arc::new(Image::default()),
             leader: None,
             active: None,
+            statistics,
         }
     }
 
@@ -92,7 +96,9 @@ impl ControllerTask {
                 Some(Next::Time) => self.take_time().await,
                 None => Err(AppendFailure::Stopped),
             };
-            self.excuse_brokers(began);
+            let took = self.env.now().saturating_duration_since(began);
+            self.statistics.event_times.record_time(took);
+            self.excuse_brokers(took);
             match done {
                 Ok(()) => {}
                 Err(AppendFailure::NotLeader) => self.step_down().await,
@@ -109,8 +115,7 @@ impl ControllerTask {
     }
 
     /// Extends broker sessions after a stall, such as a slow disk: heartbeats are still queued.
-    fn excuse_brokers(&mut self, began: Instant) {
-        let took = self.env.now().saturating_duration_since(began);
+    fn excuse_brokers(&mut self, took: Duration) {
         if took > HELD_UP_MAX
             && let Some(active) = &mut self.active
         {
@@ -176,6 +181,7 @@ impl ControllerTask {
             return Ok(());
         }
         let QueuedRequest { arrived, deadline, operation } = request;
+        self.statistics.queue_times.record_time(self.env.now().saturating_duration_since(arrived));
         if deadline.is_some_and(|deadline| deadline < self.env.now()) {
             operation(Err(Error::standard(Reason::RequestTimedOut)));
             return Ok(());

@@ -51,9 +51,24 @@ pub(crate) struct Common<S: Shard> {
     pub(crate) perform: Box<dyn Fn(Origin, S::Effect) + Send + Sync>,
     /// Permits to replay a part of a log.
     pub(crate) loads: Semaphore,
+    load_times: RwLock<LoadTimes>,
+}
+
+#[derive(Default)]
+struct LoadTimes {
+    count: u32,
+    sum: Duration,
+    max: Duration,
 }
 
 impl<S: Shard> Common<S> {
+    pub(crate) fn count_load(&self, began: env::Instant) {
+        let took = self.env.now().saturating_duration_since(began);
+        let mut times = self.load_times.write();
+        *times =
+            LoadTimes { count: times.count + 1, sum: times.sum + took, max: times.max.max(took) };
+    }
+
     /// Creates a shard without cluster metadata, since a standby would keep a stale image in
     /// memory.
     pub(crate) fn new_shard(&self) -> S {
@@ -98,6 +113,7 @@ impl<S: Shard> Coordinator<S> {
             partitions: AtomicI32::new(partitions.max(1)),
             perform: Box::new(perform),
             loads: Semaphore::new(LOADS_MAX),
+            load_times: RwLock::default(),
         };
         Self { common: Arc::new(common), shards: Arc::default(), standbys: Standbys::new() }
     }
@@ -290,6 +306,12 @@ impl<S: Shard> Coordinator<S> {
             // A shard that moves away meanwhile sees the change where it is loaded next.
             let _ = shard.inbox.enqueue(Message::Request { request, transaction: None, reply_to });
         }
+    }
+
+    /// The average and the longest time that loading a shard has taken.
+    pub fn load_times(&self) -> Option<(Duration, Duration)> {
+        let times = self.common.load_times.read();
+        Some((times.sum.checked_div(times.count)?, times.max))
     }
 
     /// The partitions that this broker leads, with the status of their shards.

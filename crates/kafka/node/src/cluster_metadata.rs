@@ -37,6 +37,7 @@ const DUPLICATE_CHECK: Duration = Duration::from_secs(3);
 /// The node's part in the quorum, and what it knows of the cluster.
 pub(crate) struct ClusterMetadata {
     pub(crate) quorum: quorum_node::Handle,
+    pub(crate) statistics: Arc<quorum_node::Statistics>,
     pub(crate) metadata: Metadata,
     pub(crate) liveness: Liveness,
     pub(crate) controller: Arc<dyn ToController>,
@@ -65,6 +66,7 @@ impl ClusterMetadata {
         let dir = metadata_dir(&config.load(), resources)?;
         let node = start_quorum(env, &config.load(), resources, &dir, thread).await?;
         let (quorum, is_copy) = (node.handle().clone(), node.is_copy());
+        let statistics = node.statistics();
         let (metadata, publisher) = controller::follow(env, quorum.subscribe());
         let stopped = env.spawn("quorum end", report_quorum_end(node, failures.clone()));
         // A quorum node that has stopped reports why.
@@ -92,8 +94,18 @@ impl ClusterMetadata {
             reached: metadata.reached(),
         });
         let (server, tasks) = (None, vec![ending, pinging, checking]);
-        let mut this =
-            Self { quorum, metadata, liveness, controller, server, dir, is_copy, stopped, tasks };
+        let mut this = Self {
+            quorum,
+            statistics,
+            metadata,
+            liveness,
+            controller,
+            server,
+            dir,
+            is_copy,
+            stopped,
+            tasks,
+        };
         this.watch_symptoms(env, &config.load(), resources)?;
         let Some((local, listeners)) = local.zip(resources.controller_server.take()) else {
             return Ok(this);
@@ -106,17 +118,26 @@ impl ClusterMetadata {
         let watch = BrokerWatch { env: env.clone(), peers, controller: local, active, liveness };
         this.keep(env.spawn("watch health", watch.clone().watch_health()));
         this.keep(env.spawn("watch brokers", watch.run()));
-        let identity = IdentityWatch {
-            env: env.clone(),
-            config: config.load_full(),
-            quorum: this.quorum.clone(),
-            metadata: this.metadata.clone(),
-            controller: Arc::clone(&this.controller),
-            endpoints: resources.controllers.clone(),
-            is_copy,
-        };
+        let identity = this.identity_watch(env, config.load_full(), resources);
         this.keep(env.spawn("identity", async move { failures.report(identity.run().await) }));
         Ok(this)
+    }
+
+    fn identity_watch(
+        &self,
+        env: &Env,
+        config: Arc<ServerConfig>,
+        resources: &Resources,
+    ) -> IdentityWatch {
+        IdentityWatch {
+            env: env.clone(),
+            config,
+            quorum: self.quorum.clone(),
+            metadata: self.metadata.clone(),
+            controller: Arc::clone(&self.controller),
+            endpoints: resources.controllers.clone(),
+            is_copy: self.is_copy,
+        }
     }
 
     fn watch_symptoms(

@@ -37,7 +37,7 @@ pub use broker::Loggers;
 pub use broker_view::BrokerView;
 pub use error::StartError;
 pub use join::join;
-pub use monitoring::{Life, MetricsPort, VisibleNames};
+pub use monitoring::{Life, MetricsPort, PendingMetrics, VisibleNames};
 pub use node::{HandlerFactory, Node, NodeOptions};
 pub use preflight::check_java_classes;
 pub use progress::Progress;

@@ -8,7 +8,6 @@ use broker::Broker;
 use config::ServerConfig;
 use env::{Env, Task};
 use metadata::{Image, ResourceType};
-use metrics::Counter;
 use net::Server;
 use replication::Replicas;
 use tokio::sync::Notify;
@@ -27,7 +26,6 @@ pub(crate) struct MetadataListener {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) care: LogTasks,
     pub(crate) broker: Arc<Broker>,
-    pub(crate) unclean_elections: Arc<Counter>,
     /// Told when dynamic settings have changed.
     pub(crate) reconfigured: Arc<Notify>,
 }
@@ -60,7 +58,6 @@ impl MetadataListener {
                 self.broker.show(update.after);
                 continue;
             }
-            self.unclean_elections.add(update.changes.unclean_election_count);
             if update.changes.configs_changed(ResourceType::Broker) {
                 reconfigure(&self.config, &update.after);
                 self.care.reconfigure(&self.config.load());

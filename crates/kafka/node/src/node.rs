@@ -170,6 +170,7 @@ impl Node {
             cluster.catch_up_in_background(env, progress);
             None
         };
+        watch.show_control(env, &cluster);
         let growth =
             broker.as_ref().and_then(|_| growth::start(env, &config, &resources, &cluster));
         let write = |queue| AuditTopic::start(env, &config.load(), cluster.metadata.cell(), queue);

@@ -89,8 +89,7 @@ impl RunningBroker {
         let others = connections(env, &config.load(), &image, &security, None);
         let remote = tiered::connect(remote, &config.load(), &image, &security)?;
         let identity = resources.identity.clone();
-        let outside =
-            Outside { controller, loggers, telemetry, security, identity, status: status.clone() };
+        let outside = Outside { controller, loggers, telemetry, security, identity, status };
         watch.enter(State::Recovery);
         let Assembled { broker, assignments, in_sync, loaded } =
             put_broker_together(env, config, &resources.dirs, &metadata, outside).await;
@@ -104,7 +103,6 @@ impl RunningBroker {
             replicas: Arc::clone(&replicas),
             care: care.clone(),
             broker: Arc::clone(&broker),
-            unclean_elections: watch.unclean_elections(),
             reconfigured: Arc::clone(&reconfigured),
         };
         let mut tasks = vec![collecting, env.spawn("follow metadata", follower.run(backlog))];
@@ -129,9 +127,8 @@ impl RunningBroker {
         let servers: Vec<_> = [&server].into_iter().chain(&cluster.server).cloned().collect();
         let meters = servers.iter().map(|server| server.meter()).collect();
         tasks.push(keep_limits(env, config, &broker, servers, reconfigured));
-        let (weak, liveness) = (Arc::downgrade(&broker), cluster.liveness.clone());
-        let parts =
-            Parts { broker, meters, executors, status, liveness, care: care.clone(), loaded };
+        let weak = Arc::downgrade(&broker);
+        let parts = Parts { broker, meters, executors, care: care.clone(), loaded };
         watch.show(env, parts);
         Ok(Self { server, broker: weak, replicas, care, shutdown, broker_epoch, tasks })
     }

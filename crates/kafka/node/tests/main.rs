@@ -20,6 +20,7 @@ mod log_dirs;
 mod logins;
 mod lost_disks;
 mod metrics;
+mod metrics_dashboards;
 mod policies;
 mod power_loss;
 mod producer_expiry;

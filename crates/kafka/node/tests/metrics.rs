@@ -143,6 +143,8 @@ fn everything_in_the_table_is_told() {
         produce_at(&cluster, &[env.clock().wall_ms()]).await;
         commit(&user, &cluster, "g", 0).await;
         let (_, page) = get(&env, "/metrics").await;
+        let empty = "kafka_coordinator_group_groupmetadatamanager_numgroupsempty";
+        assert_eq!(samples(&page)[empty], 1.0);
         // Only nodes of a cluster lag, ping and degrade; see `replication`, `silent_host` and `damage`.
         let elsewhere = |name: &str| {
             [FOLLOWERS_LAG, "ottla_quorum_ping_gap_max_seconds", "ottla_broker_degraded"]
@@ -151,6 +153,7 @@ fn everything_in_the_table_is_told() {
                 || [
                     "_connect_",
                     "_console_",
+                    "ottla_http_",
                     "_sql_",
                     "_backup_",
                     "_balancer_",

@@ -196,6 +196,11 @@ fn a_consumer_is_sent_to_the_replica_in_its_rack() {
         let (_, page) = http::get(&env, addresses[0], "/metrics").await;
         let lag = "kafka_server_fetcherlagmetrics_consumerlag{topic=\"t\",partition=\"0\"} 0\n";
         assert!(page.contains(lag), "{page}");
+        // Every node has fetched metadata, or has asked for votes.
+        assert!(
+            !page.contains("kafka_server_raftchannelmetrics_incoming_byte_total 0\n"),
+            "{page}"
+        );
     });
 }
 

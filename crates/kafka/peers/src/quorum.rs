@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client_core::Error;
-use quorum_node::{BoxFuture, Destination, OutgoingRequest, RpcSender, SendFailure};
+use quorum_node::{BoxFuture, Destination, OutgoingRequest, RpcSender, SendFailure, Traffic};
 use wire::{ApiKey, ErrorCode, Response};
 
 use crate::pool::{Address, Peers, Purpose};
@@ -18,12 +18,13 @@ pub struct QuorumPeers {
     timeout: Duration,
     /// Whether a cluster ID mismatch was logged already.
     has_complained: Arc<AtomicBool>,
+    traffic: Arc<Traffic>,
 }
 
 impl QuorumPeers {
     /// `timeout` applies to each request.
     pub fn new(peers: Peers, timeout: Duration) -> Self {
-        Self { peers, timeout, has_complained: Arc::default() }
+        Self { peers, timeout, has_complained: Arc::default(), traffic: Arc::default() }
     }
 
     /// Logs authorization failures and cluster ID mismatches, which would be retried forever.
@@ -68,11 +69,21 @@ impl QuorumPeers {
         }
         let version = connection.version(api, i16::MAX)?;
         let Ok(message) = request.encode(version) else { return Err(Error::Unsupported(api)) };
-        connection.exchange(&message, version, self.timeout).await
+        self.traffic.requests.add(1);
+        let (response, sent, received) =
+            connection.measured_exchange(&message, version, self.timeout).await?;
+        self.traffic.responses.add(1);
+        self.traffic.bytes_out.add(sent);
+        self.traffic.bytes_in.add(received);
+        Ok(response)
     }
 }
 
 impl RpcSender for QuorumPeers {
+    fn traffic(&self) -> Arc<Traffic> {
+        Arc::clone(&self.traffic)
+    }
+
     fn send(
         &self,
         to: Destination,

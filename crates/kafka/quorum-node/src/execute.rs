@@ -41,7 +41,12 @@ impl Node {
             }
             Command::AppendFetched { bytes, .. } => {
                 self.cycle.appended(bytes.len());
+                let before = self.log.end_offset();
                 self.append_fetched(&bytes).await?;
+                self.recorder
+                    .statistics
+                    .fetched_records
+                    .add(self.log.end_offset().abs_diff(before));
             }
             Command::Truncate { end_offset } => {
                 tracing::info!(end_offset, "truncating the metadata log to match the leader");

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,6 +20,7 @@ use crate::rpc::RpcSender;
 use crate::settings::Settings;
 use crate::snapshot::{Download, SnapshotStore};
 use crate::snapshot_cycle::SnapshotCycle;
+use crate::statistics::Recorder;
 use crate::status::Status;
 use crate::voter_checkpoint::VoterCheckpoint;
 
@@ -45,6 +47,7 @@ pub(crate) struct Node {
     pub(crate) started: Instant,
     pub(crate) waiting: Waiting,
     pub(crate) download: Option<Download>,
+    pub(crate) recorder: Recorder,
 }
 
 /// The pending operations, by token.
@@ -202,6 +205,7 @@ impl Node {
             let random = self.env.random().clone();
             let commands = self.machine.handle(event, self.now(), &mut EnvRandom(&random));
             for command in commands {
+                self.recorder.observe(&self.env, self.settings.node_id, &command);
                 if command == Command::ShutdownComplete {
                     next = Next::Stop;
                 } else if let Some(event) = self.execute(command).await? {
@@ -244,6 +248,8 @@ impl Node {
 
     pub(crate) fn publish(&self) {
         let (machine, election) = (&self.machine, self.machine.election());
+        let vote = election.voted.map_or(-1, |it| it.id);
+        self.recorder.statistics.vote.store(vote, Ordering::Relaxed);
         let status = Status {
             epoch: election.epoch,
             leader: machine.leader(),

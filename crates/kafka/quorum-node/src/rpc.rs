@@ -2,12 +2,13 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use quorum::message::Request;
 use quorum::{Destination, SendFailure};
 use wire::ApiKey;
 
-use crate::convert;
+use crate::{Traffic, convert};
 
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -23,6 +24,11 @@ pub trait RpcSender: Send + Sync + 'static {
         to: Destination,
         request: OutgoingRequest,
     ) -> BoxFuture<Result<wire::Response, SendFailure>>;
+
+    /// Where it counts its requests.
+    fn traffic(&self) -> Arc<Traffic> {
+        Arc::default()
+    }
 }
 
 /// The sender for a single-node quorum, which has no peers.

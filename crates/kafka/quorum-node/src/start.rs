@@ -18,6 +18,7 @@ use crate::rpc::RpcSender;
 use crate::settings::Settings;
 use crate::snapshot::SnapshotStore;
 use crate::snapshot_cycle::SnapshotCycle;
+use crate::statistics::{Recorder, Statistics};
 use crate::status::Status;
 use crate::subscription::SubscriptionSource;
 use crate::voter_checkpoint::VoterCheckpoint;
@@ -28,6 +29,7 @@ pub struct QuorumNode {
     handle: Handle,
     task: Task<Result<(), Error>>,
     is_copy: bool,
+    statistics: Arc<Statistics>,
 }
 
 impl QuorumNode {
@@ -86,6 +88,7 @@ impl QuorumNode {
             Arc::clone(&checkpoint.log_id),
         );
         let node = Node {
+            recorder: Recorder::new(sender.traffic()),
             env: env.clone(),
             cycle: SnapshotCycle::new(settings.snapshots, new_bytes),
             checkpoint,
@@ -105,11 +108,16 @@ impl QuorumNode {
             download: None,
         };
         node.publish();
+        let statistics = Arc::clone(&node.recorder.statistics);
         let task = match thread {
             Some(thread) => thread.spawn("quorum", node.run()),
             None => env.spawn("quorum", node.run()),
         };
-        Ok(Self { handle, task, is_copy })
+        Ok(Self { handle, task, is_copy, statistics })
+    }
+
+    pub fn statistics(&self) -> Arc<Statistics> {
+        Arc::clone(&self.statistics)
     }
 
     /// Whether the directory was copied or restored, and not verified before this start.

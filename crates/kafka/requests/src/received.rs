@@ -15,7 +15,7 @@ use pin_project_lite::pin_project;
 use wire::header::RequestHeader;
 use wire::{
     ApiKey, ApiRequest, ApiResponse, DecodeError, EncodeError, ErrorCode, Reader, Request,
-    Response, Str, response_frame,
+    Response, Str, counted_response_frame,
 };
 
 use crate::actions::{self, Audited, Pending};
@@ -308,7 +308,9 @@ impl Accepted {
         match reply {
             Reply::Send(response) => send(response, self.metered.settle()),
             Reply::Throttled(response, wait) => send(response, self.metered.settle().max(wait)),
-            Reply::Unmetered(response) => send(response, Duration::ZERO),
+            Reply::Unmetered(response) => {
+                net::Reply { is_for_follower: true, ..send(response, Duration::ZERO) }
+            }
             Reply::Silence => net::Reply::nothing().then_mute(self.metered.settle_unanswered()),
             Reply::Close(reason) => net::Reply::close(reason),
         }
@@ -344,8 +346,8 @@ fn encode(
     correlation_id: i32,
     response: &impl wire::Encode,
 ) -> net::Reply {
-    match response_frame(api, version, correlation_id, response) {
-        Ok(frame) => net::Reply::frame(frame),
+    match counted_response_frame(api, version, correlation_id, response) {
+        Ok((frame, errors)) => net::Reply { errors, ..net::Reply::frame(frame) },
         Err(source) => {
             let reason = Unanswered::Response { api, version, source };
             tracing::error!("{reason}");

@@ -9,7 +9,7 @@ pub enum Reply<T> {
     Send(T),
     /// Send this response, and throttle the client for at least this long.
     Throttled(T, Duration),
-    /// Send this response to another broker, exempt from quotas.
+    /// Send this response to a follower's fetch, exempt from quotas.
     Unmetered(T),
     /// Send nothing and keep the connection (Produce with acks=0).
     Silence,

@@ -218,6 +218,10 @@ impl ClusterService for OwnWorker {
         Ok(beside)
     }
 
+    async fn metrics(worker: &Arc<Beside>) -> Vec<u8> {
+        worker.metrics().await
+    }
+
     fn jobs(worker: &Arc<Beside>, viewer: &dyn Viewer) -> Vec<JobStatus> {
         worker.jobs(viewer)
     }
@@ -302,6 +306,11 @@ impl Beside {
     pub(crate) fn jobs(&self, viewer: &dyn Viewer) -> Vec<JobStatus> {
         let active = self.active.get().and_then(Option::as_ref);
         active.map(|it| it.herder.jobs(viewer)).unwrap_or_default()
+    }
+
+    pub(crate) async fn metrics(&self) -> Vec<u8> {
+        let Some(Some(active)) = self.active.get() else { return Vec::new() };
+        active.herder.metrics().await
     }
 
     async fn has_connectors(&self) -> bool {

@@ -89,6 +89,10 @@ impl TenantService for ConnectTenants {
         worker.active().await.map(drop)
     }
 
+    async fn metrics(worker: &Arc<Beside>) -> Vec<u8> {
+        worker.metrics().await
+    }
+
     fn jobs(worker: &Arc<Beside>, viewer: &dyn Viewer) -> Vec<JobStatus> {
         worker.jobs(viewer)
     }

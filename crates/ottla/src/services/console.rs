@@ -235,6 +235,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         console
             .use_backups(BackupLocation { store, options: backups::create_options(&own, config)? });
     }
+    host.view.add_metrics(console.assistant_metrics());
     console.use_amqp(host.needed(&system_topics::AMQP).api.clone());
     let (handler, hosts) = with_sign_on(&own, config, handler).map_err(start_error)?;
     running.listen_at(&own, (BESIDE_BROKER, listeners), (&hosts, &[]), &handler).await?;

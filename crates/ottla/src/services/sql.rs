@@ -315,6 +315,10 @@ impl ClusterService for OwnServer {
         Ok(server)
     }
 
+    async fn metrics(server: &SqlServer) -> Vec<u8> {
+        server.metrics()
+    }
+
     fn jobs(server: &SqlServer, viewer: &dyn Viewer) -> Vec<JobStatus> {
         server.jobs(viewer)
     }

@@ -114,6 +114,10 @@ impl TenantService for SqlTenants {
         Ok(Arc::new((server, running)))
     }
 
+    async fn metrics(instance: &Self::Instance) -> Vec<u8> {
+        instance.0.metrics()
+    }
+
     fn jobs(instance: &Self::Instance, viewer: &dyn Viewer) -> Vec<JobStatus> {
         instance.0.jobs(viewer)
     }

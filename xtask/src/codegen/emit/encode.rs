@@ -113,6 +113,11 @@ fn value(field: &Field, flexible: &str) -> String {
             format!("w.{nullable}{}({name}.as_ref(), {flexible})?;\n", kind.method())
         }
         kind if kind.has_length() => format!("w.{}(&{name}, {flexible})?;\n", kind.method()),
+        kind if kind.method() == "i16"
+            && matches!(name.as_str(), "self.error_code" | "self.partition_error_code") =>
+        {
+            format!("w.error_code({name});\n")
+        }
         kind => format!("w.{}({name});\n", kind.method()),
     }
 }

@@ -14,6 +14,14 @@ pub(super) const ROWS: &[Setting] = &[
         "Maximum number of topics, partitions, groups and committed offsets (each) that get their \
          own series. The rest appear only in totals and are counted in `ottla_metrics_left_out`.",
     ),
+    string("metrics.jmx.exporter.config", "").own().works().doc(
+        "Path of a configuration file of Prometheus's JMX exporter. `/metrics` then also has the \
+         series that its rules make of Apache Kafka's MBeans. It is read at startup.",
+    ),
+    int("metrics.jmx.exporter.version", 1).between(0, 1).own().works().doc(
+        "The major version of the JMX exporter that `metrics.jmx.exporter.config` was used with. \
+         Version 1 removes `_total` from the names of series that are not counters.",
+    ),
     listeners(&system_topics::METRICS.listeners[0]).doc(
         "Listeners for `/metrics`, `/live` and `/ready`, as `http://host:port` or \
          `https://host:port`, separated by commas. An empty host \

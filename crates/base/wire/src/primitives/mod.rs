@@ -16,5 +16,5 @@ pub use records::Records;
 pub use str::Str;
 pub use tagged::TaggedFields;
 pub use uuid::{ParseUuidError, Uuid};
-pub use writer::Writer;
 pub(crate) use writer::no_tags;
+pub use writer::{ErrorCounts, Writer};

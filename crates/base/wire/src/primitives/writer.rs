@@ -20,6 +20,25 @@ pub struct Writer {
     inline: u32,
     /// True if the first four bytes are the length of the rest.
     framed: bool,
+    pub(crate) errors: ErrorCounts,
+}
+
+/// How often each error code occurs in a message.
+#[derive(Debug, Default)]
+pub struct ErrorCounts {
+    /// The count of the code 0, which needs no allocation.
+    pub none: u32,
+    pub others: Vec<(i16, u32)>,
+}
+
+impl ErrorCounts {
+    #[cold]
+    fn add_error(&mut self, code: i16) {
+        match self.others.iter_mut().find(|it| it.0 == code) {
+            Some((_, count)) => *count += 1,
+            None => self.others.push((code, 1)),
+        }
+    }
 }
 
 /// A byte field of at least this length is not copied. For shorter ones, a copy costs less than
@@ -101,6 +120,17 @@ impl Writer {
     #[inline]
     pub fn i8(&mut self, value: i8) {
         self.buffer.extend_from_slice(&value.to_be_bytes());
+    }
+
+    /// Writes and counts an error code.
+    #[inline]
+    pub fn error_code(&mut self, code: i16) {
+        if code == 0 {
+            self.errors.none += 1;
+        } else {
+            self.errors.add_error(code);
+        }
+        self.i16(code);
     }
 
     #[inline]

@@ -285,15 +285,29 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> CallFuture<'a, Response> {
-        Box::pin(async move {
-            let api = request.api_key();
-            let body = self.round_trip(self.encode(api, request, version)?, timeout).await?;
-            let mut reader = Reader::new(body);
-            ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
-            let response = Response::decode(api, &mut reader, version)?;
-            reader.finish()?;
-            Ok(response)
-        })
+        Box::pin(async move { Ok(self.measured_exchange(request, version, timeout).await?.0) })
+    }
+
+    /// Does the same, and also returns the bytes that were sent and received.
+    ///
+    /// # Errors
+    /// As [`call`](Self::call).
+    pub async fn measured_exchange(
+        &self,
+        request: &Request,
+        version: i16,
+        timeout: Duration,
+    ) -> Result<(Response, u64, u64), Error> {
+        let api = request.api_key();
+        let request = self.encode(api, request, version)?;
+        let sent = request.frame.len();
+        let body = self.round_trip(request, timeout).await?;
+        let received = (size_of::<i32>() + body.len()) as u64;
+        let mut reader = Reader::new(body);
+        ResponseHeader::decode(&mut reader, api.response_header_version(version))?;
+        let response = Response::decode(api, &mut reader, version)?;
+        reader.finish()?;
+        Ok((response, sent, received))
     }
 
     /// Sends a request in the highest common version that is not above `at_most`, without waiting

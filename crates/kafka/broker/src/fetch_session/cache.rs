@@ -5,6 +5,8 @@ use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use env::Random;
+use metrics::Text;
+use metrics::table::requests as table;
 use parking_lot::Mutex;
 use wire::ErrorCode;
 
@@ -52,6 +54,7 @@ impl Slot {
 struct Slots {
     by_id: HashMap<i32, Slot>,
     partitions: usize,
+    evictions: usize,
     /// Dropped outside the lock, since a session unsubscribes from each of its partitions.
     removed: Vec<Slot>,
 }
@@ -84,6 +87,14 @@ impl FetchSessions {
     /// An empty cache of `slots_max` sessions; 0 means that no client ever gets one.
     pub(crate) fn new(slots_max: usize, random: Random) -> Self {
         Self { slots: Mutex::default(), slots_max, partitions_max: PARTITIONS_MAX, random }
+    }
+
+    pub(crate) fn write_metrics(&self, text: &mut Text) {
+        let [sessions, partitions, evictions] =
+            self.with_slots(|slots| [slots.by_id.len(), slots.partitions, slots.evictions]);
+        text.one(&table::FETCH_SESSIONS, [], sessions);
+        text.one(&table::FETCH_SESSION_PARTITIONS, [], partitions);
+        text.one(&table::SESSION_EVICTIONS, [], evictions);
     }
 
     /// Finds the session of a request and applies the changes of the request to it.
@@ -206,6 +217,7 @@ impl FetchSessions {
             taken -= freed;
             chosen.push(id);
         }
+        slots.evictions += chosen.len();
         chosen.into_iter().for_each(|id| slots.remove(id));
         true
     }

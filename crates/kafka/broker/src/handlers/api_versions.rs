@@ -36,6 +36,7 @@ pub(crate) async fn handle(request: Request, message: ApiVersionsRequest) -> Api
     if response.error_code == 0 && !message.client_software_name.is_empty() {
         let (name, version) = (&message.client_software_name, &message.client_software_version);
         request.session().set_software(name, version);
+        request.connection.set_software(name, version);
     }
     if message.unknown_tagged_fields.has(MULTIPLEX) && request.multiplex() {
         response.unknown_tagged_fields.push(MULTIPLEX, Bytes::new());

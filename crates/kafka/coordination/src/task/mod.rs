@@ -96,6 +96,7 @@ pub(crate) async fn run<S: Shard>(
 ) {
     loop {
         context.status.set(Status::NOTHING_LOADED);
+        let began = context.common.env.now();
         let shard = match load::load(&context, standby.take()).await {
             Ok(shard) => shard,
             Err(LoadError::Moved) => {
@@ -110,6 +111,7 @@ pub(crate) async fn run<S: Shard>(
                 break;
             }
         };
+        context.common.count_load(began);
         let (env, log) = (context.common.env.clone(), Arc::clone(&context.log));
         let status = Arc::clone(&context.status);
         let mut active = ActiveShard::new(context, shard);

@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use config::{Origin, ServerConfig};
 use env::{Env, ListenOptions, Listener, Task};
-use metrics::Counter;
 use web::Options;
 
+use super::control::Control;
 use super::health::Life;
+use super::jmx::Rules;
 use super::phase::State;
 use super::routes::MetricsPort;
 use super::sources::{Parts, Selection, Sources};
+use crate::cluster_metadata::ClusterMetadata;
 use crate::error::StartError;
 use crate::http_address::resolve_any;
 use crate::progress::Progress;
@@ -24,7 +26,6 @@ const SETTING: &str = "metrics.listeners";
 pub(crate) struct Monitoring {
     pub(crate) port: MetricsPort,
     selection: Selection,
-    unclean_elections: Arc<Counter>,
     addresses: Vec<SocketAddr>,
     tasks: Vec<Task<()>>,
 }
@@ -40,6 +41,7 @@ impl Monitoring {
         config: &ServerConfig,
         progress: Progress,
     ) -> Result<Self, StartError> {
+        let rules = Rules::load(env, config).await?;
         let mut watch = Self {
             port: MetricsPort {
                 shows_all_names: !matches!(
@@ -51,9 +53,11 @@ impl Monitoring {
                 phase: Arc::default(),
                 progress,
                 sources: Arc::default(),
+                control: Arc::default(),
+                services: Arc::default(),
+                rules,
             },
             selection: Selection::new(&config.metrics)?,
-            unclean_elections: Arc::default(),
             addresses: Vec::new(),
             tasks: Vec::new(),
         };
@@ -80,9 +84,9 @@ impl Monitoring {
         }
     }
 
-    /// Where leaders that were elected uncleanly are counted.
-    pub(crate) fn unclean_elections(&self) -> Arc<Counter> {
-        Arc::clone(&self.unclean_elections)
+    /// Adds the metrics of the quorum and the controller.
+    pub(crate) fn show_control(&self, env: &Env, cluster: &ClusterMetadata) {
+        self.port.control.store(Some(Arc::new(Control::new(env, cluster))));
     }
 
     /// Where it can be watched.
@@ -102,7 +106,7 @@ impl Monitoring {
 
     /// The node serves.
     pub(crate) fn show(&self, env: &Env, parts: Parts) {
-        let sources = Sources::new(env, parts, self.selection.clone(), self.unclean_elections());
+        let sources = Sources::new(env, parts, self.selection.clone());
         self.port.sources.store(Some(Arc::new(sources)));
         self.port.progress.finish();
         self.port.phase.set(State::Running);
@@ -114,6 +118,8 @@ impl Drop for Monitoring {
     fn drop(&mut self) {
         self.tasks.iter().for_each(Task::abort);
         self.port.sources.store(None);
+        self.port.control.store(None);
+        self.port.services.lock().clear();
         *self.port.logins.lock() = None;
     }
 }

@@ -3,34 +3,50 @@
 use metadata::Image;
 use metrics::Text;
 use metrics::table::cluster as table;
-use quorum_node::Status;
 
+use super::control::{Control, Times};
 use super::page::Page;
 use super::phase::State;
-use super::sources::Sources;
 
 pub(crate) fn write_state(state: State, text: &mut Text) {
     text.one(&table::BROKER_STATE, [], i64::from(state as u8));
 }
 
-pub(crate) async fn write(sources: &Sources, page: &mut Page) {
-    let parts = &sources.parts;
-    let image = parts.broker.image();
-    let Status { is_leader: is_active, is_alone, .. } = *parts.status.borrow();
-    page.text.one(&table::ACTIVE_CONTROLLER, [], is_active);
-    page.text.one(&table::UNCLEAN_ELECTIONS, [], sources.unclean_elections.get());
-    let provenance = image.provenance;
-    let age = sources.env.clock().wall_ms() - provenance.last_contained_log_time_ms;
-    page.text.one(&table::METADATA_OFFSET, [], provenance.last_contained_offset);
-    page.text.one(&table::METADATA_TIMESTAMP, [], provenance.last_contained_log_time_ms);
-    page.text.one(&table::METADATA_LAG, [], if is_alone { 0 } else { age.max(0) });
-    let mut family = page.text.family(&table::DEGRADED);
-    for (id, reason) in &image.cluster.degraded {
-        family.sample([&id.to_string(), reason.as_str()], 1);
+pub(crate) async fn write(control: &Control, page: &mut Page) {
+    let (image, text) = (control.metadata.image(), &mut page.text);
+    let is_active = control.status.borrow().is_leader;
+    text.one(&table::ACTIVE_CONTROLLER, [], is_active);
+    text.one(&table::UNCLEAN_ELECTIONS, [], control.metadata.statistics.unclean_elections.get());
+    if control.is_controller {
+        text.one(&table::CONTROLLER_OFFSET, [], image.provenance.last_contained_offset);
+        text.one(&table::CONTROLLER_LAG, [], lag_ms(control, &image));
+        text.one(&table::METADATA_ERRORS, [], 0);
+        for (metric, times) in
+            [(&table::EVENT_QUEUE_TIME, Times::Queue), (&table::EVENT_TIME, Times::Event)]
+        {
+            let (recent, all) = control.times(times);
+            text.family(metric).summary([], &recent, &all);
+        }
     }
     if is_active {
         write_controller(&image, page).await;
     }
+}
+
+/// `image` is the one that the broker has applied.
+pub(crate) fn write_broker(control: &Control, image: &Image, text: &mut Text) {
+    text.one(&table::METADATA_OFFSET, [], image.provenance.last_contained_offset);
+    text.one(&table::METADATA_TIMESTAMP, [], image.provenance.last_contained_log_time_ms);
+    text.one(&table::METADATA_LAG, [], lag_ms(control, image));
+    let mut family = text.family(&table::DEGRADED);
+    for (id, reason) in &image.cluster.degraded {
+        family.sample([&id.to_string(), reason.as_str()], 1);
+    }
+}
+
+fn lag_ms(control: &Control, image: &Image) -> i64 {
+    let age = control.env.clock().wall_ms() - image.provenance.last_contained_log_time_ms;
+    if control.status.borrow().is_alone { 0 } else { age.max(0) }
 }
 
 /// What one node of a cluster tells, so that sums over all nodes are right.

@@ -5,9 +5,11 @@
 
 mod bind;
 mod cluster;
+mod control;
 mod encryption;
 mod groups;
 mod health;
+mod jmx;
 mod logs;
 mod names;
 mod network;
@@ -20,6 +22,7 @@ mod quotas;
 mod requests;
 mod restart;
 mod routes;
+mod services;
 mod sources;
 mod tenants;
 mod tiered;
@@ -32,4 +35,5 @@ pub use health::Life;
 pub use names::VisibleNames;
 pub(crate) use phase::State;
 pub use routes::MetricsPort;
+pub use services::PendingMetrics;
 pub(crate) use sources::Parts;

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use metrics::Sample;
+
 /// Labels whose values no user has chosen. An unlisted label is taken for a name.
-const PUBLIC_LABELS: [&str; 22] = [
+const PUBLIC_LABELS: &[&str] = &[
     "address",
     "area",
     "cause",
     "code",
     "current_state",
     "delayedOperation",
+    "error",
     "event",
     "gc",
     "id",
@@ -19,13 +22,27 @@ const PUBLIC_LABELS: [&str; 22] = [
     "networkProcessor",
     "node",
     "partition",
+    "protocol",
     "quantile",
     "reason",
     "request",
     "result",
+    "service",
+    "severity",
     "state",
     "type",
     "version",
+];
+
+/// Labels of connectors and queries, which a tenant's admins see in their own tenant's series.
+const JOB_LABELS: &[&str] = &[
+    "connector",
+    "connector_class",
+    "connector_type",
+    "connector_version",
+    "query",
+    "status",
+    "task",
 ];
 
 /// The stored names that a client may see. By default there are none.
@@ -43,20 +60,14 @@ impl VisibleNames {
     /// Filters whole lines of the exposition format.
     pub(super) fn filter(&self, lines: &[u8]) -> Vec<u8> {
         let lines = String::from_utf8_lossy(lines);
-        let is_shown = |line: &&str| line.starts_with('#') || self.shows_sample(line);
+        let is_shown = |line: &&str| self.shows_sample(line);
         lines.split_inclusive('\n').filter(is_shown).collect::<String>().into_bytes()
     }
 
     fn shows_sample(&self, line: &str) -> bool {
-        let Some((_, mut rest)) = line.split_once('{') else { return true };
-        while let Some((label, quoted)) = rest.split_once("=\"") {
-            let (value, after) = unquote(quoted);
-            if !self.shows(label.trim_start_matches(','), &value) {
-                return false;
-            }
-            rest = after;
-        }
-        true
+        let Some(sample) = Sample::parse(line) else { return true };
+        let is_own = self.tenant.as_ref().is_some_and(|it| *it == sample.label("tenant"));
+        sample.labels().all(|it| self.shows(it.0, &it.1) || (is_own && JOB_LABELS.contains(&it.0)))
     }
 
     fn shows(&self, label: &str, value: &str) -> bool {
@@ -72,18 +83,6 @@ impl VisibleNames {
     }
 }
 
-/// Reads a label's value up to its closing quote. Also returns what follows.
-fn unquote(text: &str) -> (String, &str) {
-    let (mut value, mut chars) = (String::new(), text.chars());
-    loop {
-        match chars.next() {
-            None | Some('"') => return (value, chars.as_str()),
-            Some('\\') => value.extend(chars.next().map(|it| if it == 'n' { '\n' } else { it })),
-            Some(other) => value.push(other),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,10 +92,14 @@ mod tests {
         let names = VisibleNames {
             topics: ["t".to_owned()].into(),
             groups: ["g".to_owned(), "a\"\n".to_owned()].into(),
+            tenant: Some("a".to_owned()),
             ..VisibleNames::default()
         };
         for (line, is_shown) in [
             ("m 1", true),
+            (r#"m{tenant="a",connector="c"} 1"#, true),
+            (r#"m{tenant="b",connector="c"} 1"#, false),
+            (r#"m{connector="c"} 1"#, false),
             (r#"m{topic="t",partition="0"} 1"#, true),
             (r#"m{group="a\"\n",topic="t"} 1"#, true),
             (r#"m{group="g",topic="u"} 1"#, false),

@@ -1,5 +1,6 @@
 //! Listeners, connections and data threads.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::Executor;
@@ -46,6 +47,12 @@ pub(crate) fn write(sources: &Sources, text: &mut Text) {
         }
     }
     write_listeners(&counts, text);
+    let mut software = BTreeMap::<[String; 4], usize>::new();
+    meters.iter().for_each(|meter| meter.add_software_to(&mut software));
+    let mut family = text.family(&table::SOFTWARE);
+    for (labels, count) in software.iter().take(sources.selection.entities_max) {
+        family.sample(labels.each_ref().map(String::as_str), *count);
+    }
     let (used, stuck) = meters
         .iter()
         .map(|meter| meter.memory_in_use())
@@ -68,6 +75,11 @@ fn write_listeners(counts: &[ThreadCounts], text: &mut Text) {
         for (reason, figure) in REASONS {
             refusals.sample([name, reason], figure(counts));
         }
+    }
+    let mut blocked = text.family(&table::ACCEPTOR_BLOCKED);
+    for (name, sum) in &listeners {
+        let threads = counts.iter().filter(|it| *it.listener == **name).count();
+        blocked.sample([name], sum.accept_wait_ns / threads as u64);
     }
     let mut waits = text.family(&table::MEMORY_WAITS);
     for (name, counts) in &listeners {

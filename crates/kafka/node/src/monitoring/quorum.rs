@@ -3,10 +3,10 @@
 use metrics::Text;
 use metrics::table::quorum as table;
 
-use super::sources::Sources;
+use super::control::{Control, Times};
 
-pub(crate) fn write(sources: &Sources, text: &mut Text) {
-    let status = *sources.parts.status.borrow();
+pub(crate) fn write(control: &Control, text: &mut Text) {
+    let status = *control.status.borrow();
     let state = match (status.is_leader, status.leader) {
         (true, _) => "leader",
         (false, Some(_)) => "follower",
@@ -19,13 +19,26 @@ pub(crate) fn write(sources: &Sources, text: &mut Text) {
     text.one(&table::LOG_END_OFFSET, [], status.log_end_offset);
     text.one(&table::VOTER_UNVERIFIED, [], i32::from(status.voter_status.is_unverified));
     let mut family = text.family(&table::PING_GAP);
-    for (node, gap) in sources.parts.liveness.longest_gaps() {
+    for (node, gap) in control.liveness.longest_gaps() {
         family.sample([&node.to_string()], gap.as_secs_f64());
     }
-    let now = sources.env.now();
-    let end = status.log_end_offset;
-    let (before, elapsed) = sources.earlier().metadata_end.compare(now, &end);
-    let rate =
-        if elapsed.is_zero() { 0.0 } else { (end - before).max(0) as f64 / elapsed.as_secs_f64() };
-    text.one(&table::APPEND_RATE, [], rate);
+    text.one(&table::CURRENT_VOTE, [], control.quorum.vote());
+    text.one(&table::VOTERS, [], status.voters);
+    let [appended, fetched] = control.record_rates();
+    text.one(&table::APPEND_RATE, [], appended);
+    text.one(&table::FETCH_RATE, [], fetched);
+    for (times, average, max) in [
+        (Times::Commit, &table::COMMIT_LATENCY_AVG, &table::COMMIT_LATENCY_MAX),
+        (Times::Election, &table::ELECTION_LATENCY_AVG, &table::ELECTION_LATENCY_MAX),
+    ] {
+        let (recent, _) = control.times(times);
+        let ms = |micros: f64| if recent.count() == 0 { f64::NAN } else { micros / 1_000.0 };
+        text.one(average, [], ms(recent.mean()));
+        text.one(max, [], ms(recent.quantile(1.0) as f64));
+    }
+    let traffic = &control.quorum.traffic;
+    text.one(&table::REQUESTS, [], traffic.requests.get());
+    text.one(&table::RESPONSES, [], traffic.responses.get());
+    text.one(&table::BYTES_OUT, [], traffic.bytes_out.get());
+    text.one(&table::BYTES_IN, [], traffic.bytes_in.get());
 }

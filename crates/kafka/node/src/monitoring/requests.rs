@@ -1,9 +1,11 @@
 //! Requests and the time they take.
 
-use metrics::Metric;
+use std::collections::BTreeMap;
+
 use metrics::table::requests as table;
-use net::{RequestTimes, Stage};
-use wire::ApiKey;
+use metrics::{Metric, Text};
+use net::{FOLLOWER_FETCH, RequestTimes, Stage};
+use wire::{ApiKey, ErrorCode};
 
 use super::page::Page;
 use super::sources::Sources;
@@ -26,6 +28,7 @@ struct Named {
 }
 
 pub(crate) async fn write(sources: &Sources, page: &mut Page) {
+    write_errors(sources, &mut page.text);
     let requests = named(sources);
     let mut family = page.text.family(&table::REQUESTS);
     for named in &requests {
@@ -42,29 +45,47 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page) {
     }
 }
 
-/// Requests of brokers' listeners and of controllers', which are told together except that Kafka
-/// tells fetches apart: consumers fetch from the former, followers from the latter.
+fn write_errors(sources: &Sources, text: &mut Text) {
+    let mut counts = BTreeMap::<(i16, i16), u64>::new();
+    sources.parts.meters.iter().for_each(|meter| meter.add_errors_to(&mut counts));
+    let mut family = text.family(&table::ERRORS);
+    for ((api, code), count) in counts {
+        if let Some((api, error)) = ApiKey::from_code(api).zip(ErrorCode::from_code(code)) {
+            family.sample([api.name(), error.name()], count);
+        }
+    }
+}
+
+/// The requests of all listeners. As in Kafka, a fetch also counts as a consumer's or a follower's.
+/// Only followers fetch from the listeners of controllers.
 fn named(sources: &Sources) -> Vec<Named> {
     let now = sources.env.now();
     let meters = sources.parts.meters.iter().zip(["FetchConsumer", "FetchFollower"]);
-    let mut requests: Vec<Named> = Vec::new();
+    // Dashboards expect these before the first request.
+    let empty = |name| Named { name, all: RequestTimes::new(0), recent: RequestTimes::new(0) };
+    let mut requests = Vec::from(["Produce", "Fetch", "FetchConsumer", "FetchFollower"].map(empty));
     for (place, (meter, fetch)) in meters.enumerate() {
-        let all = meter.request_times();
+        let all = meter.split_request_times();
         let (before, _) = sources.earlier().requests[place].compare(now, &all);
         for times in all {
-            let Some(api) = ApiKey::from_code(times.api_key) else { continue };
+            let names = match ApiKey::from_code(times.api_key) {
+                _ if times.api_key == FOLLOWER_FETCH => vec!["Fetch", "FetchFollower"],
+                Some(ApiKey::Fetch) => vec!["Fetch", fetch],
+                Some(api) => vec![api.name()],
+                None => continue,
+            };
             let earlier = before.iter().find(|earlier| earlier.api_key == times.api_key);
             let recent = earlier.map_or_else(|| times.clone(), |earlier| times.since(earlier));
-            if api == ApiKey::Fetch {
-                let (all, recent) = (times.clone(), recent.clone());
-                requests.push(Named { name: fetch, all, recent });
-            }
-            match requests.iter_mut().find(|named| named.name == api.name()) {
-                Some(named) => {
-                    named.all.merge(&times);
-                    named.recent.merge(&recent);
+            for name in names {
+                match requests.iter_mut().find(|named| named.name == name) {
+                    Some(named) => {
+                        named.all.merge(&times);
+                        named.recent.merge(&recent);
+                    }
+                    None => {
+                        requests.push(Named { name, all: times.clone(), recent: recent.clone() })
+                    }
                 }
-                None => requests.push(Named { name: api.name(), all: times, recent }),
             }
         }
     }

@@ -8,11 +8,14 @@ use env::Env;
 use parking_lot::Mutex;
 use web::{Answering, BodyStream, Handler, Request, Response, ready as now};
 
+use super::control::Control;
 use super::health::Life;
+use super::jmx::Rules;
 use super::names::VisibleNames;
 use super::page::Page;
 use super::phase::Phase;
 use super::phase::State;
+use super::services::{self, PendingMetrics};
 use super::sources::Sources;
 use super::{
     cluster, groups, health, logs, network, partitions, process, quorum, quotas, requests, tenants,
@@ -30,6 +33,9 @@ pub struct MetricsPort {
     pub(crate) phase: Arc<Phase>,
     pub(crate) progress: Progress,
     pub(crate) sources: Arc<ArcSwapOption<Sources>>,
+    pub(super) control: Arc<ArcSwapOption<Control>>,
+    pub(super) services: Arc<Mutex<Vec<services::Source>>>,
+    pub(super) rules: Option<Rules>,
 }
 
 /// The exposition format of Prometheus.
@@ -48,11 +54,16 @@ impl MetricsPort {
         *self.logins.lock() = Some(handler);
     }
 
+    /// Adds the instances of a service to each scrape. `source` must not block.
+    pub fn add_source(&self, source: impl Fn() -> Vec<PendingMetrics> + Send + Sync + 'static) {
+        self.services.lock().push(Box::new(source));
+    }
+
     /// The metrics for a client that may see these names.
     pub fn page(&self, names: VisibleNames) -> Response {
-        let (env, state, sources) = (self.env.clone(), self.phase.get(), self.sources.load_full());
+        let (port, rules) = (self.clone(), self.rules.clone());
         let names = self.needs_logins().then_some(names);
-        let make = move |sender| write(env, state, sources, Page::new(sender, names));
+        let make = move |sender| write(port, Page::new(sender, names, rules));
         Response::new(200, EXPOSITION, BodyStream::made_by(make))
     }
 }
@@ -95,10 +106,15 @@ impl Handler for MetricsPort {
 }
 
 /// Writes the page of metrics.
-async fn write(env: Env, state: State, sources: Option<Arc<Sources>>, mut page: Page) {
-    process::write(&env, &mut page.text).await;
+async fn write(port: MetricsPort, mut page: Page) {
+    let (state, sources) = (port.phase.get(), port.sources.load_full());
+    process::write(&port.env, &mut page.text).await;
     cluster::write_state(state, &mut page.text);
+    let Some(control) = port.control.load_full() else { return page.finish().await };
+    quorum::write(&control, &mut page.text);
+    cluster::write(&control, &mut page).await;
     if let Some(sources) = sources {
+        let collecting = services::begin(&sources, &port.services.lock());
         network::write(&sources, &mut page.text);
         requests::write(&sources, &mut page).await;
         quotas::write(&sources, &mut page).await;
@@ -106,15 +122,14 @@ async fn write(env: Env, state: State, sources: Option<Arc<Sources>>, mut page: 
         logs::write(&sources, &mut page.text).await;
         super::encryption::write(&sources, &mut page.text).await;
         tiered::write(&sources, &mut page).await;
-        quorum::write(&sources, &mut page.text);
         sources.parts.broker.identity.write_metrics(&mut page.text);
-        sources.parts.broker.services.write_metrics(&mut page.text);
-        cluster::write(&sources, &mut page).await;
+        cluster::write_broker(&control, &sources.parts.broker.image(), &mut page.text);
         let mut left_out = partitions::LeftOut::default();
         topics::write(&sources, &mut page, &mut left_out).await;
         partitions::write(&sources, &mut page, &mut left_out).await;
         groups::write(&sources, &mut page, &mut left_out).await;
         left_out.write(&mut page.text);
+        services::write(&sources, collecting, &mut page.text).await;
     }
     page.finish().await;
 }

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use broker::Broker;
 use env::{Env, Executor};
-use metrics::{Counter, Distribution};
+use metrics::Distribution;
 use net::{Meter, RequestTimes};
 use parking_lot::{Mutex, MutexGuard};
-use quorum_node::Status;
 use regex_automata::nfa::thompson;
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::{Anchored, Input};
@@ -24,8 +23,6 @@ pub(crate) struct Parts {
     /// Of the listeners of clients, and of those of controllers.
     pub(crate) meters: Vec<Meter>,
     pub(crate) executors: Vec<Executor>,
-    pub(crate) status: env::watch::Receiver<Status>,
-    pub(crate) liveness: controller::Liveness,
     pub(crate) care: LogTasks,
     /// How many logs were loaded, and how long it took.
     pub(crate) loaded: (usize, Duration),
@@ -36,7 +33,6 @@ pub(crate) struct Sources {
     pub(crate) env: Env,
     pub(crate) parts: Parts,
     pub(crate) selection: Selection,
-    pub(crate) unclean_elections: Arc<Counter>,
     /// Created by the first scrape that finds a group.
     pub(super) lag_client: OnceLock<client_core::Cluster>,
     earlier: Mutex<Earlier>,
@@ -46,7 +42,6 @@ pub(crate) struct Sources {
 pub(crate) struct Earlier {
     /// Time the data threads were busy, in all.
     pub(crate) busy: Window<Duration>,
-    pub(crate) metadata_end: Window<i64>,
     /// Of each meter.
     pub(crate) requests: Vec<Window<Vec<RequestTimes>>>,
     pub(crate) flushes: Window<Distribution>,
@@ -55,37 +50,23 @@ pub(crate) struct Earlier {
 }
 
 /// Rates are over at least this, if it is seen as often.
-const SHORT: Duration = Duration::from_secs(10);
+pub(super) const SHORT: Duration = Duration::from_secs(10);
 /// Quantiles are over at least this, if it is seen as often.
-const LONG: Duration = Duration::from_mins(5);
+pub(super) const LONG: Duration = Duration::from_mins(5);
 
 impl Sources {
-    pub(crate) fn new(
-        env: &Env,
-        parts: Parts,
-        selection: Selection,
-        unclean_elections: Arc<Counter>,
-    ) -> Self {
+    pub(crate) fn new(env: &Env, parts: Parts, selection: Selection) -> Self {
         let now = env.now();
         let busy = parts.executors.iter().map(Executor::busy).sum();
-        let end = parts.status.borrow().log_end_offset;
         let requests = parts.meters.iter().map(|_| Window::new(LONG, now, Vec::new())).collect();
         let earlier = Earlier {
             busy: Window::new(SHORT, now, busy),
-            metadata_end: Window::new(SHORT, now, end),
             requests,
             flushes: Window::new(LONG, now, Distribution::default()),
             judged: None,
         };
         let earlier = Mutex::new(earlier);
-        Self {
-            env: env.clone(),
-            parts,
-            selection,
-            unclean_elections,
-            lag_client: OnceLock::new(),
-            earlier,
-        }
+        Self { env: env.clone(), parts, selection, lag_client: OnceLock::new(), earlier }
     }
 
     pub(crate) fn earlier(&self) -> MutexGuard<'_, Earlier> {

@@ -34,6 +34,8 @@ pub(crate) async fn write(sources: &Sources, page: &mut Page, left_out: &mut Lef
     let max = sources.selection.entities_max;
     left_out.topics = sums.by_topic.len().saturating_sub(max);
     rows.extend(sums.by_topic.into_iter().take(max));
+    page.text.one(&table::PRODUCE_CONVERSIONS, [], 0);
+    page.text.one(&table::FETCH_CONVERSIONS, [], 0);
     for (metric, figure) in FIGURES {
         page.each(metric, &rows, |(topic, counts)| Some(([&**topic], figure(counts).into()))).await;
     }

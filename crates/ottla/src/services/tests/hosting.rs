@@ -74,6 +74,10 @@ impl TenantService for Reports {
         Vec::from_iter(viewer.may_on_topic(Operation::Read, "visits").then(|| job.clone()))
     }
 
+    async fn metrics(_: &JobStatus) -> Vec<u8> {
+        b"# HELP reports Reports\nreports 1\n".to_vec()
+    }
+
     async fn stop(&self, _: JobStatus) {}
 }
 
@@ -131,7 +135,7 @@ fn the_job_of_a_service_is_listed_until_its_tenant_is_deleted() {
             ("super.users", "User:ANONYMOUS"),
         ];
         let (config, node) = start_node(&env, &settings).await;
-        let _running = Services::start(LIST, &env, &config, &node, &Loggers::none()).await.unwrap();
+        let services = Services::start(LIST, &env, &config, &node, &Loggers::none()).await.unwrap();
         let cluster = Cluster::new(&env, ClientConfig::new("broker:9092", "test").unwrap());
         let admin = Admin::new(&cluster);
         let tenant = vec![("tenant.acme.state".into(), ConfigChange::Set("active".into()))];
@@ -145,6 +149,9 @@ fn the_job_of_a_service_is_listed_until_its_tenant_is_deleted() {
         assert_eq!(texts, ["acme", "User:acme/ann", "out of paper"]);
         assert_eq!(job.state, JobState::Failed);
         assert_eq!(job.reads, [Endpoint::Topic("acme.visits".to_owned())]);
+        let world = World { env: env.clone(), node, services, tls: None };
+        let (_, page) = world.ask(9404, None, (Method::GET, "/metrics"), "").await;
+        assert!(page.contains("\nreports{tenant=\"acme\"} 1\n"), "{page}");
         for words in ["job list", "job list --format json", "tenant delete acme --with-topics"] {
             ottla(&env, &format!("{words} --server broker:9092")).await;
         }

@@ -11,6 +11,7 @@ mod job_list;
 mod mirror_settings;
 mod permissions;
 mod problem_list;
+mod scrape;
 mod secrets;
 mod standby;
 mod tenant_services;

@@ -7,6 +7,7 @@ use metrics::{Counter, Text};
 use web::Response;
 
 use crate::error::Result;
+use crate::server::{Server, SqlServer};
 use crate::session::Session;
 
 /// The kinds by which statements are counted.
@@ -35,14 +36,28 @@ impl Counters {
     }
 }
 
+impl SqlServer {
+    /// The server's metrics in the Prometheus format, with all its queries.
+    pub fn metrics(&self) -> Vec<u8> {
+        write(&self.0, &|_| true)
+    }
+}
+
 pub(super) async fn page(session: &Session) -> Result<Response> {
-    let (server, mut reports) = (&session.server, session.report().await?);
+    let snapshot = session.server.commands.snapshot();
+    let visible = session.user.visible(&snapshot.catalog).await?;
+    let page = write(&session.server, &|id| visible.query(id).is_some());
+    Ok(Response::new(200, "text/plain; version=0.0.4; charset=utf-8", bytes::Bytes::from(page)))
+}
+
+fn write(server: &Server, is_visible: &dyn Fn(&str) -> bool) -> Vec<u8> {
     let (mut text, counters) = (Text::default(), &server.counters);
     let queries: Vec<_> = server
         .queries
         .all()
         .into_iter()
-        .filter_map(|query| Some((reports.remove(&query.id)?, query)))
+        .filter(|query| is_visible(&query.id))
+        .map(|query| (query.report(server), query))
         .collect();
     let mut family = text.family(&table::QUERIES);
     for state in ["running", "paused", "error"] {
@@ -97,9 +112,5 @@ pub(super) async fn page(session: &Session) -> Result<Response> {
     }
     text.one(&table::LOG_DROPPED, [], server.log.dropped.get());
     text.one(&table::DEGRADED, [], server.commands.fault().is_some());
-    Ok(Response::new(
-        200,
-        "text/plain; version=0.0.4; charset=utf-8",
-        bytes::Bytes::from(text.take()),
-    ))
+    text.take()
 }

@@ -43,12 +43,12 @@ const SYSTEM_PROMPT: &str = "You are the assistant in the web console of a Kafka
 /// What the chats of all users share.
 pub(crate) struct Chats {
     permits: Arc<Semaphore>,
-    pub(crate) usage: Usage,
+    pub(crate) usage: Arc<Usage>,
 }
 
 impl Default for Chats {
     fn default() -> Self {
-        Self { permits: Arc::new(Semaphore::new(ANSWERS_MAX)), usage: Usage::default() }
+        Self { permits: Arc::new(Semaphore::new(ANSWERS_MAX)), usage: Arc::default() }
     }
 }
 

@@ -1,10 +1,13 @@
 //! The assistant's metrics.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::table::console as table;
 use metrics::{Counter, Text};
 use web::Response;
+
+use crate::Console;
 
 #[derive(Default)]
 pub(crate) struct Usage {
@@ -34,6 +37,12 @@ impl Usage {
     /// The metrics in the Prometheus format.
     pub(crate) fn page(&self) -> Response {
         let mut text = Text::default();
+        self.write(&mut text);
+        let page = bytes::Bytes::from(text.take());
+        Response::new(200, "text/plain; version=0.0.4; charset=utf-8", page)
+    }
+
+    fn write(&self, text: &mut Text) {
         let mut write = |metric, samples: &[(&str, &Counter)]| {
             let mut family = text.family::<1>(metric);
             for (label, counter) in samples {
@@ -57,7 +66,13 @@ impl Usage {
             ],
         );
         text.one(&table::MODEL_SECONDS, [], self.request_ms.get() as f64 / 1000.0);
-        let page = bytes::Bytes::from(text.take());
-        Response::new(200, "text/plain; version=0.0.4; charset=utf-8", page)
+    }
+}
+
+impl Console {
+    /// Returns what writes the assistant's metrics. It does not keep the console alive.
+    pub fn assistant_metrics(&self) -> impl Fn(&mut Text) + Send + Sync + use<> {
+        let usage = Arc::clone(&self.chats().usage);
+        move |text: &mut Text| usage.write(text)
     }
 }
