@@ -34,11 +34,11 @@ def load(node, stopped):
                  str(count), "--timeout-ms", "3000").wait(60)
 
 
-def prometheus(folder, targets, port):
+def prometheus(folder, targets, port, interval="1s"):
     shutil.copy(ROOT / "deploy" / "prometheus" / "rules.yml", folder / "rules.yml")
     labels = "".join(f"          {name}: '{value}'\n" for name, value in ADDED.items())
     (folder / "prometheus.yml").write_text(
-        "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs:\n"
+        f"global: {{scrape_interval: {interval}, evaluation_interval: 1s}}\nrule_files: [rules.yml]\nscrape_configs:\n"
         f"  - job_name: ottla\n    static_configs:\n      - targets: {json.dumps(targets)}\n        labels:\n{labels}")
     return subprocess.Popen(["prometheus", f"--config.file={folder / 'prometheus.yml'}", f"--web.listen-address=127.0.0.1:{port}",
                              f"--storage.tsdb.path={folder / 'tsdb'}"], stdout=subprocess.DEVNULL,

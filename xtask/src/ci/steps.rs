@@ -358,6 +358,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
     suite("time-lag", "console/test_time_lag.py", "console client-core node").takes(2),
     suite("console-tables", "console/test_tables.py", "console lakehouse"),
+    suite("jmx-exporter", "console/test_jmx_exporter.py -k same_series", "jmx-exporter metrics").takes(2),
     suite("prometheus", "console/test_prometheus.py", "metrics deploy/ node").takes(2),
     suite("kubernetes", "kubernetes -k not test_day_two and not test_faults", "operator deploy/ crates/ottla/src/launch/ docs/guide/kubernetes-platform.md").takes(30),
     suite("kubernetes-changes", "kubernetes -k test_day_two or test_faults", "operator deploy/").takes(25),
