@@ -19,6 +19,8 @@ use crate::timers::Timers;
 
 /// A longer step of the task extends broker sessions, because it delayed their heartbeats.
 const HELD_UP_MAX: Duration = Duration::from_secs(1);
+/// The trash expires by the wall clock, which may jump, so it is checked at least this often.
+const TRASH_CHECK_MS: i64 = 600_000;
 
 pub(crate) struct ControllerTask {
     env: Env,
@@ -211,7 +213,11 @@ impl ControllerTask {
         let stale = active.machine.next_stale_broker_at().map(|at| self.stopwatch.instant(at));
         let returning = active.machine.is_anyone_returning();
         let return_at = self.timers.next_return().filter(|_| returning);
-        [self.timers.next(is_alone), stale, return_at].into_iter().flatten().min()
+        let trash_at = active.machine.trash_due_ms().map(|due_ms| {
+            let ms = due_ms.saturating_sub(self.env.clock().wall_ms()).clamp(0, TRASH_CHECK_MS);
+            self.env.now() + Duration::from_millis(ms.unsigned_abs())
+        });
+        [self.timers.next(is_alone), stale, return_at, trash_at].into_iter().flatten().min()
     }
 
     /// Runs the periodic tasks that are due.
@@ -240,8 +246,12 @@ impl ControllerTask {
             let is_more = elect(active, decision).await?;
             self.timers.elected_unclean(now, is_more);
         }
+        let wall_ms = self.env.clock().wall_ms();
+        if active.machine.trash_due_ms().is_some_and(|due_ms| due_ms <= wall_ms) {
+            let decision = active.machine.expire_trash(wall_ms);
+            active.append(decision.records, decision.is_atomic).await?;
+        }
         if self.timers.are_tokens_due(now) {
-            let wall_ms = self.env.clock().wall_ms();
             let decision = active.machine.remove_expired_delegation_tokens(wall_ms);
             if decision.response > 0 {
                 info!(count = decision.response, "removing expired delegation tokens");

@@ -14,6 +14,10 @@ metrics! {
     DIRECTORY_TOTAL_BYTES: Gauge "ottla_log_directory_total_bytes" in "bytes" ["logDirectory"];
     /// Free disk space of a log directory.
     DIRECTORY_FREE_BYTES: Gauge "ottla_log_directory_free_bytes" in "bytes" ["logDirectory"];
+    /// Deleted data in a log directory that can still be restored.
+    TRASH_BYTES: Gauge "ottla_log_trash_bytes" in "bytes" ["logDirectory"];
+    /// Deleted data that was evicted for disk space before it expired.
+    TRASH_EVICTED: Counter "ottla_log_trash_evicted_bytes_total" in "bytes" ["logDirectory"];
     /// Time to flush a log to disk.
     FLUSH_TIME: Summary "kafka_log_logflushstats_logflushrateandtimems" in "ms" []
         as "kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs" "Count";
