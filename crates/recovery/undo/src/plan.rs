@@ -38,7 +38,7 @@ pub struct Plan {
     /// The name of a deleted topic is in use, so [`Options`] needs `new_name` or `append`.
     pub is_name_in_use: bool,
     #[serde(skip)]
-    actions: Vec<Step>,
+    pub(crate) actions: Vec<Step>,
     #[serde(skip)]
     force: bool,
 }

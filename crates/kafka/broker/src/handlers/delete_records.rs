@@ -13,6 +13,7 @@ use wire::messages::{
 use wire::{ErrorCode, Str};
 
 use crate::error_map;
+use crate::history::{log_starts, record_deletions};
 use crate::once::{each_once, join_topics};
 use crate::request::Request;
 use crate::topic_name;
@@ -60,7 +61,9 @@ pub(crate) async fn handle(
         });
     }
     let env = &request.broker.env;
+    let starts = log_starts(&asked);
     let deleted = replication::delete_records(env, asked).await;
+    record_deletions(&request, starts, &deleted).await;
     for ((topic, partition, replica), deleted) in places.into_iter().zip(deleted) {
         let result = &mut topics[topic].partitions[partition];
         let low_watermark = match deleted {

@@ -19,7 +19,8 @@ use tokio::sync::{Mutex, Semaphore, mpsc};
 
 use self::files::HistoryLog;
 pub(crate) use self::offsets::{
-    record_offsets, record_share_offsets, share_changes, share_deletions, start_change,
+    log_starts, record_deletions, record_offsets, record_share_offsets, share_changes,
+    share_deletions,
 };
 use self::protocol::RemoteEntry;
 pub(crate) use self::protocol::answer;

@@ -1,6 +1,7 @@
 //! The changes that brokers decide: the offsets of groups, and log start offsets.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::share::ShareKey;
@@ -8,6 +9,7 @@ use ::share::coordinator::ReadSummary;
 use change_history::{Change, Inverse, Target};
 use coordinator::{Call, Error};
 use group::{EndStates, OffsetChange, TrackedOffsets};
+use replication::{AppendError, Partition};
 use requests::history::{Stored, topic_of};
 use wire::{Str, Uuid};
 
@@ -95,15 +97,21 @@ pub(crate) fn record_share_offsets(request: &Request, changes: ShareChanges) -> 
     request.broker.identity.history.record(request, changes.into_values().collect())
 }
 
-/// Describes DeleteRecords in one partition, if it has deleted any.
-pub(crate) fn start_change(
+/// The leaders of DeleteRecords, each with its log start offset.
+pub(crate) fn log_starts(asked: &[(Arc<Partition>, i64)]) -> Vec<(Arc<Partition>, i64)> {
+    asked.iter().map(|it| (Arc::clone(&it.0), it.0.log_start_offset())).collect()
+}
+
+pub(crate) fn record_deletions(
     request: &Request,
-    topic_id: Uuid,
-    partition: i32,
-    old: i64,
-    new: i64,
-) -> Option<Change> {
-    let topic = topic_of(request.image.topics.by_id(topic_id).filter(|_| new > old)?);
-    let target = Target::Records { topic, partition };
-    Some(Change::new(target, Some(old.to_string()), Some(new.to_string())))
+    starts: Vec<(Arc<Partition>, i64)>,
+    results: &[Result<i64, AppendError>],
+) -> Stored {
+    let changes = starts.into_iter().zip(results).filter_map(|((replica, old), result)| {
+        let new = result.as_ref().ok().filter(|new| **new > old)?;
+        let topic = topic_of(request.image.topics.by_id(replica.topic_id())?);
+        let target = Target::Records { topic, partition: replica.index() };
+        Some(Change::new(target, Some(old.to_string()), Some(new.to_string())))
+    });
+    request.broker.identity.history.record(request, changes.collect())
 }

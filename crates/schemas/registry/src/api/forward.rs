@@ -13,7 +13,7 @@ use web::url::Query;
 use web::{Body, HeaderMap, Method, Request, Response, header};
 use wire::ErrorCode;
 
-use super::{Action, Call, Context, MEDIA_TYPE, ROUTES, between_nodes, error_response};
+use super::{Action, Call, Context, MEDIA_TYPE, ROUTES, between_nodes, error_response, history};
 use crate::error::Error;
 use crate::exporters;
 use crate::leader::OtherLeader;
@@ -266,7 +266,8 @@ async fn response_of(
     body: Bytes,
 ) -> Result<Option<Response>, Error> {
     match outcome {
-        Outcome::Executed { status, applied } => {
+        Outcome::Executed { status, applied, changes } => {
+            history::record(ChangeRecorder::current(), changes).await;
             // The client may read its write here at once. The write stands even if this registry lags.
             let mut local = registry.store().await?.applied();
             let caught_up = local.wait_for(|local| *local >= applied);

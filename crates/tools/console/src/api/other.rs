@@ -44,7 +44,7 @@ impl Server {
         Some(route.as_ref()?.with_login(login.clone()))
     }
 
-    async fn send(
+    pub(super) async fn send(
         self,
         console: &Console,
         mut request: ClientRequest,

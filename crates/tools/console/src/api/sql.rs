@@ -62,7 +62,7 @@ pub(crate) struct Catalog {
     pub(crate) queries: Vec<Query>,
 }
 
-fn session(console: &Console) -> Result<Session, Error> {
+pub(super) fn session(console: &Console) -> Result<Session, Error> {
     let route = console.settings().own.sql.clone();
     if console.is_of_tenant() && route.is_none() {
         return Err(Error::closed_to_tenants("SQL"));

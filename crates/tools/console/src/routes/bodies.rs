@@ -78,6 +78,8 @@ fn resource_schemas() -> Value {
             json!({"principal": text, "permission": text, "operation": text, "resource": text,
                    "name": text, "pattern": text, "host": text}),
         ),
+        "RestoredTopic": object(&["name"], json!({"name": text})),
+        "Undo": object(&[], json!({"new_name": text, "append": {"type": "boolean"}, "force": {"type": "boolean"}})),
         "Password": object(&["password"], json!({"password": text})),
         "RoleAssignment": object(
             &["principal", "role"],

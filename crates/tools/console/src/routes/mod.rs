@@ -2,6 +2,7 @@
 
 mod assistants;
 mod bodies;
+mod changes;
 mod cluster;
 mod groups;
 mod monitoring;
@@ -27,6 +28,7 @@ pub(crate) static ROUTES: LazyLock<Vec<Route<Action>>> = LazyLock::new(|| {
         cluster::ROUTES,
         monitoring::ROUTES,
         security::ROUTES,
+        changes::ROUTES,
         assistants::ROUTES,
         sql::ROUTES,
         operations::ROUTES,

@@ -26,5 +26,6 @@ export const PAGES: PageLink[] = [
   { name: "Storage", to: "/storage", icon: "database", key: "d" },
   { name: "Mirrors", to: "/mirrors", icon: "copy", key: "m" },
   { name: "Security", to: "/access", icon: "shield", key: "a" },
+  { name: "History", to: "/history", icon: "clock", key: "h" },
   { name: "Alerts", to: "/alerts", icon: "bell", key: "l" },
 ];

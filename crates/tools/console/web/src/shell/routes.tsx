@@ -17,6 +17,7 @@ const Broker = lazy(async () => (await import("../pages/brokers")).BrokerPage);
 const Mirrors = lazy(async () => (await import("../pages/mirrors")).MirrorsPage);
 const Storage = lazy(async () => (await import("../pages/storage")).StoragePage);
 const Access = lazy(async () => (await import("../pages/access")).AccessPage);
+const ChangeHistory = lazy(async () => (await import("../pages/history")).HistoryPage);
 const Alerts = lazy(async () => (await import("../pages/alerts")).AlertsPage);
 
 const Schemas = lazy(async () => (await import("../pages/schemas")).SchemasPage);
@@ -61,6 +62,8 @@ export function Page(): JSX.Element {
       return <Storage />;
     case "access":
       return <Access tab={name} />;
+    case "history":
+      return <ChangeHistory />;
     case "alerts":
       return <Alerts />;
     case "schemas":
