@@ -5,6 +5,7 @@ mod bearer;
 mod declarations;
 mod dependents;
 mod forwarding;
+mod history;
 mod hosting;
 mod job_health;
 mod job_list;

@@ -16,7 +16,7 @@ const NODE: &str = "node:of node";
 const ACME: &str = "acme/admin:pw";
 const GLOBEX: &str = "globex/admin:pw";
 
-fn with_tenants(test: impl AsyncFnOnce(World)) {
+pub(super) fn with_tenants(test: impl AsyncFnOnce(World)) {
     let sim = Sim::new(44);
     let broker = sim.node("broker");
     sim.block_on(async {
