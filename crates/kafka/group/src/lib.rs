@@ -54,7 +54,7 @@ pub use limits::{
 pub use offsets::CommittedOffset;
 pub use offsets::request::{
     CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, DeleteOffsets, DeletedTopic,
-    FetchOffsets, FetchTopic, FetchedTopic, TopicsDeleted, TxnCommitOffsets,
+    FetchOffsets, FetchTopic, FetchedTopic, RestoreOffsets, TopicsDeleted, TxnCommitOffsets,
 };
 pub use offsets::track::{OffsetChange, TrackOffsets, TrackedOffsets};
 pub use part::Part;

@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::groups::{DeleteGroups, DeletedGroup, Group, ListGroups, ListedGroup};
 use crate::offsets::request::{
     CommitOffsets, CommittedTopic, DeleteOffsets, DeletedTopic, FetchOffsets, FetchedTopic,
-    TopicsDeleted, TxnCommitOffsets,
+    RestoreOffsets, TopicsDeleted, TxnCommitOffsets,
 };
 use crate::offsets::track::{TrackOffsets, TrackedOffsets, tracked};
 use crate::settings::Settings;
@@ -43,6 +43,7 @@ coordinator::requests! {
     DeleteGroups(DeleteGroups) -> Vec<DeletedGroup>;
     CommitOffsets(CommitOffsets) -> Result<Vec<CommittedTopic>, Error>;
     TxnCommitOffsets(TxnCommitOffsets) -> Result<Vec<CommittedTopic>, Error>;
+    RestoreOffsets(RestoreOffsets) -> Result<Vec<CommittedTopic>, Error>;
     FetchOffsets(FetchOffsets) -> Result<Vec<FetchedTopic>, Error>;
     DeleteOffsets(DeleteOffsets) -> Result<Vec<DeletedTopic>, Error>;
     TopicsDeleted(TopicsDeleted) -> ();
@@ -130,6 +131,7 @@ impl Request {
             }
             // Old simple consumers use the empty group id.
             Self::CommitOffsets(_)
+            | Self::RestoreOffsets(_)
             | Self::FetchOffsets(_)
             | Self::DescribeGroups(_)
             | Self::ListGroups(_)

@@ -147,6 +147,7 @@ impl coordinator::Shard for Shard {
             Request::DeleteGroups(request) => delete(state, request, &mut ctx),
             Request::CommitOffsets(request) => commit(state, request, &mut ctx),
             Request::TxnCommitOffsets(request) => txn_commit(state, request.0, &mut ctx),
+            Request::RestoreOffsets(request) => request.commit(state, &mut ctx),
             Request::DeleteOffsets(request) => delete_offsets(state, request, &mut ctx),
             Request::FetchOffsets(request) => {
                 let topics = state.validate_fetch(&request).map(|()| state.fetch_offsets(&request));

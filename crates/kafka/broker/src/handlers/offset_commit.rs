@@ -2,7 +2,10 @@
 
 use std::collections::HashMap;
 
-use group::{CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, Error, TrackOffsets};
+use group::{
+    CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, Error, RestoreOffsets,
+    TrackOffsets,
+};
 use metadata::Topic;
 use requests::{Operation, Resource};
 use wire::messages::{
@@ -53,7 +56,9 @@ pub(crate) async fn handle(request: Request, message: OffsetCommitRequest) -> Of
     let (broker, group_id) = (&request.broker, &message.group_id);
     let may_be_reset =
         commit.generation_id < 0 && broker.identity.history.may_be_reset(&request, group_id);
-    let answer = if may_be_reset {
+    let answer = if is_of_restore(&request, &commit) {
+        Box::pin(broker.groups.call_when_loaded(group_id, RestoreOffsets(commit))).await
+    } else if may_be_reset {
         let answer = broker.groups.call_when_loaded(group_id, TrackOffsets::of(commit)).await;
         Box::pin(record_offsets::<CommitOffsets>(&request, answer)).await
     } else {
@@ -74,6 +79,12 @@ pub(crate) async fn handle(request: Request, message: OffsetCommitRequest) -> Of
     });
     response.add_all(failed.collect());
     response.finish()
+}
+
+fn is_of_restore(request: &Request, commit: &CommitOffsets) -> bool {
+    commit.generation_id < 0
+        && commit.topics.iter().all(|it| request.image.configs.is_closed_to_consumers(&it.name))
+        && request.may_unlogged(Operation::Alter, Resource::Cluster)
 }
 
 fn group_error(error: &Error, version: i16) -> ErrorCode {

@@ -84,6 +84,12 @@ fn fetch(
         }
         known
     });
+    let is_unstable = |it: &OffsetFetchResponsePartitions| {
+        it.error_code == ErrorCode::UnstableOffsetCommit.code()
+    };
+    // Only a client that requires stable offsets knows that error.
+    let must_retry =
+        !require_stable && unknown.iter().any(|it| it.partitions.iter().any(is_unstable));
     let asks_all = topics.is_none();
     let context = asks_all.then(|| request.context.clone());
     let member = (member_id, member_epoch);
@@ -95,6 +101,9 @@ fn fetch(
             return group_failed(group_id, ErrorCode::GroupAuthorizationFailed);
         };
         let fetched = match answer.await {
+            Ok(Ok(_)) if must_retry => {
+                return group_failed(group_id, ErrorCode::CoordinatorLoadInProgress);
+            }
             Ok(Ok(fetched)) => fetched,
             Ok(Err(error)) => return group_failed(group_id, error_map::group(&error)),
             Err(error) => return group_failed(group_id, coordination(error)),
@@ -116,7 +125,7 @@ fn fetch(
     }
 }
 
-/// Resolves a topic's name. An unknown or unauthorized topic gets an error for each partition.
+/// Resolves a topic's name. An unknown, unauthorized or closed topic gets an error for each partition.
 fn named(
     request: &Request,
     topic: OffsetFetchRequestTopics,
@@ -128,11 +137,17 @@ fn named(
         request.image.topics.by_id(topic_id).map(|topic| &topic.name)
     };
     let error = match known {
-        Some(known) if request.may(Operation::Describe, Resource::Topic(known)) => {
+        Some(known) if !request.may(Operation::Describe, Resource::Topic(known)) => {
+            ErrorCode::TopicAuthorizationFailed
+        }
+        // Without an offset, the consumer would apply `auto.offset.reset`.
+        Some(known) if request.image.configs.is_closed_to_consumers(known) => {
+            ErrorCode::UnstableOffsetCommit
+        }
+        Some(known) => {
             let name = known.clone();
             return Ok(FetchTopic { name, id: topic_id, partitions: partition_indexes });
         }
-        Some(_) => ErrorCode::TopicAuthorizationFailed,
         None => ErrorCode::UnknownTopicId,
     };
     let partitions = failed(&partition_indexes, error);

@@ -110,12 +110,18 @@ impl FetchAsk {
     fn targets(&self, request: &Request) -> Vec<Target> {
         let (broker, settings) = (&request.broker, &self.settings);
         let kind = if settings.is_queue { Kind::Queue } else { Kind::Plain };
+        let is_closed = |partition: &TopicIdPartition| {
+            let topic = request.image.topics.by_id(partition.topic_id);
+            topic.is_some_and(|it| request.image.configs.is_closed_to_consumers(&it.name))
+        };
         let target = |partition: &TopicIdPartition| Target {
             partition: *partition,
-            shared: if may_read(request, partition.topic_id) {
-                broker.share_partition(&request.image, &self.group_id, *partition, kind)
-            } else {
+            shared: if !may_read(request, partition.topic_id) {
                 Err(ErrorCode::TopicAuthorizationFailed)
+            } else if is_closed(partition) {
+                Err(ErrorCode::NotLeaderOrFollower)
+            } else {
+                broker.share_partition(&request.image, &self.group_id, *partition, kind)
             },
         };
         let mut targets: Vec<Target> = self.partitions.iter().map(target).collect();

@@ -3,10 +3,13 @@
 use wire::Uuid;
 
 use super::CommittedOffset;
-use super::request::{CommitOffsets, CommitPartition, CommitTopic, CommittedTopic};
+use super::request::{CommitOffsets, CommitPartition, CommitTopic, CommittedTopic, RestoreOffsets};
 use crate::context::Context;
 use crate::error::Error;
+use crate::groups::Group;
 use crate::record::Record;
+use crate::request::Response;
+use crate::state::State;
 
 impl CommitOffsets {
     /// Writes the offsets and returns the results by partition. The caller has checked the member.
@@ -41,6 +44,16 @@ impl CommitOffsets {
             results.push(CommittedTopic { name, id, partitions: partition_results });
         }
         results
+    }
+}
+
+impl RestoreOffsets {
+    pub(crate) fn commit(self, state: &State, ctx: &mut Context<'_>) {
+        let result = match state.groups.get(&self.0.group_id) {
+            Some(Group::Share(group)) => Err(Error::NotConsumerGroup(group.id.clone())),
+            _ => Ok(self.0.commit(ctx)),
+        };
+        ctx.out.answer_committed(Response::RestoreOffsets(result));
     }
 }
 

@@ -29,6 +29,10 @@ pub struct CommitOffsets {
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnCommitOffsets(pub CommitOffsets);
 
+/// The commit of a restore. The group may have members, since the topics are closed to them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RestoreOffsets(pub CommitOffsets);
+
 /// Offsets of one topic to commit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CommitTopic {

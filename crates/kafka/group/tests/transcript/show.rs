@@ -55,6 +55,7 @@ pub(crate) fn response(response: &Response) -> String {
             let kind = group.group_type.name();
             format!("{} {} {kind} type={}", group.group_id, group.state, group.protocol_type)
         })),
+        Response::RestoreOffsets(result) => format!("{result:?}"),
         Response::TrackOffsets(tracked) => format!("{tracked:?}"),
         Response::Survey(page) => {
             let groups = page.groups.iter().map(|group| {

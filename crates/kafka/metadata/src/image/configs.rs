@@ -136,6 +136,20 @@ impl ConfigsImage {
         mark.is_some_and(|it| it.trim() == "0")
     }
 
+    /// Whether a restore from a backup has begun the topic. A branch has the same gate, with the mark 0.
+    pub fn has_restore_mark(&self, topic: &str) -> bool {
+        let mark = || {
+            self.value(ResourceType::Topic, topic, "retention.bytes")?.trim().parse::<i64>().ok()
+        };
+        self.is_being_restored(topic) && mark() > Some(system_topics::settings::RESTORE_MARK_BASE)
+    }
+
+    /// Whether consumers wait until a restore has brought back the topic's records and group offsets.
+    /// A service is held instead, or follows its topic meanwhile.
+    pub fn is_closed_to_consumers(&self, topic: &str) -> bool {
+        self.has_restore_mark(topic) && system_topics::find(topic).is_none()
+    }
+
     /// Whether a mirror link or a restore is filling the topic, and sets the offsets of its groups.
     pub fn is_being_copied(&self, topic: &str) -> bool {
         self.mirror_link(topic).is_some() || self.is_being_restored(topic)

@@ -306,16 +306,16 @@ fn epoch(epoch: i32) -> Option<i32> {
 struct Topics<'a> {
     request: &'a Request,
     of_follower: bool,
-    last: Option<(TopicRef, Str, bool)>,
+    last: Option<(TopicRef, Str, Option<ErrorCode>)>,
 }
 
 impl Topics<'_> {
-    /// The name of a topic, if it is known, and whether the client may read it.
-    fn find(&mut self, topic: &TopicRef) -> Option<(Str, bool)> {
-        if let Some((last, name, may_read)) = &self.last
+    /// The name of a topic, if it is known, and why the client cannot read it.
+    fn find(&mut self, topic: &TopicRef) -> Option<(Str, Option<ErrorCode>)> {
+        if let Some((last, name, denial)) = &self.last
             && last == topic
         {
-            return Some((name.clone(), *may_read));
+            return Some((name.clone(), *denial));
         }
         let request = self.request;
         let name = match topic {
@@ -327,8 +327,15 @@ impl Topics<'_> {
             true => request.may(Operation::ClusterAction, Resource::Cluster),
             false => request.may(Operation::Read, Resource::Topic(name)),
         };
-        self.last = Some((topic.clone(), name.clone(), may_read));
-        Some((name.clone(), may_read))
+        let denial = if may_read {
+            // A position beyond the records restored so far would be out of range, and be reset.
+            let is_closed = !self.of_follower && request.image.configs.is_closed_to_consumers(name);
+            is_closed.then_some(ErrorCode::UnknownTopicOrPartition)
+        } else {
+            Some(ErrorCode::TopicAuthorizationFailed)
+        };
+        self.last = Some((topic.clone(), name.clone(), denial));
+        Some((name.clone(), denial))
     }
 }
 
@@ -337,8 +344,8 @@ impl Entry {
         let (replicas, topic) = (&topics.request.broker.replicas, topics.find(&key.topic));
         let replica = match &topic {
             None => Err(ErrorCode::UnknownTopicId),
-            Some((_, false)) => Err(ErrorCode::TopicAuthorizationFailed),
-            Some((name, true)) => match (replicas.get(name, key.partition), &key.topic) {
+            Some((_, Some(denial))) => Err(*denial),
+            Some((name, None)) => match (replicas.get(name, key.partition), &key.topic) {
                 // The topic was recreated after its ID was resolved.
                 (Ok(replica), TopicRef::Id(id)) if *id != replica.topic_id() => {
                     Err(ErrorCode::UnknownTopicId)
