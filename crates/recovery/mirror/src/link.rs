@@ -41,6 +41,9 @@ pub struct LinkOptions {
     /// Selects ALLOW ACLs and users. If it includes principals, their ACLs on all resources are copied.
     #[serde(default = "Filter::everything")]
     pub acl_principals: Filter,
+    /// Deletes a mirror whenever its source is deleted, and not only after a copied SQL statement.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deletions: bool,
 }
 
 impl LinkOptions {
@@ -69,6 +72,7 @@ impl Default for LinkOptions {
             users: true,
             services: true,
             acl_principals: Filter::default(),
+            deletions: false,
         }
     }
 }

@@ -150,3 +150,23 @@ fn the_registry_of_a_tenant_serves_a_mirror_and_reads_it_again_afterwards() {
         assert_eq!(ask(Method::POST, "/subjects/b/versions").await.0, 200);
     });
 }
+
+#[test]
+fn a_statement_names_what_it_drops_for_mirror_links() {
+    with_tenants(async |world| {
+        let sql = async |text: &str| {
+            expect(&world, (NODE, "POST /ksql"), json!({"ksql": text}), (200, "")).await;
+        };
+        sql(&format!("{STREAM} CREATE STREAM t AS SELECT * FROM s;")).await;
+        let cluster = super_user(&world.env);
+        let id = cluster.snapshot(None).await.unwrap().topics["T"].id.to_string();
+        sql("DROP STREAM t DELETE TOPIC;").await;
+        let name = "_confluent-ksql-default__command_topic";
+        let (topic, end) = (StateTopic::new(&cluster, name.into()), end(&world, name).await);
+        let record = topic.replay().next(end).await.unwrap().unwrap().pop().unwrap();
+        let entry: serde_json::Value = serde_json::from_slice(&record.value.unwrap()).unwrap();
+        assert_eq!(entry["base"], record.offset);
+        assert_eq!(entry["dropped_topics"], json!([id]));
+        assert!(entry["dropped_groups"][0].as_str().unwrap().contains("query_CSAS_T"));
+    });
+}

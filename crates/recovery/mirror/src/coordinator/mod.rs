@@ -2,6 +2,7 @@
 
 mod access;
 mod cut;
+mod deletions;
 mod fence;
 mod groups;
 mod lag;
@@ -23,6 +24,7 @@ use client_core::{Cluster, ClusterSnapshot};
 use wire::{Str, Uuid};
 
 use self::cut::Cut;
+use self::deletions::Deletions;
 use self::groups::Groups;
 use self::lag::Lags;
 use self::log_starts::LogStarts;
@@ -67,6 +69,7 @@ enum Step {
     Switch,
     Fence,
     Services,
+    Deletions,
     Topics,
     Repair,
     Settings,
@@ -88,6 +91,7 @@ struct Coordinator {
     source: Option<Cluster>,
     notes: BTreeMap<Step, Notes>,
     schemas: SchemaCopier,
+    deletions: Deletions,
     lags: Lags,
     groups: Groups,
     /// Read before the groups, whose offsets are then at or above them.
@@ -127,6 +131,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         source: None,
         notes: BTreeMap::new(),
         schemas,
+        deletions: Deletions::default(),
         lags: Lags::default(),
         groups: Groups::default(),
         log_starts: LogStarts::new(),
@@ -288,6 +293,11 @@ impl Coordinator {
                 Step::Access,
                 Notes::of(access::copy(context, source, remote, export).await),
             );
+        }
+        if self.surveyed.is_some() {
+            let followed =
+                Box::pin(self.deletions.follow(context, source, remote, &self.groups.latest)).await;
+            self.notes.insert(Step::Deletions, Notes::of(followed));
         }
         let newest = || {
             context

@@ -35,6 +35,12 @@ pub(crate) struct Entry {
     /// Set if it only adds the effect to an old command, as of this version of the catalog.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) migrates: Option<i64>,
+    /// The IDs of the topics that it deletes. Mirror links read this, `dropped_groups` and `base`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) dropped_topics: Vec<String>,
+    /// The groups of the queries that it terminates.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) dropped_groups: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -77,6 +83,8 @@ impl Entry {
             properties,
             action,
             migrates: None,
+            dropped_topics: Vec::new(),
+            dropped_groups: Vec::new(),
         }
     }
 

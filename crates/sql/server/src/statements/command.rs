@@ -14,7 +14,7 @@ use web::Method;
 use web::audit::ChangeRecorder;
 use wire::{ErrorCode, Str};
 
-use super::dropped_topics::{check_unprotected, warn_of_jobs};
+use super::dropped_topics::{check_unprotected, record_drops, warn_of_jobs};
 use super::entity;
 use super::history::changes_between;
 use super::owned::Created;
@@ -210,6 +210,7 @@ async fn append(
         entry.set_owner(owner);
         entry.hands_over = handed_over.map(|query| query.id.clone());
         entry.properties.clone_from(session.properties());
+        record_drops(server, &mut entry, &snapshot.catalog, &after, &plan.delete_topics).await?;
         let pending = std::mem::take(created);
         if let Some(accepted) = server.commands.append(&entry, snapshot.generation).await? {
             return finish(session, definition, &snapshot, &entry, plan, accepted).await.map(Ok);

@@ -1,10 +1,14 @@
-//! Checks the topics that a DROP deletes for what the catalog does not know.
+//! What the catalog does not know of the topics that a DROP deletes.
 
 use client_core::{Admin, TOPIC_RESOURCE};
+use sql::Catalog;
 use system_topics::settings::PROTECTION;
 use wire::Str;
 
+use crate::commands::Entry;
 use crate::error::{ApiError, Result};
+use crate::facts;
+use crate::server::Server;
 use crate::session::Session;
 use crate::standard::Severity;
 
@@ -23,6 +27,27 @@ pub(super) async fn check_unprotected(session: &Session, topics: &[String]) -> R
                  `ottla config set topic {topic} {PROTECTION}=false`"
             )));
         }
+    }
+    Ok(())
+}
+
+/// Records what a statement deletes, so that a standby cluster can tell that from an accident.
+pub(super) async fn record_drops(
+    server: &Server,
+    entry: &mut Entry,
+    before: &Catalog,
+    after: &Catalog,
+    topics: &[String],
+) -> Result<()> {
+    let mut names: Vec<Str> = topics.iter().map(|name| Str::copy_from(name)).collect();
+    for query in before.queries().filter(|it| after.query(&it.id).is_none()) {
+        let group = server.config.group_of(&query.id);
+        names.extend(query.internal_topics(&group).into_iter().map(Str::from));
+        entry.dropped_groups.push(group);
+    }
+    if !names.is_empty() {
+        let ids = facts::topic_ids(&server.own.cluster, &names).await?;
+        entry.dropped_topics = ids.values().map(ToString::to_string).collect();
     }
     Ok(())
 }

@@ -145,6 +145,10 @@ pub struct Options {
     /// source. They stay inactive until the promotion. The default is true.
     #[arg(long, value_name = "BOOLEAN")]
     services: Option<bool>,
+    /// Whether a topic that is deleted in the source goes to the trash here. The default is false, which
+    /// follows only what copied SQL statements drop.
+    #[arg(long, value_name = "BOOLEAN")]
+    deletions: Option<bool>,
     /// Copies all ACLs of the principals that match, such as `User:shop-.*`, in place of the ACLs of the
     /// selected topics. Can be repeated.
     #[arg(long, value_name = "REGEX")]
@@ -173,6 +177,7 @@ impl Options {
             groups: filter(self.groups, self.exclude_groups, before.groups),
             users: self.users.unwrap_or(before.users),
             services: self.services.unwrap_or(before.services),
+            deletions: self.deletions.unwrap_or(before.deletions),
             acl_principals: filter(
                 self.acl_principals,
                 self.exclude_acl_principals,
