@@ -27,7 +27,7 @@ pub struct ShownChange {
 
 impl ShownEntry {
     pub fn of(entry: &Entry) -> Self {
-        let (roles, others): (Vec<_>, Vec<_>) =
+        let (roles, others): (Vec<&Change>, Vec<&Change>) =
             entry.changes.iter().partition(|it| role_acl(it).is_some());
         let mut changes = Vec::new();
         // One request either creates or deletes ACLs.

@@ -19,7 +19,7 @@ use crate::Properties;
 use crate::api::audit::PUBLIC;
 
 pub(crate) const SEALED_CONFIG: &str = "ottla.sealed.config";
-/// The key of the record with the [`SealKey`]. Kafka Connect skips it with a warning.
+/// The key of the record with the [`SealKey`]. Kafka Connect logs it and skips it.
 pub(super) const SEAL_KEY: &str = "ottla-history-key";
 
 #[derive(Clone, Serialize, Deserialize)]

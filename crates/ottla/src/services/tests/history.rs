@@ -310,7 +310,7 @@ fn an_entry_of_a_dedicated_controller_survives_the_broker_that_acknowledged_it()
         envs[0].sleep(SECOND).await;
         create(&client(&envs[0], "b2:9092", "test"), "t").await;
         assert!(envs[1..].iter().all(|it| it.files().exists("/data/change-history").unwrap()));
-        hosts[1].crash();
+        hosts[1].kill();
         let other = client(&envs[0], "b3:9092", "test");
         assert_eq!(summaries(&other).await, ["added topic t: partitions=1"]);
     }));

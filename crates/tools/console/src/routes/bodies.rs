@@ -48,6 +48,11 @@ fn reset_target() -> Value {
 /// The schemas by the names that the routes use.
 pub(crate) fn schemas() -> Value {
     let mut all = resource_schemas();
+    let (text, flag) = (json!({"type": "string"}), json!({"type": "boolean"}));
+    all["RestoredTopic"] =
+        json!({"type": "object", "required": ["name"], "properties": {"name": text}});
+    all["Undo"] =
+        json!({"type": "object", "properties": {"new_name": text, "append": flag, "force": flag}});
     for (name, schema) in operations::schemas() {
         all[name] = schema;
     }
@@ -78,8 +83,6 @@ fn resource_schemas() -> Value {
             json!({"principal": text, "permission": text, "operation": text, "resource": text,
                    "name": text, "pattern": text, "host": text}),
         ),
-        "RestoredTopic": object(&["name"], json!({"name": text})),
-        "Undo": object(&[], json!({"new_name": text, "append": {"type": "boolean"}, "force": {"type": "boolean"}})),
         "Password": object(&["password"], json!({"password": text})),
         "RoleAssignment": object(
             &["principal", "role"],

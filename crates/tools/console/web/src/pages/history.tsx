@@ -64,7 +64,7 @@ function UndoDialog({ change, onClose, onDone }: DialogProps & { change: Change 
   const hasConflicts = (plan?.conflicts.length ?? 0) > 0;
   return (
     <FormDialog title={`Undo change ${change.id}`} verb="Undo" large danger={hasConflicts} disabled={!isPossible || (hasConflicts && !force)} action={() => send("POST", path, { new_name: newName, append, force })} success="The change is undone" onClose={onClose} onDone={onDone}>
-      <Table name="Changed values" columns={VALUES} rows={change.changes} id={({ what }) => what} />
+      <Table name="Changed values" columns={VALUES} rows={change.changes} id={({ what }) => what} empty="No values" />
       {first.data?.is_name_in_use && (
         <>
           <label>Restore under another name<input autocomplete="off" disabled={append} value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
