@@ -8,7 +8,7 @@ use client_core::Cluster;
 use config::ServerConfig;
 use encryption::KeyStore;
 use env::Env;
-use node::StartError;
+use node::{BrokerView, StartError};
 use object_storage::{Store, process_variables};
 use requests::{Operation, RequestContext, Resource};
 use service::{Host, Running, Service, own_client, start_error, track_jobs};
@@ -86,7 +86,26 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
         Vec::from_iter(may_list.then(|| listed.job(clock.wall_ms())))
     };
     track_jobs(host, running, Box::new(jobs));
+    let watching = watch_restores(own.clone(), view.clone(), Arc::clone(&schedule));
+    running.also(own.spawn("restores", watching));
     let cluster = Cluster::new(&own, client);
     running.also(own.spawn("backups", async move { schedule.run(&cluster).await }));
     Ok(())
+}
+
+/// Tells the schedule when a restore has finished a topic.
+async fn watch_restores(env: Env, mut view: BrokerView, schedule: Arc<Schedule>) {
+    let mut before = 0;
+    loop {
+        let unfinished = view.image().map_or(before, |image| {
+            image.topics.iter().filter(|it| image.configs.has_restore_mark(&it.name)).count()
+        });
+        if unfinished < before {
+            schedule.note_restore(env.clock().wall_ms());
+        }
+        before = unfinished;
+        if view.changes.changed().await.is_err() {
+            return;
+        }
+    }
 }

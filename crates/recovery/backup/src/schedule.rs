@@ -17,7 +17,7 @@ use crate::lock::Purpose;
 use crate::manifest::Summary;
 use crate::repository::{self, BACKUPS, Listed};
 use crate::status::Status;
-use crate::{Error, Progress, Retention, prune, topics};
+use crate::{Error, Progress, Retention, prune};
 
 /// The longest time between two looks at the location, and between the turns of two brokers.
 const POLL_MAX: Duration = Duration::from_secs(60);
@@ -38,6 +38,8 @@ pub struct Schedule {
     status: Mutex<Status>,
     /// The topics that the next backup reads.
     selected: Mutex<Vec<Endpoint>>,
+    /// When a restore last finished a topic.
+    restored_ms: Mutex<Option<i64>>,
 }
 
 /// What a schedule remembers of the location.
@@ -57,7 +59,18 @@ impl Schedule {
             selection: options.create.selection.label(),
             ..Status::default()
         };
-        Schedule { store, options, status: Mutex::new(status), selected: Mutex::default() }
+        Schedule {
+            store,
+            options,
+            status: Mutex::new(status),
+            selected: Mutex::default(),
+            restored_ms: Mutex::default(),
+        }
+    }
+
+    /// Makes a backup due, because the earlier ones lack what a restore has just brought back.
+    pub fn note_restore(&self, now_ms: i64) {
+        *self.restored_ms.lock() = Some(now_ms);
     }
 
     pub fn status(&self) -> Status {
@@ -128,12 +141,14 @@ impl Schedule {
         if layout
             .topics
             .keys()
-            .any(|name| !topics::is_left_out(name) && !system_topics::is_reserved(name))
+            .any(|name| system_topics::find(name).is_none() && !system_topics::is_reserved(name))
         {
             self.lock().unprotected_since_ms.get_or_insert_with(|| env.clock().wall_ms());
         }
         let has_backups = self.refresh(cluster, known).await?;
         let Some(since_ms) = self.lock().unprotected_since_ms else { return Ok(poll) };
+        let restored_ms = self.restored_ms.lock().filter(|ms| *ms > since_ms);
+        let (has_backups, since_ms) = restored_ms.map_or((has_backups, since_ms), |ms| (false, ms));
         let rank = Placement::lowest_id(layout.broker_ids()).ahead_of(self.options.node_id).len();
         let due = (poll * 2 * rank as u32).saturating_add(if has_backups {
             // Failed topics are tried again soon, with a backoff.

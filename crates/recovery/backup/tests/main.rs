@@ -1,5 +1,6 @@
 //! Backups, restores and branches of simulated clusters, as one test binary.
 
+mod accidents;
 mod branches;
 mod encrypted;
 mod faults;

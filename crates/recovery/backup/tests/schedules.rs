@@ -112,3 +112,23 @@ fn a_schedule_keeps_the_manual_backup_of_a_topic_that_it_excludes() {
         assert_eq!(pruned.expect("a prune").deleted, whole);
     });
 }
+
+#[test]
+fn the_topics_of_services_do_not_start_a_schedule_and_a_restore_makes_a_backup_due() {
+    run(6, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        let (interval, create) = (SECOND * 3_600, CreateOptions::default());
+        let options = ScheduleOptions { node_id: 1, interval, retention: None, create };
+        let schedule = Schedule::new(world.store.clone(), options);
+        let backups = async || {
+            tokio::select! { biased; () = schedule.run(&site.cluster) => {}, () = world.env.sleep(SECOND * 70) => {} }
+            schedule.status().backups.len()
+        };
+        site.create(system_topics::AMQP_TRANSIT, 1, &[]).await;
+        assert_eq!(backups().await, 0);
+        site.create("orders", 1, &[]).await;
+        assert_eq!(backups().await, 1);
+        schedule.note_restore(world.env.clock().wall_ms());
+        assert_eq!(backups().await, 2);
+    });
+}

@@ -90,3 +90,18 @@ fn a_restore_that_reuses_offsets_reserves_no_ids() {
         assert!(reserved(&new).await.is_empty());
     });
 }
+
+#[test]
+fn a_registry_that_the_backup_lacks_gets_a_range_too() {
+    run(4, async |world| {
+        let old = world.site("old", 1, &[]).await;
+        old.create("orders", 1, &[]).await;
+        world.backup(&old).await;
+        let new = world.site("new", 1, &[]).await;
+        assert_eq!(
+            world.restore(&new, &RestoreOptions::default()).await.expect("a restore"),
+            [""; 0]
+        );
+        assert_eq!(new.read(REGISTRIES[0], 0).await[0].1, RESERVATION_KEY);
+    });
+}

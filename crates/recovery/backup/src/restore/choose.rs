@@ -7,6 +7,7 @@ use object_storage::Store;
 use sorting::{CollectMap as _, SharedSort as _};
 
 use super::RestoreOptions;
+use super::alternatives::{Alternatives, Comparison};
 use super::mark::{Mark, Marks};
 use crate::Error;
 use crate::brokers::retrying;
@@ -19,6 +20,8 @@ pub(super) struct Choice {
     pub(super) earlier: Option<Manifest>,
     pub(super) at_ms: Option<i64>,
     pub(super) warnings: Vec<String>,
+    pub(super) is_own: bool,
+    pub(super) ambiguity: Option<String>,
 }
 
 /// An unfinished restore keeps its choice. Otherwise it is the best backup with the wanted topics.
@@ -40,7 +43,8 @@ pub(super) async fn backups(
     }));
     let resumed =
         |(place, it): (usize, &&Listed)| Some((place, begun_at(&all, it, &marks, options)?));
-    if let Some((place, first_at_ms)) = candidates.iter().enumerate().find_map(resumed) {
+    let resumed = candidates.iter().enumerate().find_map(resumed);
+    if let Some((place, first_at_ms)) = resumed {
         if place > 0 {
             warnings.push(format!(
                 "this resumes the restore of backup {}; to restore another, delete its topics first",
@@ -65,7 +69,20 @@ pub(super) async fn backups(
             continue;
         }
         warnings.append(&mut passed_over(&all, &rebuilds, &backup.summary, options));
-        return Ok(Choice { backup, earlier, at_ms, warnings });
+        let (is_own, mut others) = (listed.is_of(&own), Alternatives::default());
+        if resumed.is_none() && options.backup.is_none() && at_ms.is_none() {
+            let comparison = Comparison { store, all: &all, chosen: &backup, options };
+            others = Box::pin(comparison.run(&own, &rebuilds)).await?;
+        }
+        warnings.append(&mut others.warnings);
+        return Ok(Choice {
+            backup,
+            earlier,
+            at_ms,
+            warnings,
+            is_own,
+            ambiguity: others.ambiguity,
+        });
     }
     Err(match (lacking, &options.backup) {
         (Some(name), Some(id)) => Error::Rejected(format!("backup {id} has no topic {name}")),
@@ -105,7 +122,7 @@ fn passed_over(
 }
 
 /// A backup that only excludes some topics still stands for its cluster.
-fn is_selective(backup: &Summary) -> bool {
+pub(super) fn is_selective(backup: &Summary) -> bool {
     !backup.selection.is_empty() && !backup.selection.starts_with("* except ")
 }
 
@@ -218,7 +235,7 @@ async fn rebuilds<'a>(store: &Store, all: &'a [Listed]) -> Result<Vec<&'a Summar
 }
 
 /// Whether topics with at least half of the older cluster's offsets have reached them again.
-fn continues(newer: &Contents, older: &Contents) -> bool {
+pub(super) fn continues(newer: &Contents, older: &Contents) -> bool {
     let end = |topic: &Topic| topic.partitions.iter().map(|it| i128::from(it.end)).sum::<i128>();
     let ends = newer.topics.iter().map(|it| (&it.name, end(it))).collect_map();
     let vote = |it: &Topic| if ends.get(&it.name) >= Some(&end(it)) { end(it) } else { -end(it) };

@@ -68,8 +68,7 @@ impl Plan {
         self.check()?;
         // Once an earlier run has opened topics, consumers may run and access rules may have changed.
         let is_in_use = self.topics.iter().any(|it| it.state == TargetState::Restored);
-        let is_new_cluster = self.is_whole && !is_in_use;
-        if is_new_cluster {
+        if self.is_whole && !is_in_use {
             // Access rules come before the records that they protect, and tenants before their users.
             warnings.extend(metadata::restore(&self.cluster, &self.sources[0].contents).await?);
             metadata::restore_user_ids(&self.cluster, &self.sources[0].contents).await?;
@@ -77,6 +76,7 @@ impl Plan {
             metadata::restore_credentials(&self.cluster, self.credentials(), &existing).await?;
             // The restored settings of brokers and tenants can change the controller's verdict.
             self.validate().await?;
+            warnings.extend(Box::pin(self.reserve_ids_of_absent_registries()).await?);
         }
         // A service is held while the topic with its jobs is closed: from first to last.
         let all = Vec::from_iter(0..self.topics.len());
@@ -92,7 +92,7 @@ impl Plan {
         self.close_gates(&data).await?;
         self.fill(&data, progress).await?;
         self.hold_incomplete_services(&services);
-        warnings.extend(self.commit_offsets(&all, is_new_cluster).await?);
+        self.commit_offsets(&all).await?;
         warnings.extend(self.restore_configs(Stage::AfterOffsets).await?);
         warnings.extend(self.record_finished(&data).await);
         self.open_gates(&data).await?;

@@ -13,13 +13,19 @@ type Step<'a> = dyn Fn(&'a TopicPlan) -> BoxFuture<'a, Result<(), Error>> + Sync
 
 impl Plan {
     /// # Errors
-    /// A topic is in the way, so that nothing is restored.
+    /// The backup has to be named, or a topic or group is in the way, so that nothing is restored.
     pub fn check(&self) -> Result<(), Error> {
+        if let Some(ambiguity) = &self.ambiguity {
+            return Err(Error::Rejected(ambiguity.clone()));
+        }
         let conflict = self.topics.iter().find_map(|topic| match topic.state {
             TargetState::Conflict(reason) => Some((topic, reason)),
             _ => None,
         });
-        let Some((TopicPlan { name, source, .. }, reason)) = conflict else { return Ok(()) };
+        let Some((TopicPlan { name, source, .. }, reason)) = conflict else {
+            // A whole restore first stops the services, which have members too.
+            return if self.is_whole { Ok(()) } else { self.check_members() };
+        };
         Err(Error::Rejected(format!(
             "cannot restore topic {name}, because {reason}: delete it, leave it out with --exclude, or \
              choose another name with --topic {source}=NAME"

@@ -16,7 +16,7 @@ const RECORDS_PER_MS: i64 = 10_000;
 /// For the clocks of the backup and of the restore.
 const SKEW_MS: i64 = 60_000;
 const ROUNDING: i64 = 1_000_000;
-const SMALLEST_GAP: i64 = RECORDS_PER_MS * SKEW_MS;
+pub(super) const SMALLEST_GAP: i64 = RECORDS_PER_MS * SKEW_MS;
 /// A listing must not wait for an object store that is down.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -3,6 +3,7 @@
 //! Every step can be repeated, and the topics themselves say how far a restore is. So the same
 //! command resumes one that was interrupted.
 
+mod alternatives;
 mod choose;
 mod commits;
 mod execute;
@@ -11,6 +12,7 @@ mod fill;
 mod gap;
 mod gates;
 mod mark;
+mod members;
 mod offsets;
 mod pace;
 mod part;
@@ -57,6 +59,8 @@ pub struct RestoreOptions {
     /// Topics of the backup with their new names. If empty, everything is restored.
     pub topics: Vec<(String, String)>,
     pub excluded: Vec<String>,
+    /// Groups whose offsets are not restored.
+    pub excluded_groups: Vec<String>,
     pub replication_factor: Option<i16>,
     /// Topic settings that replace those of the backup.
     pub settings: Vec<(String, String)>,
@@ -84,7 +88,13 @@ pub struct Plan {
     sources: Vec<Source>,
     /// Whether settings, ACLs, quotas and users are restored too.
     is_whole: bool,
+    /// Whether the backup is of this cluster's own history.
+    is_own: bool,
+    /// Why the user has to name the backup.
+    ambiguity: Option<String>,
     groups: Vec<Group>,
+    /// The IDs of the cluster's groups that have members.
+    active_groups: BTreeSet<String>,
     /// The commit markers that become abort markers, by producer ID and epoch.
     aborted: BTreeSet<(i64, i16)>,
     /// Whether a topic's transient error fails that topic, instead of causing another attempt.
@@ -172,7 +182,10 @@ impl Plan {
                     .map(Source::new)
                     .collect(),
                 is_whole: options.topics.is_empty(),
+                is_own: choice.is_own,
+                ambiguity: choice.ambiguity,
                 groups: Vec::new(),
+                active_groups: BTreeSet::new(),
                 aborted: BTreeSet::new(),
                 is_last_attempt: false,
             };
@@ -192,6 +205,7 @@ impl Plan {
             plan.inspect().await?;
             plan.validate().await?;
             plan.warn(brokers.len());
+            Box::pin(plan.warn_of_cluster()).await;
             Ok(plan)
         })
     }

@@ -7,6 +7,7 @@ use sorting::CollectMap as _;
 
 use super::commits::{Commits, Key};
 use super::mark::FINISHED_GROUP;
+use super::members::must_stop;
 use super::warnings::listed;
 use super::{Plan, TopicPlan};
 use crate::brokers::retrying;
@@ -74,6 +75,7 @@ impl Plan {
                 deliveries: deliveries.into(),
             });
         }
+        groups.retain(|id, _| !self.options.excluded_groups.contains(id));
         self.groups = groups.into_values().collect();
         for (groups, effect) in [
             (behind, "the earlier backup, and may read records again"),
@@ -110,15 +112,12 @@ impl Plan {
         positions
     }
 
-    /// Unless `is_strict`, a group that cannot be changed because it has members is a warning.
-    pub(super) async fn commit_offsets(
-        &self,
-        places: &[usize],
-        is_strict: bool,
-    ) -> Result<Vec<String>, Error> {
+    /// After an error the topics stay closed, since a group without its offsets would start anew.
+    pub(super) async fn commit_offsets(&mut self, places: &[usize]) -> Result<(), Error> {
+        self.find_members().await?;
+        self.check_members()?;
         let topics: BTreeMap<&str, &TopicPlan> =
             self.pending(places).map(|(_, it)| (&*it.name, it)).collect_map();
-        let mut warnings = Vec::new();
         for group in &self.groups {
             let mut group = group.clone();
             group.offsets.retain_mut(|it| {
@@ -127,14 +126,11 @@ impl Plan {
                 part.inspect(|part| it.offset = part.moved(it.offset)).is_some()
             });
             match self.commit(&group).await {
-                Err(Error::Rejected(reason)) if !is_strict => warnings.push(reason),
-                Err(Error::Rejected(reason)) => {
-                    return Err(Error::Rejected(format!("{reason}; stop them first")));
-                }
+                Err(Error::Rejected(reason)) => return Err(must_stop(&reason)),
                 result => result?,
             }
         }
-        Ok(warnings)
+        Ok(())
     }
 
     pub(super) async fn commit(&self, group: &Group) -> Result<(), Error> {

@@ -30,7 +30,7 @@ impl Plan {
     pub(super) async fn inspect(&mut self) -> Result<(), Error> {
         let states = retrying(self.cluster.env(), &|| Box::pin(self.states())).await?;
         self.topics.iter_mut().zip(states).for_each(|(topic, state)| topic.state = state);
-        Ok(())
+        self.find_members().await
     }
 
     async fn states(&self) -> Result<Vec<TargetState>, Error> {

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use client_core::{Admin, DeletedTopic};
+use wire::{Str, Uuid};
+
 use super::{Plan, TopicPlan};
 use crate::manifest::{Configs, Quota, format_time};
 
@@ -57,6 +60,66 @@ impl Plan {
             }
         }
         self.warnings.append(&mut warnings);
+    }
+
+    /// Warns of what the cluster has: running consumers, the deleted topics, and users of the same names.
+    pub(super) async fn warn_of_cluster(&mut self) {
+        let admin = Admin::new(&self.cluster);
+        let active = self.groups_with_members(|_, _| true);
+        if !active.is_empty() {
+            self.warnings.push(format!(
+                "these groups have active members, and continue from the backup's offsets: {}",
+                listed(&active)
+            ));
+        }
+        // The restore does not depend on this advice.
+        let trash = admin.list_trash().await.unwrap_or_default();
+        let trashed = self.trashed(&trash.topics);
+        if !trashed.is_empty() {
+            self.warnings.push(format!(
+                "these topics are in the trash, from which `ottla trash restore TOPIC` also brings back \
+                 the records and offsets since the backup: {}",
+                listed(&trashed)
+            ));
+        }
+        if !self.is_whole {
+            return;
+        }
+        match admin.user_ids().await.map(|users| self.namesakes(&users)) {
+            Ok(users) if users.is_empty() => {}
+            Ok(users) => self.warnings.push(format!(
+                "these users of this cluster keep their passwords, and get the ACLs and jobs of the \
+                 backup's users of the same names; delete them first if they are other people: {}",
+                listed(&users)
+            )),
+            Err(error) => self.warnings.push(format!("cannot compare the users with the backup's: {error}")),
+        }
+    }
+
+    fn trashed(&self, trash: &[DeletedTopic]) -> BTreeSet<String> {
+        let complete = trash.iter().filter(|it| it.missing_partitions.is_empty());
+        let ids: BTreeSet<String> = complete.map(|it| it.id.to_string()).collect();
+        let topics = self.topics.iter().filter(|it| ids.contains(&self.copy_at(it.origins[0]).id));
+        topics.map(|it| it.source.clone()).collect()
+    }
+
+    fn namesakes(&self, users: &[(Str, Uuid)]) -> BTreeSet<String> {
+        let (contents, mut namesakes) = (&self.sources[0].contents, BTreeSet::new());
+        for (name, id) in users {
+            let is_namesake = match contents.user_ids.get(name.as_str()) {
+                Some(old) => *old != id.to_string(),
+                // An older backup has no IDs, and neither has a user from a directory or certificate.
+                None => {
+                    contents
+                        .acls
+                        .iter()
+                        .any(|it| it.principal.strip_prefix("User:") == Some(name.as_str()))
+                        || self.credentials().credentials.iter().any(|it| it.user == *name)
+                }
+            };
+            namesakes.extend(is_namesake.then(|| name.to_string()));
+        }
+        namesakes
     }
 
     fn about_backups(&self, brokers: usize) -> Vec<String> {

@@ -28,6 +28,9 @@ pub struct Restore {
     /// Leaves out this topic. Can be repeated.
     #[arg(long = "exclude", value_name = "TOPIC")]
     excluded: Vec<String>,
+    /// Leaves out the offsets of this group. Can be repeated.
+    #[arg(long = "exclude-group", value_name = "GROUP")]
+    excluded_groups: Vec<String>,
     /// The replication factor of the topics. The default is that of the backup, adapted to the
     /// number of brokers.
     #[arg(long, value_parser = clap::value_parser!(i16).range(1..))]
@@ -70,6 +73,7 @@ impl Restore {
                 .map(|it| pair(it).unwrap_or_else(|| (it.clone(), it.clone())))
                 .collect(),
             excluded: self.excluded.clone(),
+            excluded_groups: self.excluded_groups.clone(),
             replication_factor: self.replicas,
             settings: settings.collect::<Result<_, _>>()?,
             passphrase: self.secrets.passphrase(&context.env)?,

@@ -1,0 +1,196 @@
+//! Finds the older backups with records that the newest one lacks, as it does after an accident.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use object_storage::Store;
+use sorting::CollectMap as _;
+
+use super::RestoreOptions;
+use super::choose::{continues, is_selective};
+use super::gap::{SMALLEST_GAP, must_be_contiguous};
+use super::warnings::listed;
+use crate::history::History;
+use crate::manifest::{Chunk, Manifest, Summary, Topic};
+use crate::repository::Listed;
+use crate::{Error, topics};
+
+/// No further manifest of the same cluster is compared after this many bytes of them.
+const COMPARED_BYTES_MAX: u64 = 64 << 20;
+
+#[derive(Default)]
+pub(super) struct Alternatives {
+    pub(super) warnings: Vec<String>,
+    /// Set if two backups have different histories of what is restored.
+    pub(super) ambiguity: Option<String>,
+}
+
+/// Why a later backup lacks records of a topic.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    Deleted,
+    Recreated,
+    Removed,
+}
+
+pub(super) struct Comparison<'a> {
+    pub(super) store: &'a Store,
+    pub(super) all: &'a [Listed],
+    pub(super) chosen: &'a Manifest,
+    pub(super) options: &'a RestoreOptions,
+}
+
+impl Comparison<'_> {
+    pub(super) async fn run(
+        &self,
+        own: &History,
+        rebuilds: &[&Summary],
+    ) -> Result<Alternatives, Error> {
+        let mut found = self.in_same_cluster().await?;
+        if let Some(other) = self.other_cluster(own, rebuilds).await? {
+            found.ambiguity = Some(self.choice(&other, "clusters"));
+        }
+        Ok(found)
+    }
+
+    fn choice(&self, older: &str, things: &str) -> String {
+        format!(
+            "backups {older} and {} are of different {things}, and the older one may have records that \
+             the newer one lacks; choose with --backup",
+            self.chosen.summary.id
+        )
+    }
+
+    /// Names the newest backup that has the lost records of each topic.
+    async fn in_same_cluster(&self) -> Result<Alternatives, Error> {
+        let (history, chosen) = (History::from(&self.chosen.summary), &self.chosen.summary.id);
+        let (mut found, mut named, mut bytes) = (Alternatives::default(), BTreeSet::new(), 0);
+        for entry in self.all.iter().rev() {
+            if entry.id >= *chosen || !entry.is_of(&history) {
+                continue;
+            }
+            if bytes > COMPARED_BYTES_MAX {
+                let text =
+                    format!("backup {} and older ones were not checked for lost records", entry.id);
+                found.warnings.push(text);
+                break;
+            }
+            bytes += entry.object.size;
+            let Some(older) = entry.load_if_intact(self.store).await? else { continue };
+            let mut lost = BTreeSet::new();
+            for (name, loss) in self.losses(&older) {
+                // The state of a whole cluster goes with the new topic.
+                if loss == Loss::Recreated && !self.options.topics.is_empty() {
+                    let things = format!("topics named {name}");
+                    found.ambiguity.get_or_insert_with(|| self.choice(&entry.id, &things));
+                }
+                let why = match loss {
+                    Loss::Deleted => "deleted",
+                    Loss::Recreated => "re-created",
+                    Loss::Removed => "records removed",
+                };
+                lost.extend(named.insert(name.to_owned()).then(|| format!("{name} ({why})")));
+            }
+            if !lost.is_empty() {
+                found.warnings.push(format!(
+                    "the older backup {} has records that this one lacks; --backup chooses it: {}",
+                    entry.id,
+                    listed(&lost)
+                ));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the last backup of a cluster that may be the wanted one, and not just a predecessor.
+    async fn other_cluster(
+        &self,
+        own: &History,
+        rebuilds: &[&Summary],
+    ) -> Result<Option<String>, Error> {
+        let (chosen, is_whole) = (&self.chosen.summary, self.options.topics.is_empty());
+        let history = History::from(chosen);
+        let first = self.all.iter().find(|it| it.is_of(&history)).map_or(&chosen.id, |it| &it.id);
+        let mut seen = vec![history.clone(), own.clone()];
+        seen.extend(rebuilds.iter().map(|it| History::from(*it)));
+        for entry in self.all.iter().rev() {
+            let Ok(summary) = &entry.summary else { continue };
+            if is_selective(summary) || seen.contains(&History::from(summary)) {
+                continue;
+            }
+            seen.push(History::from(summary));
+            // Clusters that ran side by side, such as a drill, continue each other's offsets too.
+            let is_concurrent = entry.id > *first;
+            if entry.id > chosen.id || summary.bytes == 0 || (is_concurrent && history == *own) {
+                continue;
+            }
+            let Some(older) = entry.load_if_intact(self.store).await? else { continue };
+            let is_rival = if is_concurrent {
+                older.contents.topics.iter().any(|it| !self.options.names_of(it).is_empty())
+            } else if is_whole {
+                !continues(&self.chosen.contents, &older.contents)
+            } else {
+                !self.losses(&older).is_empty()
+            };
+            if is_rival {
+                return Ok(Some(entry.id.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The wanted topics of `older` that have lost records other than by routine.
+    fn losses<'m>(&self, older: &'m Manifest) -> Vec<(&'m str, Loss)> {
+        let Manifest { summary, contents } = self.chosen;
+        let newer: BTreeMap<&str, &Topic> =
+            contents.topics.iter().map(|it| (&*it.name, it)).collect_map();
+        let (trimmed, mut losses) = (topics::trimmed(&older.contents), Vec::new());
+        for old in &older.contents.topics {
+            let name = old.name.as_str();
+            let is_unexpired = |chunk: &Chunk| {
+                old.retention_ms < 0
+                    || chunk.max_timestamp.saturating_add(old.retention_ms) > summary.time_ms
+            };
+            // Queues and the state of queries come and go with their jobs.
+            let is_routine = self.options.topics.is_empty() && must_be_contiguous(name);
+            if is_routine
+                || self.options.names_of(old).is_empty()
+                || !old.chunks().any(is_unexpired)
+            {
+                continue;
+            }
+            let loss = match newer.get(name) {
+                None if old.is_secret || !summary.covers(&older.summary.selection) => None,
+                None => Some(Loss::Deleted),
+                Some(new) if new.id != old.id => {
+                    (!was_restored(old, new)).then_some(Loss::Recreated)
+                }
+                Some(_) if trimmed.contains(name) => None,
+                Some(new) => has_shrunk(old, new, &is_unexpired).then_some(Loss::Removed),
+            };
+            losses.extend(loss.map(|loss| (name, loss)));
+        }
+        losses
+    }
+}
+
+/// A restored topic has a new ID too, but either a gap or the old records.
+fn was_restored(old: &Topic, new: &Topic) -> bool {
+    let end = |topic: &Topic| topic.partitions.iter().map(|it| i128::from(it.end)).sum::<i128>();
+    let newest = old.chunks().map(|it| it.max_timestamp).max();
+    end(new) - end(old) >= i128::from(SMALLEST_GAP)
+        || (end(new) >= end(old) && new.chunks().any(|it| Some(it.max_timestamp) <= newest))
+}
+
+/// Whether records are gone that the old settings would have kept.
+fn has_shrunk(old: &Topic, new: &Topic, is_unexpired: &dyn Fn(&Chunk) -> bool) -> bool {
+    let limit = old.configs.get("retention.bytes").and_then(|it| it.trim().parse::<u64>().ok());
+    for (before, after) in old.partitions.iter().zip(&new.partitions) {
+        let is_full = limit.is_some_and(|limit| after.bytes() >= limit);
+        let is_lost =
+            |it: &Chunk| before.start < it.end && it.end <= after.start && is_unexpired(it);
+        if after.end < before.end || (!is_full && before.chunks.iter().any(is_lost)) {
+            return true;
+        }
+    }
+    new.is_compacted && !old.is_compacted
+}

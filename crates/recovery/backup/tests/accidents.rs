@@ -1,0 +1,170 @@
+//! Restores after a person's mistake, into a cluster that is in use.
+
+use backup::{Plan, Progress, RestoreOptions};
+use client_core::{Consumer, ConsumerConfig, OffsetReset, ScramChange};
+use object_storage::{Fault, Operation};
+use security::ScramHash;
+use wire::Str;
+
+use crate::offset_gaps::{commit, committed};
+use crate::support::*;
+
+const ORDERS: Str = Str::from_static("orders");
+
+/// Backs up five orders, of which the group `billing` has read three. Returns the backup's ID.
+async fn backed_up(world: &World) -> (Site, String) {
+    let site = world.site("site", 1, &[]).await;
+    site.create("orders", 1, &[]).await;
+    fill(&site.producer(None), "orders", 5, 5, 1).await;
+    commit(&site, "billing", 3).await;
+    let id = world.backup(&site).await.id;
+    world.env.sleep(SECOND).await;
+    (site, id)
+}
+
+async fn delete(site: &Site) {
+    site.admin().delete_topics(&[ORDERS]).await.expect("a deletion");
+    site.cluster.env().sleep(SECOND).await;
+}
+
+fn billing(site: &Site) -> Consumer {
+    let config = ConsumerConfig {
+        group_id: Some("billing".into()),
+        offset_reset: OffsetReset::Earliest,
+        auto_commit_interval: None,
+        may_create_topics: false,
+        ..ConsumerConfig::default()
+    };
+    Consumer::new(&site.cluster.separate(), config)
+}
+
+async fn plan(world: &World, site: &Site, options: &RestoreOptions) -> Plan {
+    Plan::new(&site.cluster, &world.store, options).await.expect("a plan")
+}
+
+#[test]
+fn consumers_wait_for_the_records_and_their_offsets() {
+    run(1, async |world| {
+        let (site, _) = backed_up(world).await;
+        delete(&site).await;
+        let mut plan = plan(world, &site, &renamed("orders", "orders")).await;
+        assert!(plan.warnings.concat().contains("ottla trash restore"), "{:?}", plan.warnings);
+        world.bucket.inject(Operation::Read, Fault::Slow(SECOND * 10), 100);
+        let first_offset = async |position: Option<i64>| {
+            let snapshot = async || site.cluster.snapshot(None).await.expect("metadata");
+            world.until("it exists", async || snapshot().await.topics.contains_key(&ORDERS)).await;
+            let mut consumer = billing(&site);
+            if let Some(position) = position {
+                consumer.assign(&[(ORDERS, 0)]);
+                consumer.seek(&(ORDERS, 0), position);
+            } else {
+                consumer.subscribe(&[ORDERS]);
+            }
+            for _ in 0..600 {
+                if let Some(record) = consumer.poll(SECOND).await.expect("a poll").first() {
+                    return Some(record.offset);
+                }
+            }
+            None
+        };
+        let progress = Progress::default();
+        let (restored, member, positioned) =
+            tokio::join!(plan.execute(&progress), first_offset(None), first_offset(Some(4)));
+        assert_eq!(restored.expect("a restore"), [""; 0]);
+        assert_eq!((member, positioned), (Some(3), Some(4)));
+    });
+}
+
+#[test]
+fn a_member_with_a_position_in_a_namesake_keeps_the_topic_closed() {
+    run(2, async |world| {
+        let (site, _) = backed_up(world).await;
+        delete(&site).await;
+        site.create("orders", 1, &[]).await;
+        let options = renamed("orders", "orders");
+        let (mut early, mut consumer) = (plan(world, &site, &options).await, billing(&site));
+        consumer.subscribe(&[ORDERS]);
+        while consumer.position(&(ORDERS, 0)).is_none() {
+            consumer.poll(SECOND).await.expect("a poll");
+        }
+        let later = plan(world, &site, &options).await;
+        assert!(later.warnings.concat().contains("billing") && later.check().is_err());
+        let error = early.execute(&Progress::default()).await.expect_err("a member");
+        assert!(error.to_string().contains("active members: billing"), "{error}");
+        assert!(try_write(&site.producer(None), "orders", 0, "k", None).await.is_err());
+        let options = RestoreOptions { excluded_groups: vec!["billing".to_owned()], ..options };
+        world.restore(&site, &options).await.expect("a restore");
+        assert_eq!(
+            (site.read("orders", 0).await.len(), committed(&site, "billing").await),
+            (5, None)
+        );
+    });
+}
+
+#[test]
+fn the_plan_names_the_backup_before_a_retention_typo() {
+    run(3, async |world| {
+        let (site, good) = backed_up(world).await;
+        site.set("orders", "retention.ms", "604").await;
+        world.until("the records are gone", async || site.offset("orders", 0, -2).await == 5).await;
+        for _ in 0..2 {
+            world.env.sleep(SECOND).await;
+            world.backup(&site).await;
+            let warnings = plan(world, &site, &renamed("orders", "copy")).await.warnings.concat();
+            assert!(warnings.contains(&good) && warnings.contains("records removed"), "{warnings}");
+        }
+    });
+}
+
+#[test]
+fn another_history_of_the_topic_or_the_cluster_needs_a_choice() {
+    run(4, async |world| {
+        let (site, good) = backed_up(world).await;
+        delete(&site).await;
+        site.create("orders", 1, &[]).await;
+        fill(&site.producer(None), "orders", 9, 9, 1).await;
+        let last = world.backup(&site).await.id;
+        let error = world.restore(&site, &renamed("orders", "copy")).await.expect_err("a choice");
+        assert!(error.to_string().contains(&good), "{error}");
+        let chosen = RestoreOptions { backup: Some(good), ..renamed("orders", "copy") };
+        world.restore(&site, &chosen).await.expect("a restore");
+        assert_eq!(site.read("copy", 0).await.len(), 5);
+
+        let discarded = world.site("discarded", 1, &[]).await;
+        discarded.create("stray", 1, &[]).await;
+        world.env.sleep(SECOND).await;
+        world.backup(&discarded).await;
+        let new = world.site("new", 1, &[]).await;
+        let error = world.restore(&new, &RestoreOptions::default()).await.expect_err("a choice");
+        assert!(error.to_string().contains(&last), "{error}");
+    });
+}
+
+#[test]
+fn the_plan_lists_users_who_share_only_a_name() {
+    run(5, async |world| {
+        let (old, new) = (world.site("old", 1, &[]).await, world.site("new", 1, &[]).await);
+        for (site, user) in [(&old, "ann"), (&new, "ann"), (&new, "bob")] {
+            let (hash, salt) = (ScramHash::Sha256, b"salt".to_vec());
+            let salted_password = hash.salted(user, &salt, 4_096);
+            let change = ScramChange::Upsert {
+                mechanism: hash.code(),
+                iterations: 4_096,
+                salt,
+                salted_password,
+            };
+            site.admin().alter_scram(&user.into(), vec![change]).await.expect("a user");
+        }
+        old.create("orders", 1, &[]).await;
+        world.env.sleep(SECOND).await;
+        world.backup(&old).await;
+        for (site, is_listed) in [(&old, false), (&new, true)] {
+            let warnings = plan(world, site, &RestoreOptions::default()).await.warnings;
+            assert_eq!(
+                warnings.iter().any(|it| it.ends_with("people: ann")),
+                is_listed,
+                "{warnings:?}"
+            );
+        }
+    });
+}
