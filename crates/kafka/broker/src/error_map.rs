@@ -161,6 +161,7 @@ pub(crate) fn group(error: &group::Error) -> ErrorCode {
         group::Error::NonEmptyGroup => ErrorCode::NonEmptyGroup,
         group::Error::GroupSubscribedToTopic => ErrorCode::GroupSubscribedToTopic,
         group::Error::OffsetMetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
+        group::Error::OffsetsMoving => ErrorCode::CoordinatorLoadInProgress,
         group::Error::UnstableOffsetCommit => ErrorCode::UnstableOffsetCommit,
         group::Error::ConsumerGroupNotFound(_)
         | group::Error::NotConsumerGroup(_)

@@ -8,10 +8,10 @@ use coordination::{Coordinator, Origin};
 use env::Env;
 use group::{
     Assignor, Bounded, ClusterChanged, ClusterView, ConsumerSettings, PatternReader,
-    RegexesResolved, ResolveRegexes, ShareSettings, StreamsSettings, TopicsDeleted,
+    RegexesResolved, ResolveRegexes, ShareSettings, StreamsSettings, TopicsDeleted, TrashStatus,
 };
 use metadata::features::STREAMS_VERSION;
-use metadata::{Image, ResourceType, TopicChange, Update};
+use metadata::{Image, ResourceType, TopicChange, TrashState, Update};
 use requests::{Access, Operation, Principal, RequestContext, Resource};
 use wire::{ApiKey, Str, Uuid};
 
@@ -186,6 +186,19 @@ impl group::Cluster for Seen {
         replicas.into_iter().flat_map(|replicas| replicas.iter()).filter_map(rack).collect()
     }
 
+    fn trash_status(&self, id: Uuid) -> Option<TrashStatus> {
+        Some(match self.0.trash.entry(id)?.state {
+            TrashState::Deleted => TrashStatus::Deleted,
+            TrashState::Restoring => TrashStatus::Restoring,
+            // It may have been erased since.
+            TrashState::Restored => self.0.topics.by_id(id).and(Some(TrashStatus::Restored))?,
+        })
+    }
+
+    fn has_trash(&self) -> bool {
+        self.0.trash.entries().next().is_some()
+    }
+
     fn version(&self) -> i64 {
         self.0.provenance.last_contained_offset
     }
@@ -213,7 +226,7 @@ fn cluster_changed(update: &Update, node_id: i32) -> Option<ClusterChanged> {
         matches!(resource.resource_type, ResourceType::Group | ResourceType::Broker)
     });
     let is_nothing = changes.topics.is_empty() && changes.deleted_topics.is_empty() && !of_groups;
-    if is_nothing && changes.brokers.is_empty() {
+    if is_nothing && changes.brokers.is_empty() && !changes.trash {
         return None;
     }
     let changed = changes.topics.keys().filter_map(|id| update.after.topics.by_id(*id));
@@ -250,8 +263,10 @@ impl Broker {
             self.groups.set_cluster(changed.cluster.clone());
         }
         self.follow_topic(&self.groups, update);
-        let deleted = update.changes.deleted_topics.iter();
-        let topics: Vec<_> = deleted.map(|topic| (topic.name.clone(), topic.id)).collect();
+        // The former name of a topic in the trash may be another topic's.
+        let name = |id| update.before.topics.by_id(id).map(|it| it.name.clone());
+        let erased = update.erased_topics().into_iter();
+        let topics: Vec<_> = erased.map(|it| (name(it.0).unwrap_or_default(), it.0)).collect();
         if let Some(changed) = &changed {
             self.groups.tell_all(changed);
         }

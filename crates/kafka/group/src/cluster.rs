@@ -13,6 +13,14 @@ pub struct Topic {
     pub partitions: i32,
 }
 
+/// What has become of a topic that went to the trash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TrashStatus {
+    Deleted,
+    Restoring,
+    Restored,
+}
+
 /// A snapshot of the cluster. It never changes; [`ClusterChanged`] brings the next one.
 pub trait Cluster: fmt::Debug + Send + Sync {
     fn topic(&self, name: &str) -> Option<Topic>;
@@ -30,6 +38,16 @@ pub trait Cluster: fmt::Debug + Send + Sync {
 
     /// The value of a group's own setting (kafka-configs, group settings), if it has one.
     fn group_setting(&self, group_id: &str, name: &str) -> Option<Str>;
+
+    /// `None` unless the topic is in the trash, or was restored recently.
+    fn trash_status(&self, _id: Uuid) -> Option<TrashStatus> {
+        None
+    }
+
+    /// Whether any topic has a [`trash_status`](Self::trash_status).
+    fn has_trash(&self) -> bool {
+        false
+    }
 }
 
 /// A shared snapshot of the cluster. Views are equal only if they share one snapshot.

@@ -53,6 +53,9 @@ pub enum Error {
     /// A transaction that is still open has a newer offset (kafka-semantics 117).
     #[error("an open transaction has a pending offset commit")]
     UnstableOffsetCommit,
+    /// Offsets of the group are moving into or out of the trash. The client has to retry.
+    #[error("a topic of the group is being deleted or restored")]
+    OffsetsMoving,
     /// No such consumer group (kafka-semantics 124). The texts from here on are Apache Kafka's:
     /// responses carry them.
     #[error("Consumer group {0} not found.")]

@@ -35,7 +35,7 @@ pub use classic::request::{
     Client, DescribeGroups, DescribedGroup, DescribedMember, Heartbeat, JoinAbilities, JoinGroup,
     JoinRefused, Joined, JoinedMember, LeaveGroup, Leaving, Left, Protocol, SyncGroup, Synced,
 };
-pub use cluster::{Cluster, ClusterChanged, ClusterView, Topic};
+pub use cluster::{Cluster, ClusterChanged, ClusterView, Topic, TrashStatus};
 pub use consumer::request::{
     ConsumerBeat, ConsumerHeartbeat, DescribeConsumerGroups, DescribedConsumer,
     DescribedConsumerGroup,
@@ -57,6 +57,7 @@ pub use offsets::request::{
     FetchOffsets, FetchTopic, FetchedTopic, RestoreOffsets, TopicsDeleted, TxnCommitOffsets,
 };
 pub use offsets::track::{OffsetChange, TrackOffsets, TrackedOffsets};
+pub use offsets::trash::TrashKey;
 pub use part::Part;
 pub use record::Record;
 pub use request::{Request, Response};

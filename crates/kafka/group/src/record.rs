@@ -9,6 +9,7 @@ use wire::{Bytes, EncodeError, Reader, Str, Writer};
 
 use crate::groups::GroupType;
 use crate::offsets::CommittedOffset;
+use crate::offsets::trash::TrashKey;
 use crate::part::Part;
 
 /// A record of a group coordinator. Without a value it is a tombstone.
@@ -22,6 +23,8 @@ pub enum Record {
         partition: i32,
         value: Option<CommittedOffset>,
     },
+    /// An offset of a topic in the trash.
+    TrashedOffset { key: TrashKey, value: Option<CommittedOffset> },
     /// A classic group.
     Group {
         group_id: Str,
@@ -49,6 +52,8 @@ pub enum Record {
 const LEGACY_OFFSET_COMMIT: i16 = 0;
 const OFFSET_COMMIT: i16 = 1;
 const GROUP_METADATA: i16 = 2;
+/// Ottla's own.
+const TRASHED_OFFSET: i16 = 10_000;
 
 /// Versions of values that are written.
 const GROUP_METADATA_VERSION: i16 = 3;
@@ -82,6 +87,11 @@ impl StoredRecord for Record {
                 OffsetCommitKey { group, topic, partition: *partition }.encode(&mut key, 0)?;
                 value.as_ref().map(encode_offset).transpose()?
             }
+            Self::TrashedOffset { key: trashed, value } => {
+                key.i16(TRASHED_OFFSET);
+                trashed.encode(&mut key)?;
+                value.as_ref().map(encode_offset).transpose()?
+            }
             Self::Group { group_id, value } => {
                 key.i16(GROUP_METADATA);
                 GroupMetadataKey { group: group_id.clone() }.encode(&mut key, 0)?;
@@ -107,6 +117,10 @@ impl Record {
     ) -> Result<Option<Self>, RecordError> {
         let mut reader = Reader::new(key.slice(size_of::<i16>()..));
         let record = match record_type {
+            TRASHED_OFFSET => Self::TrashedOffset {
+                key: TrashKey::decode(&mut reader)?,
+                value: value.map(decode_offset).transpose()?,
+            },
             GROUP_METADATA => {
                 let group_id = GroupMetadataKey::decode(&mut reader, 0)?.group;
                 let value = value.map(decode_group).transpose()?.map(Box::new);

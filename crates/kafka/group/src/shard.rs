@@ -13,7 +13,8 @@ use crate::consumer::{ConsumerGroup, ResolveRegexes, TopicHashes};
 use crate::context::Context;
 use crate::error::Error;
 use crate::groups::{DeleteGroups, DeletedGroup, Group, ListGroups};
-use crate::offsets::request::{CommitOffsets, DeleteOffsets, TopicsDeleted};
+use crate::offsets::FormerIds;
+use crate::offsets::serve::{commit, delete_offsets, fetch, topics_deleted, txn_commit};
 use crate::record::Record;
 use crate::request::{Request, Response};
 use crate::settings::Settings;
@@ -117,6 +118,7 @@ impl coordinator::Shard for Shard {
                 Group::Other(_) => {}
             }
         }
+        self.state.reconcile(&FormerIds::new(), &mut ctx);
         out
     }
 
@@ -131,7 +133,7 @@ impl coordinator::Shard for Shard {
             return self.state.track(out);
         }
         if let Request::ClusterChanged(changed) = request {
-            self.cluster_changed(changed);
+            self.cluster_changed(changed, now_ms, &mut out);
             out.answer(Response::ClusterChanged(()));
             return out;
         }
@@ -149,15 +151,7 @@ impl coordinator::Shard for Shard {
             Request::TxnCommitOffsets(request) => txn_commit(state, request.0, &mut ctx),
             Request::RestoreOffsets(request) => request.commit(state, &mut ctx),
             Request::DeleteOffsets(request) => delete_offsets(state, request, &mut ctx),
-            Request::FetchOffsets(request) => {
-                let topics = state.validate_fetch(&request).map(|()| state.fetch_offsets(&request));
-                let topics = Response::FetchOffsets(topics);
-                if request.require_stable {
-                    ctx.out.answer_committed(topics)
-                } else {
-                    ctx.out.answer(topics)
-                }
-            }
+            Request::FetchOffsets(request) => fetch(state, &request, &mut ctx),
             Request::TopicsDeleted(request) => topics_deleted(state, &request, &mut ctx),
             Request::ConsumerHeartbeat(request) => {
                 consumer_heartbeat(state, &request, hashes, &mut ctx);
@@ -204,8 +198,15 @@ impl coordinator::Shard for Shard {
                 streams::expire_initial_delay(&mut self.state, group_id, &mut ctx);
                 return out;
             }
+            Timer::Trash => {
+                self.state.reconcile(&FormerIds::new(), &mut ctx);
+                return out;
+            }
             Timer::Retention => {
-                self.state.expire(&self.settings, now_ms, &mut out.records);
+                self.state.reconcile(&FormerIds::new(), &mut ctx);
+                if out.records.is_empty() {
+                    self.state.expire(&self.settings, now_ms, &mut out.records);
+                }
                 out.divisible = true;
                 out.schedule(Timer::Retention, self.settings.offsets_retention_check_interval_ms);
                 return out;
@@ -221,6 +222,7 @@ impl coordinator::Shard for Shard {
                 | Timer::MemberJoin { .. }
                 | Timer::MemberSync { .. }
                 | Timer::InitialDelay { .. }
+                | Timer::Trash
                 | Timer::Retention => {}
             },
             Some(Group::Consumer(group)) => match timer {
@@ -235,6 +237,7 @@ impl coordinator::Shard for Shard {
                 Timer::Join { .. }
                 | Timer::Sync { .. }
                 | Timer::InitialDelay { .. }
+                | Timer::Trash
                 | Timer::Retention => {}
             },
             Some(Group::Streams(group)) => group.expire(timer, &mut ctx),
@@ -273,12 +276,25 @@ impl coordinator::Shard for Shard {
 }
 
 impl Shard {
-    fn cluster_changed(&mut self, changed: ClusterChanged) {
+    fn cluster_changed(&mut self, changed: ClusterChanged, now_ms: i64, out: &mut Outcome<Self>) {
         let ClusterChanged { cluster, topics, has_new_topics } = changed;
         if has_new_topics {
             self.newest_topic_version = cluster.version();
         }
+        let (mut former, mut is_any_restored) = (FormerIds::new(), false);
+        for name in &topics {
+            let [old, new] = [&self.cluster, &cluster].map(|it| Some(it.topic(name)?.id));
+            if old != new {
+                former.extend(old.map(|id| (name.clone(), id)));
+                is_any_restored |= new.is_some_and(|id| {
+                    self.cluster.trash_status(id).is_some() || cluster.trash_status(id).is_some()
+                });
+            }
+        }
         self.cluster = cluster;
+        if is_any_restored || !former.is_empty() {
+            self.state.reconcile(&former, &mut ctx!(self, now_ms, out));
+        }
         self.hashes.forget(&topics);
         for group in self.state.groups.values_mut() {
             match group {
@@ -449,69 +465,6 @@ fn delete(state: &mut State, request: DeleteGroups, ctx: &mut Context<'_>) {
     let deleted = ids.map(|group_id| delete_one(state, group_id, ctx)).collect();
     ctx.out.divisible = true;
     ctx.out.answer_committed(Response::DeleteGroups(deleted));
-}
-
-fn commit(state: &mut State, request: CommitOffsets, ctx: &mut Context<'_>) {
-    let CommitOffsets { group_id, member_id, generation_id, .. } = &request;
-    let valid = match state.groups.get(group_id) {
-        Some(group) => group.validate_commit(&request, false),
-        // Replaying its first offset creates a simple group.
-        None if *generation_id < 0 => Ok(()),
-        None => Err(Error::GroupIdNotFound(group_id.clone())),
-    };
-    if let Err(error) = valid {
-        ctx.out.answer(Response::CommitOffsets(Err(error)));
-        return;
-    }
-    if let Some(group) = classic_mut(state, group_id) {
-        group.committed_by(member_id, ctx);
-    }
-    let topics = request.commit(ctx);
-    ctx.out.answer_committed(Response::CommitOffsets(Ok(topics)));
-}
-
-/// Commits in a transaction. Only the generation has to be right: members need no heartbeat, and a
-/// rebalance does not matter (kafka-semantics 153).
-fn txn_commit(state: &State, request: CommitOffsets, ctx: &mut Context<'_>) {
-    let CommitOffsets { group_id, generation_id, .. } = &request;
-    let valid = match state.groups.get(group_id) {
-        Some(group) => group.validate_commit(&request, true),
-        None if *generation_id < 0 => Ok(()),
-        None => Err(Error::GroupIdNotFound(group_id.clone())),
-    };
-    if let Err(error) = valid {
-        ctx.out.answer(Response::TxnCommitOffsets(Err(error)));
-        return;
-    }
-    let topics = request.commit(ctx);
-    ctx.out.answer_committed(Response::TxnCommitOffsets(Ok(topics)));
-}
-
-/// Removes the offsets and share states of deleted topics.
-fn topics_deleted(state: &State, request: &TopicsDeleted, ctx: &mut Context<'_>) {
-    state.topic_tombstones(&request.topics, &mut ctx.out.records);
-    serve::topics_gone(state, &request.topics, &mut ctx.out.records);
-    ctx.out.divisible = true;
-    ctx.out.answer_committed(Response::TopicsDeleted(()));
-}
-
-fn delete_offsets(state: &State, request: DeleteOffsets, ctx: &mut Context<'_>) {
-    let valid = match state.groups.get(&request.group_id) {
-        None => Err(Error::GroupIdNotFound(request.group_id.clone())),
-        // Only the consumer protocol says which topics members use.
-        Some(Group::Classic(group)) if !group.is_empty() && !group.uses_consumer_protocol() => {
-            Err(Error::NonEmptyGroup)
-        }
-        Some(Group::Share(_)) => Err(Error::NotConsumerGroup(request.group_id.clone())),
-        Some(group) => Ok(group),
-    };
-    match valid {
-        Err(error) => ctx.out.answer(Response::DeleteOffsets(Err(error))),
-        Ok(group) => {
-            let topics = state.delete_offsets(group, request, &mut ctx.out.records);
-            ctx.out.answer_committed(Response::DeleteOffsets(Ok(topics)));
-        }
-    }
 }
 
 fn consumer_heartbeat(

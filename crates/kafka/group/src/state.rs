@@ -10,6 +10,7 @@ use wire::{Bytes, Str};
 use crate::classic::ClassicGroup;
 use crate::consumer::ConsumerGroup;
 use crate::groups::{Group, GroupType};
+use crate::offsets::trash::{Trash, TrashKey, TrashedOffset};
 use crate::offsets::{CommittedOffset, Entry, Offsets, OffsetsByTopic};
 use crate::part::Part;
 use crate::record::Record;
@@ -22,6 +23,7 @@ use crate::uncommitted::{Before, Uncommitted};
 pub(crate) struct State {
     pub(crate) groups: BTreeMap<Str, Group>,
     pub(crate) offsets: Offsets,
+    pub(crate) trash: Trash,
     pub(crate) uncommitted: Uncommitted,
     /// Groups whose first record is not committed.
     unwritten_groups: BTreeSet<Str>,
@@ -56,6 +58,11 @@ impl State {
                 }
                 self.set_offset(record_offset, None, &group_id, key, None);
             }
+            Record::TrashedOffset { key, value } => {
+                let is_committed = key.producer_id.is_none().then_some(true);
+                let value = value.map(|offset| TrashedOffset { offset, is_committed });
+                self.set_trashed(record_offset, key, value);
+            }
             Record::Group { group_id, value: None } => {
                 self.set_group(record_offset, &group_id, None);
             }
@@ -77,6 +84,10 @@ impl State {
     /// Ends a transaction. Commits its offsets except where a later record has replaced them, or
     /// drops them (kafka-semantics 110).
     pub(crate) fn replay_marker(&mut self, record_offset: i64, producer_id: i64, commits: bool) {
+        for (key, offset) in self.trash.pending(producer_id) {
+            let ended = TrashedOffset { offset, is_committed: Some(commits) };
+            self.set_trashed(record_offset, key, Some(ended));
+        }
         let Some(groups) = self.offsets.of_transaction(producer_id).cloned() else { return };
         for (group_id, topic, partition, entry) in entries(groups) {
             let key = (&topic, partition);
@@ -158,8 +169,14 @@ impl State {
         );
     }
 
+    fn set_trashed(&mut self, record_offset: i64, key: TrashKey, value: Option<TrashedOffset>) {
+        let before = self.trash.set(key.clone(), value);
+        self.uncommitted.push(record_offset, Before::Trashed { key, value: before });
+    }
+
     pub(crate) fn revert(&mut self, offset: i64) {
-        self.uncommitted.revert(offset, &mut self.groups, &mut self.offsets);
+        self.uncommitted.revert(offset, &mut self.groups, &mut self.offsets, &mut self.trash);
+        self.trash.is_reconciled = false;
     }
 
     /// Adds a group that a join created. It counts as committed when its first record is.

@@ -18,6 +18,8 @@ pub enum Timer {
     MemberSync { group_id: Str, member_id: Str },
     /// The initial rebalance delay of a streams group has ended.
     InitialDelay { group_id: Str },
+    /// Offsets may have to move into or out of the trash.
+    Trash,
     /// It is time to look for expired offsets.
     Retention,
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use wire::Str;
 
 use crate::groups::Group;
+use crate::offsets::trash::{Trash, TrashKey, TrashedOffset};
 use crate::offsets::{Entry, Offsets};
 use crate::part::Part;
 
@@ -26,6 +27,10 @@ pub(crate) enum Before {
         topic: Str,
         partition: i32,
         entry: Option<Entry>,
+    },
+    Trashed {
+        key: TrashKey,
+        value: Option<TrashedOffset>,
     },
     Group {
         group_id: Str,
@@ -66,6 +71,7 @@ impl Uncommitted {
         offset: i64,
         groups: &mut BTreeMap<Str, Group>,
         offsets: &mut Offsets,
+        trash: &mut Trash,
     ) {
         while self.changes.back().is_some_and(|change| change.record_offset >= offset) {
             match self.changes.pop_back().map(|change| change.before) {
@@ -83,9 +89,18 @@ impl Uncommitted {
                         group.apply(part);
                     }
                 }
+                Some(Before::Trashed { key, value }) => {
+                    trash.set(key, value);
+                }
                 None => {}
             }
         }
+    }
+
+    /// Whether offsets of the group are on their way into or out of the trash.
+    pub(crate) fn changes_trash(&self, group_id: &Str) -> bool {
+        let mut changes = self.changes.iter().map(|change| &change.before);
+        changes.any(|it| matches!(it, Before::Trashed { key, .. } if key.group_id == *group_id))
     }
 
     /// The committed values of a group's offsets that have changed since.
@@ -121,7 +136,10 @@ impl Uncommitted {
                         group.to_mut().apply(part.clone());
                     }
                 }
-                Before::Group { .. } | Before::Part { .. } | Before::Offset { .. } => {}
+                Before::Group { .. }
+                | Before::Part { .. }
+                | Before::Offset { .. }
+                | Before::Trashed { .. } => {}
             }
         }
         overlay

@@ -5,3 +5,4 @@ mod random_members;
 mod stored_members;
 mod transcript;
 mod transcripts;
+mod trash;

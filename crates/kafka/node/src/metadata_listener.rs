@@ -71,6 +71,8 @@ impl MetadataListener {
             };
             let update = self.env.blocking(apply).await;
             self.broker.request_share_locks(&update);
+            // First, so that no request knows of a topic that its group coordinator does not.
+            self.broker.follow_groups(&update);
             self.broker.show(Arc::clone(&update.after));
             if !update.changes.brokers.is_empty() {
                 self.replicas.brokers_changed();
@@ -85,7 +87,6 @@ impl MetadataListener {
             if !update.changes.client_quotas.is_empty() {
                 self.reconfigured.notify_one();
             }
-            self.broker.follow_groups(&update);
             self.broker.follow_transactions(&update);
             self.broker.follow_share_states(&update);
             self.broker.follow_shares(&update);

@@ -59,9 +59,12 @@ pub(crate) fn state_key(key: &str) -> Option<ShareKey> {
     (!group_id.is_empty()).then_some(ShareKey { group_id, topic_id, partition })
 }
 
+/// A topic in the trash has states: their group may be deleted, and other brokers may already show it
+/// as restored.
 fn exists(image: &Image, key: &ShareKey) -> bool {
     let topic = image.topics.by_id(key.topic_id);
     topic.is_some_and(|topic| topic.partition(key.partition).is_some())
+        || image.trash.contains(key.topic_id)
 }
 
 impl Broker {
@@ -88,10 +91,10 @@ impl Broker {
         }
     }
 
-    /// Applies a metadata update after the replicas have. Removes the state of deleted topics.
+    /// Applies a metadata update after the replicas have. Removes the state of erased topics.
     pub fn follow_share_states(&self, update: &Update) {
         self.follow_topic(&self.share_states, update);
-        let topic_ids: Vec<_> = update.changes.deleted_topics.iter().map(|it| it.id).collect();
+        let topic_ids: Vec<_> = update.erased_topics().iter().map(|it| it.0).collect();
         if !topic_ids.is_empty() {
             self.share_states.tell_all(&TopicsDeleted { topic_ids });
         }

@@ -34,10 +34,11 @@ impl State {
         results
     }
 
-    /// The tombstones of all offsets of a group, those of open transactions included.
+    /// The tombstones of all offsets of a group, those of open transactions and in the trash included.
     pub(crate) fn add_offset_tombstones(&self, group_id: &Str, records: &mut Vec<Record>) {
         let partitions = self.offsets.partitions(group_id);
         records.extend(partitions.iter().map(|(topic, index)| tombstone(group_id, topic, *index)));
+        records.extend(self.trash.of_group(group_id).iter().map(|it| it.0.record(None)));
     }
 
     /// The tombstones for the offsets of deleted topics. Offsets with the id of a newer topic of

@@ -31,10 +31,9 @@ impl State {
         }
     }
 
-    /// The offsets of a group. With `require_stable` they include writes that are not committed
-    /// yet.
-    pub(crate) fn fetch_offsets(&self, request: &FetchOffsets) -> Vec<FetchedTopic> {
-        let committed = if request.require_stable {
+    /// The offsets of a group. With `newest` they include writes that are not committed yet.
+    pub(crate) fn fetch_offsets(&self, request: &FetchOffsets, newest: bool) -> Vec<FetchedTopic> {
+        let committed = if newest {
             BTreeMap::new()
         } else {
             self.uncommitted.offsets_before(&request.group_id)

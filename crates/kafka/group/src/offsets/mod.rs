@@ -4,12 +4,16 @@ mod commit;
 mod delete;
 mod expire;
 mod fetch;
+mod reconcile;
 pub(crate) mod request;
+pub(crate) mod serve;
 mod state;
 pub(crate) mod track;
+pub(crate) mod trash;
 
 use wire::{Str, Uuid};
 
+pub(crate) use reconcile::FormerIds;
 pub(crate) use state::{Entry, Offsets, OffsetsByTopic};
 
 /// A committed offset.

@@ -115,9 +115,9 @@ pub struct DeletedTopic {
     pub result: Result<(), Error>,
 }
 
-/// Topics were deleted, so their offsets must be removed (kafka-semantics 121).
+/// Topics were deleted for good, so their offsets must be removed (kafka-semantics 121).
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicsDeleted {
-    /// Names and ids.
+    /// Names and ids. A topic that was in the trash has no name.
     pub topics: Vec<(Str, Uuid)>,
 }

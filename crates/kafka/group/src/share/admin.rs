@@ -36,8 +36,9 @@ impl ShareGroup {
     }
 
     /// Whether the states of a topic are being deleted.
-    pub(super) fn is_deleting(&self, topic: &Str) -> bool {
-        self.states.iter().any(|states| states.deleting.values().any(|name| name == topic))
+    pub(super) fn is_deleting(&self, topic: &Str, cluster: &dyn Cluster) -> bool {
+        let Some(topic) = cluster.topic(topic) else { return false };
+        self.states.iter().any(|states| states.deleting.contains_key(&topic.id))
     }
 
     /// The partitions that have states.

@@ -53,7 +53,7 @@ impl ShareGroup {
             parts.push(Part::Member(member_id.detach(), Some(Arc::clone(&subscription))));
         }
         let up_to_date = self.target_epoch.epoch >= self.epoch.epoch;
-        bump |= up_to_date && self.has_unassigned_states();
+        bump |= up_to_date && self.has_unassigned_states(&**ctx.cluster);
         bump |= up_to_date && self.lacks_priorities(member_id, &subscription, &**ctx.cluster);
         let topics = self.topics_with(member_id, Some(&subscription));
         let mut epoch = self.epoch.epoch;
@@ -121,15 +121,15 @@ impl ShareGroup {
         Error::NotAMember { member_id: member_id.clone(), group_id: self.id.clone() }
     }
 
-    /// Whether an initialized partition has no member yet.
-    fn has_unassigned_states(&self) -> bool {
+    /// Whether an initialized partition has no member yet. Topics in the trash keep their states.
+    fn has_unassigned_states(&self, cluster: &dyn Cluster) -> bool {
         let Some(states) = self.states.as_ref().filter(|_| !self.is_empty()) else { return false };
         let mut assigned = Partitions::new();
         for (topic_id, partitions) in self.targets.values().flat_map(|target| target.iter()) {
             assigned.entry(*topic_id).or_default().extend(partitions);
         }
         states.initialized.iter().any(|(topic_id, tracked)| {
-            self.is_subscribed_to(&tracked.name)
+            cluster.topic_name(*topic_id).is_some_and(|name| self.is_subscribed_to(&name))
                 && assigned.get(topic_id) != Some(&tracked.partitions)
         })
     }
@@ -151,8 +151,7 @@ impl ShareGroup {
         self.has_partition_priority(cluster)
             && states.any(|(topic_id, tracked)| {
                 let has = self.targets.get(member_id).and_then(|target| target.get(topic_id));
-                subscription.topics.contains(&tracked.name)
-                    && cluster.topic(&tracked.name).is_some_and(|topic| topic.id == *topic_id)
+                cluster.topic_name(*topic_id).is_some_and(|it| subscription.topics.contains(&it))
                     && has != Some(&tracked.partitions)
             })
     }

@@ -164,7 +164,12 @@ fn kept(
         }
         Err(error) => return Err(error),
     };
-    let topics = request.topics.iter().filter(|name| !group.is_deleting(name)).cloned().collect();
+    let topics = request
+        .topics
+        .iter()
+        .filter(|name| !group.is_deleting(name, &**ctx.cluster))
+        .cloned()
+        .collect();
     let state_epoch = group.epoch.epoch.max(Epoch::FIRST.epoch);
     let begins = group.states_to_begin(&topics, state_epoch, ctx, &mut parts);
     if begins.is_some() {

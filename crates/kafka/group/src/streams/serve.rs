@@ -138,6 +138,7 @@ impl StreamsGroup {
             | Timer::Join { .. }
             | Timer::Sync { .. }
             | Timer::InitialDelay { .. }
+            | Timer::Trash
             | Timer::Retention => return,
         };
         if let Some(effects) = effects {

@@ -138,6 +138,7 @@ pub(crate) fn record(record: &Record) -> String {
             let value = value.as_ref().map_or_else(|| "gone".to_owned(), committed);
             format!("offset {group_id} {topic}-{partition} {value}")
         }
+        Record::TrashedOffset { .. } => format!("{record:?}"),
         Record::Group { group_id, value: None } => format!("group {group_id} gone"),
         Record::Group { group_id, value: Some(value) } => {
             let mut line = format!(
@@ -193,6 +194,7 @@ pub(crate) fn timer(timer: &Timer) -> String {
         Timer::Join { group_id } => format!("join of {group_id}"),
         Timer::Sync { group_id } => format!("sync of {group_id}"),
         Timer::InitialDelay { group_id } => format!("initial delay of {group_id}"),
+        Timer::Trash => "trash".to_owned(),
         Timer::Retention => "retention".to_owned(),
     }
 }
@@ -280,6 +282,7 @@ fn name(error: &Error) -> String {
         Error::NonEmptyGroup => "NON_EMPTY_GROUP",
         Error::GroupSubscribedToTopic => "GROUP_SUBSCRIBED_TO_TOPIC",
         Error::OffsetMetadataTooLarge => "OFFSET_METADATA_TOO_LARGE",
+        Error::OffsetsMoving => "COORDINATOR_LOAD_IN_PROGRESS",
         Error::UnstableOffsetCommit => "UNSTABLE_OFFSET_COMMIT",
         Error::ConsumerGroupNotFound(_)
         | Error::NotConsumerGroup(_)

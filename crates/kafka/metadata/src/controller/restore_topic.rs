@@ -89,7 +89,12 @@ impl Controller {
         TenantUsage::new(&self.image).add(self.image.tenants.owner(name), &added)
     }
 
+    /// Every broker reports partition 0, which shows that its group coordinator knows of the restore.
     fn awaits_copies(&self, entry: &TrashedTopic) -> bool {
+        let mut active = self.image.cluster.brokers.values().filter(|it| it.is_active());
+        if active.any(|it| self.log_reports.of_copy(it.id, entry, 0).is_none()) {
+            return true;
+        }
         (0..).zip(&entry.partitions).any(|(index, partition)| {
             partition.candidates().iter().any(|id| {
                 self.image.cluster.is_active(*id)

@@ -240,6 +240,8 @@ impl Replicas {
         let settings = self.settings_of(&image.with_configs_of(entry), &entry.name);
         for (index, partition) in (0..).zip(&entry.partitions) {
             if !partition.candidates().contains(&self.node_id) {
+                // The controller waits until every broker has seen the restore begin.
+                reports.extend((index == 0).then(|| CopyReport::Missing.encode(entry, index)));
                 continue;
             }
             let Some(mut pinned) = self.copies.take(entry.id, index) else {
