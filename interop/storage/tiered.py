@@ -17,7 +17,7 @@ TOPIC = "history"
 FAST: Settings = {
     "remote.log.manager.task.interval.ms": 500, "log.retention.check.interval.ms": 500,
     "log.initial.task.delay.ms": 500, "rlmm.config.remote.log.metadata.topic.num.partitions": 3,
-    "transaction.state.log.num.partitions": 1,
+    "transaction.state.log.num.partitions": 1, "trash.retention.ms": 0,
 }
 #: What Apache Kafka needs for tiered storage on fewer than three brokers.
 WITH_APACHE: Settings = {

@@ -183,7 +183,7 @@ fn a_topic_that_is_deleted_while_its_leader_is_away_leaves_nothing() {
         world.produce(0..12).await;
         world.until_offset(EARLIEST_LOCAL, 10).await;
         world.hosts[1].kill();
-        world.admin.delete_topics(&[TOPIC]).await.unwrap();
+        world.admin.erase_topics(&[TOPIC]).await.unwrap();
         world.until(async || world.objects().is_empty()).await;
     });
 }

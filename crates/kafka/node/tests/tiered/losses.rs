@@ -102,7 +102,7 @@ fn truncated_metadata_is_rebuilt_from_the_store() {
             world.produce(12..22).await;
             world.until_offset(EARLIEST_LOCAL, 20).await;
             assert_eq!(world.read().await, numbers(0..22));
-            world.admin.delete_topics(&[TOPIC]).await.unwrap();
+            world.admin.erase_topics(&[TOPIC]).await.unwrap();
             world.until(async || world.objects().is_empty()).await;
         });
     }

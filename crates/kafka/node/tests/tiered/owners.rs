@@ -177,7 +177,7 @@ fn a_copy_of_a_running_cluster_cannot_touch_its_objects() {
             world.env.sleep(A_WHILE).await;
             let (mut copy, objects) = (world.copy(), world.objects());
             copy.start_all().await;
-            copy.admin.delete_topics(&[TOPIC]).await.unwrap();
+            copy.admin.erase_topics(&[TOPIC]).await.unwrap();
             copy.refuses(count, "runs on a copy").await;
             // It stays out when the original is gone.
             world.hosts.iter().for_each(SimNode::kill);
@@ -202,7 +202,7 @@ fn a_copy_of_a_stopped_cluster_cannot_touch_its_objects() {
             world.hosts.iter().for_each(SimNode::kill);
             let (mut copy, objects) = (world.copy(), world.objects());
             copy.start_all().await;
-            copy.admin.delete_topics(&[TOPIC]).await.unwrap();
+            copy.admin.erase_topics(&[TOPIC]).await.unwrap();
             copy.refuses(count, "were copied or moved").await;
             copy.hosts.iter().for_each(SimNode::kill);
             copy.start_all().await;
@@ -365,7 +365,7 @@ fn the_metadata_topic_cannot_lose_records_while_a_topic_is_tiered() {
         let starts = [0, 1].map(|index| ((METADATA, index), EARLIEST));
         let starts = admin.list_offsets(starts.into(), false).await.unwrap();
         assert!(starts.into_values().all(|start| start.unwrap().offset == 0));
-        admin.delete_topics(&[TOPIC]).await.unwrap();
+        admin.erase_topics(&[TOPIC]).await.unwrap();
         delete().await.unwrap();
     });
 }

@@ -140,7 +140,7 @@ fn new_partitions_are_tiered_and_a_deleted_topic_leaves_nothing() {
         world.produce_to(1, 0..12).await;
         world.until(async || world.offset_in(1, EARLIEST_LOCAL).await == 10).await;
         assert_eq!(world.read_from(1, Isolation::ReadUncommitted).await, numbers(0..12));
-        world.admin.delete_topics(&[TOPIC]).await.unwrap();
+        world.admin.erase_topics(&[TOPIC]).await.unwrap();
         world.until(async || world.objects().is_empty()).await;
     });
 }
@@ -314,5 +314,33 @@ fn a_copy_waits_for_its_lag_in_time_or_in_bytes() {
         assert_eq!(world.metric("ottla_remote_copy_lag_seconds").await, 0.0);
         world.env.sleep(Duration::from_secs(30)).await;
         world.until_offset(LATEST_TIERED, 9).await;
+    });
+}
+
+#[test]
+fn the_objects_of_a_deleted_topic_stay_until_it_is_erased() {
+    on_cluster(1, &[], async |world| {
+        world.create(&[&[1]], &[]).await;
+        world.produce(0..12).await;
+        world.until_offset(EARLIEST_LOCAL, 10).await;
+        world.admin.delete_topics(&[TOPIC]).await.unwrap();
+        let id = world.admin.list_trash().await.unwrap().topics[0].id;
+        world.stop(1).await;
+        world.restart(1).await;
+        world.env.sleep(Duration::from_secs(60)).await;
+        world.admin.restore_topic(id, &TOPIC, false).await.unwrap();
+        assert_eq!(world.read().await, numbers(0..12));
+
+        let renamed = Str::from("renamed");
+        world.admin.delete_topics(&[TOPIC]).await.unwrap();
+        world.admin.restore_topic(id, &renamed, false).await.unwrap();
+        let config = ConsumerConfig { offset_reset: OffsetReset::Earliest, ..Default::default() };
+        let mut consumer = Consumer::new(&world.cluster, config);
+        consumer.assign(&[(renamed.clone(), 0)]);
+        assert_eq!(consumer.poll(LIMIT).await.unwrap()[0].offset, 0);
+        drop(consumer);
+        world.admin.delete_topics(&[renamed]).await.unwrap();
+        world.admin.erase_trash(id).await.unwrap();
+        world.until(async || world.objects().is_empty()).await;
     });
 }

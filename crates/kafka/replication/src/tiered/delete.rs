@@ -67,7 +67,7 @@ impl Tiering {
         result
     }
 
-    /// Starts to delete the segments of topics that were deleted or are no longer tiered. For a
+    /// Starts to delete the segments of topics that were erased or are no longer tiered. For a
     /// deleted topic that is the job of the leader of its partition of the metadata topic, so it
     /// does not depend on the topic's former replicas.
     pub(super) fn purge_dropped(self: &Arc<Self>, replicas: &Replicas) {
@@ -77,6 +77,7 @@ impl Tiering {
         let margin_ms = self.config.load().remote_log.sweep_grace_ms;
         for (id, segments) in self.metadata.all() {
             let is_dropped = match image.topics.by_id(id.0) {
+                None if image.trash.contains(id.0) => false,
                 None => self
                     .source_of(id)
                     .is_ok_and(|source| purger(&image, source.leader) == self.node_id),
