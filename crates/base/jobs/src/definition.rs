@@ -28,6 +28,7 @@ impl<'a> Definition<'a> {
     /// Returns the jobs of a kind, sorted by name. A deleted tenant has none.
     pub fn all(kind: &'static JobKind, image: &'a Image) -> Vec<Self> {
         let resources = image.configs.of_type(ResourceType::of_job(kind)).into_iter();
+        let resources = resources.filter(|it| !system_topics::appending::is_temporary(it.0));
         resources.filter_map(|(name, settings)| Self::of(kind, image, name, settings)).collect()
     }
 

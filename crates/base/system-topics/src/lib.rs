@@ -3,6 +3,7 @@
 //! Backups, mirror links, tenants, the operator and the docs read [`DECLARATIONS`], and keep no list of
 //! their own. They also run in processes without the services, so the table is below all of them.
 
+pub mod appending;
 pub mod commit_metadata;
 mod declaration;
 pub mod jobs;

@@ -50,6 +50,7 @@ pub fn is_reserved(name: &str) -> bool {
 pub fn is_mirrored(name: &str) -> bool {
     let row = all().find(|row| row.matches(name));
     row.is_none_or(|row| matches!(row.mirror, Mirror::Copy | Mirror::WithService))
+        && !crate::appending::is_temporary(name)
         && !LOCAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 

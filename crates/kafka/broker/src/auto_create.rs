@@ -48,7 +48,8 @@ impl AutoCreation {
     ) -> Option<Task<()>> {
         let new: Vec<Str> = {
             let mut under_way = lock(&broker.auto_creation);
-            names.iter().map(Str::detach).filter(|name| under_way.insert(name.clone())).collect()
+            let free = names.iter().filter(|name| !broker.is_appending_to(name));
+            free.map(Str::detach).filter(|name| under_way.insert(name.clone())).collect()
         };
         if new.is_empty() {
             return None;
@@ -66,6 +67,12 @@ impl AutoCreation {
 }
 
 impl Broker {
+    /// Whether the name has to stay free for a topic that is being restored with appended records.
+    pub(crate) fn is_appending_to(&self, name: &str) -> bool {
+        let (image, old) = (self.image(), [name, system_topics::appending::OLD].concat());
+        image.topics.id(&old).is_some() || image.trash.iter().any(|it| it.name.as_str() == old)
+    }
+
     /// Creates `__remote_log_metadata` through the controller, in the background.
     pub fn create_remote_log_metadata_topic(self: &Arc<Self>) {
         AutoCreation::start(self, &[Str::from_static(METADATA_TOPIC)]);

@@ -47,6 +47,7 @@ impl StreamsTopics {
             let mut inner = broker.streams_topics.lock();
             inner.forget(broker.env.now());
             let topics = topics.iter().filter(|topic| !inner.failures.contains_key(&topic.name));
+            let topics = topics.filter(|topic| !broker.is_appending_to(&topic.name));
             let topics: Vec<_> = topics.cloned().collect();
             topics
                 .iter()

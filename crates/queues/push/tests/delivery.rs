@@ -312,3 +312,21 @@ fn a_target_that_closes_without_a_response_gets_one_request_per_attempt() {
         assert_eq!(requests, 3);
     });
 }
+
+#[test]
+fn delivery_continues_after_the_topic_is_restored() {
+    run(1, 1, async |world| {
+        let target = world.target(|_, _| (SHORT, 204));
+        world.pushed_queue(2, &[("queue.trim.enable", "false")]).await;
+        world.produce("jobs", 0..10, 10).await;
+        world.settle("jobs", 0, 0).await;
+        world.admin.delete_topics(&["jobs".into()]).await.expect("a deletion");
+        world.env.sleep(30 * SECOND).await;
+        let deleted = world.admin.list_trash().await.expect("a list").topics.remove(0);
+        world.admin.restore_topic(deleted.id, &deleted.name, false).await.expect("a restore");
+        world.produce("jobs", 10..20, 10).await;
+        world.until("all calls", async || target.accepted().len() >= 20).await;
+        world.settle("jobs", 0, 0).await;
+        assert_eq!(target.accepted(), Vec::from_iter(0..20));
+    });
+}

@@ -138,3 +138,17 @@ fn a_restore_keeps_prunes_away_and_read_only_credentials_only_warn() {
         assert!(verified.problems.is_empty() && verified.warnings[0].contains("cannot lock"));
     });
 }
+
+#[test]
+fn a_topic_that_returns_from_the_trash_after_a_prune_is_backed_up_whole() {
+    run(1, async |world| {
+        let (site, _) = with_deleted_topic(world).await;
+        prune(world).await;
+        let deleted = site.admin().list_trash().await.expect("a list").topics.remove(0);
+        site.admin().restore_topic(deleted.id, &deleted.name, false).await.expect("a restore");
+        write(&site.producer(None), "clicks", 0, "k", Some("later")).await;
+        world.backup(&site).await;
+        world.restore(&site, &renamed("clicks", "copy")).await.expect("a restore");
+        assert_eq!(site.read("copy", 0).await, site.read("clicks", 0).await);
+    });
+}

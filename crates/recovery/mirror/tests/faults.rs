@@ -283,3 +283,22 @@ fn a_broker_that_missed_becoming_leader_still_takes_over() {
         }
     });
 }
+
+#[test]
+fn a_mirror_continues_after_its_source_topic_is_restored() {
+    run(3, async |world| {
+        let (a, b, link) = linked(world, &[]).await;
+        a.delete("t").await;
+        let deleted = a.admin().list_trash().await.expect("a list").topics.remove(0);
+        a.create("t", 1, &[]).await;
+        a.write("t", &["c"]).await;
+        link.problem("re-created").await;
+        a.admin()
+            .restore_topic_appending(deleted.id, &deleted.name, false)
+            .await
+            .expect("appended");
+        link.until(|it| !it.topics[0].is_recreated).await;
+        link.in_sync().await;
+        assert_eq!(b.values("t").await, ["a", "b", "c"]);
+    });
+}

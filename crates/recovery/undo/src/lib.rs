@@ -2,12 +2,12 @@
 //!
 //! An undo makes ordinary requests with the caller's client, so it needs the permissions of those.
 
-mod append;
 mod current;
 mod list;
 mod plan;
 mod records;
 mod shown;
+mod spans;
 mod step;
 mod topics;
 

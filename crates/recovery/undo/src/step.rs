@@ -12,7 +12,7 @@ use web::{HeaderMap, Method};
 use wire::{ErrorCode, Str, Uuid};
 
 use crate::current::setting_of;
-use crate::{Error, Service, Services, append, records};
+use crate::{Error, Service, Services, records};
 
 /// The fields of a subject's version that make its schema.
 const SCHEMA_FIELDS: [&str; 5] = ["schema", "schemaType", "references", "metadata", "ruleSet"];
@@ -150,7 +150,7 @@ impl Step {
     ) -> Result<(), Error> {
         match self {
             Self::RestoreTopic(id, name) => admin.restore_topic(*id, name, false).await?,
-            Self::AppendTo(id, name) => Box::pin(append::execute(admin, *id, name)).await?,
+            Self::AppendTo(id, name) => _ = admin.restore_topic_appending(*id, name, false).await?,
             Self::DeleteTopic(name) => delete_topic(admin, name).await?,
             Self::RestoreRecords(restore) => restore.execute(admin).await?,
             Self::Settings((kind, name), values) => {
@@ -202,7 +202,7 @@ impl Step {
     }
 }
 
-pub(crate) async fn delete_topic(admin: &Admin, name: &Str) -> Result<(), client_core::Error> {
+async fn delete_topic(admin: &Admin, name: &Str) -> Result<(), client_core::Error> {
     admin.delete_topics(std::slice::from_ref(name)).await?.into_iter().try_for_each(|it| it.1)
 }
 

@@ -4,8 +4,8 @@ use change_history::{Change, Entry, Target, Topic};
 use client_core::{Admin, DeletedTopic};
 use wire::Str;
 
-use crate::append::spans;
 use crate::current::Current;
+use crate::spans::spans;
 use crate::step::Step;
 use crate::{Error, Options, Plan};
 
@@ -98,9 +98,8 @@ fn restore(
         let text = format!(
             "restore topic {old} from the trash, append the records of the new topic {old}, and delete the new topic"
         );
-        plan.notes.push(format!(
-            "stop the producers of {old} first; groups will read the appended records again"
-        ));
+        plan.notes
+            .push(format!("stop the consumers of {old} first; its producers wait during the copy"));
         plan.add(text, Step::AppendTo(deleted.id, name));
     } else {
         plan.is_name_in_use = true;

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use client_core::DeletedTopic;
 use kafka_tools::error::Error;
-use wire::{ErrorCode, Str};
+use wire::{ErrorCode, Str, Uuid};
 
 use super::show::{Cell, Tint, age, bytes, counted, printable, titled_table};
 use super::{Context, Format};
@@ -13,7 +13,7 @@ use super::{Context, Format};
 pub enum TrashCommand {
     /// Lists the deleted topics, the newest first. This is the default command.
     List,
-    /// Restores a deleted topic with its ID, records and settings.
+    /// Restores a deleted topic with its ID, records, settings and group offsets.
     Restore {
         /// The topic's name, or its ID if several had that name.
         #[arg(allow_hyphen_values = true)]
@@ -21,6 +21,9 @@ pub enum TrashCommand {
         /// Restores it under another name.
         #[arg(long = "as", value_name = "NAME")]
         new_name: Option<String>,
+        /// If the name is in use, appends that topic's records to the restored ones, and replaces it.
+        #[arg(long, conflicts_with = "new_name")]
+        append: bool,
     },
     /// Erases a deleted topic now. This cannot be undone.
     Erase {
@@ -40,7 +43,10 @@ pub(super) async fn run(
     let trash = context.admin.list_trash().await?;
     match command.unwrap_or(TrashCommand::List) {
         TrashCommand::List => list(context, &trash.topics, trash.retention_ms),
-        TrashCommand::Restore { topic, new_name } => {
+        TrashCommand::Restore { topic, new_name, append } => {
+            if append && let Some(id) = context.admin.unfinished_append(&topic).await? {
+                return restore_appending(context, id, &Str::from(topic)).await;
+            }
             let found = find(trash.topics, &topic)?;
             let [only] = &found[..] else {
                 return Err(Error::Refused(format!(
@@ -48,6 +54,11 @@ pub(super) async fn run(
                     found.len()
                 )));
             };
+            if append {
+                let name = only.name.strip_suffix(system_topics::appending::OLD);
+                let name = name.map_or_else(|| only.name.clone(), Str::copy_from);
+                return restore_appending(context, only.id, &name).await;
+            }
             restore(context, only, new_name).await
         }
         TrashCommand::Erase { topic, .. } => {
@@ -116,6 +127,12 @@ fn list(
     titled_table(context, &columns, rows.collect())
 }
 
+async fn restore_appending(context: &mut Context<'_>, id: Uuid, name: &Str) -> Result<(), Error> {
+    let appended = counted(context.admin.restore_topic_appending(id, name, false).await?, "record");
+    context.terminal.print_error(format!("restored {name}, and appended {appended}"));
+    Ok(())
+}
+
 async fn restore(
     context: &mut Context<'_>,
     topic: &DeletedTopic,
@@ -125,7 +142,7 @@ async fn restore(
     match context.admin.restore_topic(topic.id, &name, false).await {
         Err(client_core::Error::Refused { code: ErrorCode::TopicAlreadyExists, .. }) => {
             return Err(Error::Refused(format!(
-                "another topic has the name {name}; add `--as NAME`, or delete that topic first"
+                "another topic has the name {name}; add `--append` or `--as NAME`, or delete it"
             )));
         }
         restored => restored?,

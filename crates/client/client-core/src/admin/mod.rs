@@ -1,6 +1,7 @@
 //! Administration: reads and changes the state of a cluster.
 
 mod acls;
+mod append;
 mod configs;
 mod credentials;
 mod delegation_tokens;

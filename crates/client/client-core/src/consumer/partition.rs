@@ -1,12 +1,15 @@
 //! The state of a consumer in one partition.
 
 use env::Instant;
-use wire::Str;
+use wire::{Str, Uuid};
 
 use super::config::{ConsumerConfig, OffsetReset};
 use super::fetched::Fetched;
 use super::record::ConsumedRecord;
 use crate::error::Error;
+
+/// The number of replaced topics whose position a partition remembers.
+const FORMER_MAX: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct PartitionState {
@@ -16,6 +19,12 @@ pub(super) struct PartitionState {
     pub(super) position: Option<i64>,
     /// The requested start position, which has priority over the committed offset.
     pub(super) reset: Option<OffsetReset>,
+    /// True if `reset` was chosen for lack of a committed offset.
+    pub(super) is_default_reset: bool,
+    /// The position to continue at, unless the committed offset is higher.
+    pub(super) resume_at: Option<i64>,
+    /// The last positions in deleted topics of this name, the most recent first.
+    former: Vec<(Uuid, i64)>,
     pub(super) fetched: Option<Fetched>,
     /// The leader epoch of the record before the position.
     pub(super) epoch: Option<i32>,
@@ -33,6 +42,21 @@ impl PartitionState {
     pub(super) fn restart(&mut self, position: Option<i64>, reset: Option<OffsetReset>) {
         (self.position, self.reset) = (position, reset);
         (self.fetched, self.epoch, self.validated) = (None, None, None);
+        (self.is_default_reset, self.resume_at) = (false, None);
+    }
+
+    /// Remembers the position in a topic that another one has replaced.
+    pub(super) fn leave_topic(&mut self, id: Uuid) {
+        if let Some(position) = self.position {
+            self.former.insert(0, (id, position));
+            self.former.truncate(FORMER_MAX);
+        }
+    }
+
+    /// Continues in a topic that was restored.
+    pub(super) fn return_to_topic(&mut self, id: Uuid) {
+        self.restart(None, None);
+        self.resume_at = self.former.iter().find(|it| it.0 == id).map(|it| it.1);
     }
 
     pub(super) fn lag(&self) -> Option<i64> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use env::Instant;
 use wire::offset_spec::{EARLIEST, LATEST};
-use wire::{ErrorCode, Records};
+use wire::{ErrorCode, Records, Str};
 
 use super::Consumer;
 use super::config::{Isolation, OffsetReset};
@@ -91,13 +91,39 @@ impl Consumer {
 
     /// Treats the positions in a topic that was deleted and created again as out of range. They may
     /// be valid offsets there, and the records before them would be skipped.
+    /// In a topic that is back from the trash, the consumer continues where it was.
     pub(super) fn reset_recreated(&mut self) {
-        let recreated = self.topics.take_recreated();
-        if self.is_long_lived && !recreated.is_empty() {
-            let stale = self.assigned.iter_mut().filter(|(at, _)| recreated.contains(&at.0));
-            for (_, state) in stale.filter(|(_, state)| state.position.is_some()) {
+        let appeared = self.topics.take_appeared();
+        if appeared.is_empty() {
+            return;
+        }
+        for (at, state) in &mut self.assigned {
+            let Some(&(last, id)) = appeared.get(&at.0) else { continue };
+            if state.is_default_reset {
+                // The offsets of a deleted topic are hidden.
+                state.restart(None, None);
+            }
+            if last == id {
+                continue;
+            }
+            state.leave_topic(last);
+            if self.topics.was_replaced(id) {
+                state.return_to_topic(id);
+            } else if self.is_long_lived && state.position.or(state.resume_at).is_some() {
                 state.restart(None, Some(self.config.offset_reset));
             }
+        }
+    }
+
+    /// Returns whether a topic was restored after this consumer had seen another one of its name.
+    pub fn has_returned(&self, topic: &Str) -> bool {
+        self.topic_id(topic).is_some_and(|id| self.topics.was_replaced(id))
+    }
+
+    /// Continues at the group's offset, or without one as `auto.offset.reset` says.
+    pub fn seek_to_committed(&mut self, partition: &TopicPartition) {
+        if let Some(state) = self.assigned.get_mut(partition) {
+            state.restart(None, None);
         }
     }
 
@@ -120,7 +146,11 @@ impl Consumer {
                 state.position = found.get(&at).map(|found| found.offset);
                 state.epoch =
                     found.get(&at).map(|found| found.leader_epoch).filter(|epoch| *epoch >= 0);
+                if state.resume_at > state.position {
+                    state.restart(state.resume_at, None);
+                }
                 if state.position.is_none() {
+                    state.is_default_reset = true;
                     state.reset = Some(self.config.offset_reset);
                 }
             }

@@ -1,6 +1,6 @@
 //! The consumer's topic metadata cache.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::{Backoff, Instant};
@@ -30,9 +30,11 @@ pub(super) struct Topics {
     known: BTreeMap<Str, Topic>,
     /// The last id of each topic, also while it is missing.
     ids: BTreeMap<Str, Uuid>,
-    /// The topics whose id has changed since the last call of
-    /// [`take_recreated`](Self::take_recreated).
-    recreated: BTreeSet<Str>,
+    /// The topics that have appeared, or changed their id, since the last call of
+    /// [`take_appeared`](Self::take_appeared), each with its previous and its current id.
+    appeared: BTreeMap<Str, (Uuid, Uuid)>,
+    /// The most recent ids that another topic of the same name has replaced.
+    replaced: Vec<Uuid>,
     due: Option<Instant>,
     /// How often in a row a topic or a leader was missing.
     missed: u32,
@@ -41,6 +43,7 @@ pub(super) struct Topics {
 
 /// The longest backoff while something is missing, as `retry.backoff.max.ms` of Java's clients.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+const REPLACED_MAX: usize = 1_000;
 
 impl Topics {
     pub(super) fn get(&self, name: &Str) -> Option<&Topic> {
@@ -63,9 +66,22 @@ impl Topics {
         self.known.iter().map(|(name, topic)| (name.clone(), topic.leaders.len())).collect_map()
     }
 
-    /// Returns the topics that were deleted and created again.
-    pub(super) fn take_recreated(&mut self) -> BTreeSet<Str> {
-        std::mem::take(&mut self.recreated)
+    pub(super) fn take_appeared(&mut self) -> BTreeMap<Str, (Uuid, Uuid)> {
+        std::mem::take(&mut self.appeared)
+    }
+
+    pub(super) fn was_replaced(&self, id: Uuid) -> bool {
+        self.replaced.contains(&id)
+    }
+
+    fn note_id(&mut self, name: &Str, last: Uuid, id: Uuid) {
+        if last != id {
+            self.replaced.insert(0, last);
+            self.replaced.truncate(REPLACED_MAX);
+        }
+        if last != id || !self.known.contains_key(name) {
+            self.appeared.entry(name.detach()).or_insert((last, id)).1 = id;
+        }
     }
 
     /// Makes the next refresh happen at `when`, or earlier.
@@ -109,8 +125,8 @@ impl Topics {
             let Some(name) = topic.name.filter(|name| subscription.wants(name)) else { continue };
             let last = self.ids.get(&name).copied();
             let id = Some(topic.topic_id).filter(|id| topic.error_code == 0 && !id.is_zero());
-            if last.zip(id).is_some_and(|(last, id)| last != id) {
-                self.recreated.insert(name.detach());
+            if let Some(id) = id {
+                self.note_id(&name, last.unwrap_or(id), id);
             }
             ids.extend(id.or(last).map(|id| (name.detach(), id)));
             match ErrorCode::from_code(topic.error_code) {

@@ -93,7 +93,9 @@ impl InFlightBatch {
             }
             self.batch = builder.producer(self.stamp).build();
         }
-        send(queue, shared, self.batch.clone(), afresh).await
+        let sent = send(queue, shared, self.batch.clone(), afresh).await?;
+        sequence.sent_to(sent.topic_id());
+        Ok(State::Sent(sent))
     }
 
     /// Waits for the result of the batch. The future can be dropped while it waits.
@@ -248,10 +250,11 @@ impl InFlightBatch {
             // duplicate.
             let may_overtake =
                 is_behind && config.idempotent && !(may_be_stored && sequence.has_left(self.stamp));
-            let has_overtaken = |error: &Error| {
-                may_overtake && has_code(error, ErrorCode::OutOfOrderSequenceNumber)
-            };
-            match failure.filter(|error| !has_overtaken(error)) {
+            let is_out_of_order = |it: &Error| has_code(it, ErrorCode::OutOfOrderSequenceNumber);
+            let is_unstored = failure.as_ref().is_some_and(is_out_of_order)
+                && (shared.transaction.is_none() && sequence.end_if_interrupted(self.stamp)
+                    || may_overtake);
+            match failure.filter(|_| !is_unstored) {
                 None => {
                     is_behind = false;
                     self.follow(shared, sequence).await?;
@@ -285,10 +288,7 @@ impl InFlightBatch {
                 }
             }
             let sent = self.try_to_send((queue, shared, sequence), tries > 0).await;
-            self.state = match sent {
-                Ok(state) => state,
-                Err(error) => State::Done(Err(error)),
-            };
+            self.state = sent.unwrap_or_else(|error| State::Done(Err(error)));
             match self.finish().await {
                 Ok(base_offset) => return Ok(base_offset),
                 Err(again) => failure = Some(again),
@@ -315,7 +315,7 @@ async fn send(
     shared: &Shared,
     batch: Bytes,
     afresh: bool,
-) -> Result<State, Error> {
+) -> Result<Sent, Error> {
     let (config, cluster) = (&shared.config, &shared.cluster);
     let age_max = if afresh { std::time::Duration::ZERO } else { config.metadata_age_max };
     let topic = shared.topics.get(cluster, &queue.topic, age_max).await?;
@@ -336,5 +336,5 @@ async fn send(
         lease.wait().await?;
     }
     let to = (leader, &connection);
-    shared.outbox.send(shared, to, (topic, queue.partition), batch).await.map(State::Sent)
+    shared.outbox.send(shared, to, (topic, queue.partition), batch).await
 }

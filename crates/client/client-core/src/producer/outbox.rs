@@ -135,6 +135,10 @@ async fn send_request(shared: &Shared, connection: &Connection, batches: Vec<Wai
 }
 
 impl Sent {
+    pub(super) fn topic_id(&self) -> wire::Uuid {
+        self.topic.id
+    }
+
     /// Returns the offset of the batch's first record, -1 if unknown. The future can be dropped
     /// while it waits.
     pub(super) async fn wait(&self) -> Result<i64, Error> {

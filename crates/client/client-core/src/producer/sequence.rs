@@ -1,6 +1,7 @@
 //! The sequence numbers of a partition, with which a broker recognises duplicates.
 
 use records::{Producer as ProducerStamp, increment_sequence};
+use wire::Uuid;
 
 use super::Shared;
 use super::identity::Identity;
@@ -13,6 +14,10 @@ pub(super) struct Sequence {
     broken: bool,
     /// The producer id of the last batch that the partition has stored.
     known_id: Option<i64>,
+    /// The topic of the last batch, and the one that had its name before.
+    topic_ids: [Option<Uuid>; 2],
+    /// The producer id whose sequence has continued in another topic, before this one was restored.
+    interrupted: Option<Identity>,
 }
 
 impl Sequence {
@@ -42,6 +47,22 @@ impl Sequence {
     pub(super) fn may_pipeline(&self, shared: &Shared) -> bool {
         !shared.config.idempotent
             || self.identity.is_some_and(|own| !self.broken && Some(own.id) == self.known_id)
+    }
+
+    pub(super) fn sent_to(&mut self, topic_id: Uuid) {
+        let [current, previous] = self.topic_ids;
+        if current != Some(topic_id) {
+            self.interrupted = self.identity.filter(|_| previous == Some(topic_id));
+            self.topic_ids = [Some(topic_id), current];
+        }
+    }
+
+    /// Ends the sequence of a stamp if a restored topic lacks a part of it. Returns whether it does.
+    pub(super) fn end_if_interrupted(&mut self, stamp: ProducerStamp) -> bool {
+        let is_interrupted =
+            self.interrupted == Some(Identity { id: stamp.id, epoch: stamp.epoch });
+        self.broken |= is_interrupted && self.identity == self.interrupted;
+        is_interrupted
     }
 
     pub(super) fn acknowledged(&mut self, stamp: ProducerStamp) {

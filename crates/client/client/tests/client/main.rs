@@ -4,3 +4,4 @@
 mod facade;
 mod properties;
 mod simulated;
+mod trash;

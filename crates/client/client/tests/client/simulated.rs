@@ -12,7 +12,7 @@ use config::{Origin, ServerConfig, StaticConfig};
 use env::{Sim, SimNode};
 use node::{Loggers, Node, NodeOptions};
 
-const TOPIC: Str = Str::from_static("t");
+pub(crate) const TOPIC: Str = Str::from_static("t");
 const MINUTE: Duration = Duration::from_secs(60);
 
 async fn start(host: &SimNode) -> Node {
@@ -28,6 +28,9 @@ async fn start(host: &SimNode) -> Node {
         ("transaction.state.log.num.partitions", "1"),
         ("transaction.state.log.replication.factor", "1"),
         ("transaction.state.log.min.isr", "1"),
+        ("share.coordinator.state.topic.num.partitions", "1"),
+        ("share.coordinator.state.topic.replication.factor", "1"),
+        ("share.coordinator.state.topic.min.isr", "1"),
         ("offsets.topic.num.partitions", "1"),
         ("offsets.topic.replication.factor", "1"),
     ] {
@@ -40,7 +43,7 @@ async fn start(host: &SimNode) -> Node {
 }
 
 /// Runs a test with a topic of four partitions.
-fn simulate(test: impl AsyncFnOnce(&Cluster, &SimNode)) {
+pub(crate) fn simulate(test: impl AsyncFnOnce(&Cluster, &SimNode)) {
     let sim = Sim::new(1);
     let (broker, user) = (sim.node("broker"), sim.node("user"));
     sim.block_on(async {

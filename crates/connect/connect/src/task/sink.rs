@@ -223,6 +223,11 @@ impl<'a> SinkRun<'a> {
         for (at, opened) in &self.opened {
             let current = self.consumer.topic_id(&at.0).and_then(topic_id);
             if current.zip(opened.topic_id).is_some_and(|(current, former)| current != former) {
+                found.push(at.clone());
+                if self.consumer.has_returned(&at.0) {
+                    self.consumer.seek_to_committed(at);
+                    continue;
+                }
                 tracing::warn!(
                     "task {}: topic {} was deleted and created again; reading partition {} from its start",
                     self.context.id,
@@ -230,7 +235,6 @@ impl<'a> SinkRun<'a> {
                     at.1
                 );
                 self.consumer.seek_partition_to(at, OffsetReset::Earliest);
-                found.push(at.clone());
             }
         }
         found

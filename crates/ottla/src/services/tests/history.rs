@@ -89,7 +89,12 @@ async fn undo_in_console(world: &World, admin: &Admin) {
 
 #[test]
 fn one_command_brings_back_a_topic_and_its_records() {
-    on_one_node(&[], async |world, admin| {
+    let transactions = [
+        ("transaction.state.log.num.partitions", "1"),
+        ("transaction.state.log.replication.factor", "1"),
+        ("transaction.state.log.min.isr", "1"),
+    ];
+    on_one_node(&transactions, async |world, admin| {
         run(&world, "record write t a b c").await;
         admin.delete_records([(("t".into(), 0), 2)].into()).await.unwrap();
         run(&world, "undo").await;
@@ -113,7 +118,8 @@ fn one_command_brings_back_a_topic_and_its_records() {
         run(&world, "record write t d").await;
         assert!(plan_of_last(&admin).await.is_name_in_use);
         run(&world, "undo --append --execute").await;
-        assert_eq!(span(&admin).await, (0, 4));
+        // The record and its transaction marker.
+        assert_eq!(span(&admin).await, (0, 5));
     });
 }
 

@@ -238,7 +238,11 @@ impl Running {
         }
         self.fail(server, with_sql_remedy(message));
         if !Dependencies::returned(server, query.0).await {
-            server.env.sleep(*backoff).await;
+            tokio::select! {
+                biased;
+                () = server.env.sleep(*backoff) => {}
+                () = Box::pin(Dependencies::changed(server, query.0)) => {}
+            }
             *backoff = (*backoff * 2).min(server.config.backoff_max);
         }
     }

@@ -123,6 +123,13 @@ impl<'a> Dependencies<'a> {
         }
     }
 
+    /// Returns when a topic is deleted or replaced, as by the restore of a changelog.
+    pub(super) async fn changed(server: &Server, query: &PersistentQuery) {
+        let mut dependencies = Dependencies::new(server, query);
+        dependencies.topics.check().await;
+        dependencies.lost().await;
+    }
+
     /// Waits until a query's missing topics and schemas are back. Returns false if none was missing.
     pub(super) async fn returned(server: &Server, query: &PersistentQuery) -> bool {
         let mut was_missing = false;

@@ -180,3 +180,52 @@ fn without_its_command_topic_a_server_stops_its_queries_and_no_new_query_takes_t
         );
     });
 }
+
+/// The query creates a missing changelog again, so that one needs the append.
+async fn restore(world: &World, topic: &str) {
+    let admin = client_core::Admin::new(&world.cluster);
+    let trash = admin.list_trash().await.expect("a list").topics;
+    let deleted = trash.iter().find(|it| it.name.as_str() == topic).expect("an entry");
+    admin.restore_topic_appending(deleted.id, &deleted.name, false).await.expect("a restore");
+}
+
+#[test]
+fn a_query_continues_exactly_after_its_source_sink_or_changelog_is_restored() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute(&format!("{VISITS} {VISIT}")).await;
+        world.sleep(40).await;
+        let changelog = topic_ending(world, "-changelog").await;
+        for (topic, total) in [("visits", 4), ("TOTALS", 6), (changelog.as_str(), 8)] {
+            world.delete(topic).await;
+            world.sleep(60).await;
+            restore(world, topic).await;
+            api.execute(VISIT).await;
+            world.sleep(90).await;
+            assert_eq!(api.rows(HOME).await, json!([[total]]), "{topic}");
+        }
+    });
+}
+
+#[test]
+fn a_view_continues_exactly_after_its_input_topic_or_changelog_is_restored() {
+    simulate(async |world| {
+        let api = world.start("a", &[]);
+        api.execute(
+            "CREATE TABLE sales (id int PRIMARY KEY) WITH (format = 'json');
+             CREATE MATERIALIZED VIEW counted AS SELECT count(*) AS n FROM sales;
+             INSERT INTO sales VALUES (1);",
+        )
+        .await;
+        world.sleep(10).await;
+        for (id, end) in [(2, "sales"), (3, "counted"), (4, "-View-changelog")] {
+            let topic = topic_ending(world, end).await;
+            world.delete(&topic).await;
+            world.sleep(60).await;
+            restore(world, &topic).await;
+            world.sleep(90).await;
+            api.execute(&format!("INSERT INTO sales VALUES ({id});")).await;
+            assert_eq!(api.rows("SELECT * FROM counted;").await, json!([[id]]), "{topic}");
+        }
+    });
+}

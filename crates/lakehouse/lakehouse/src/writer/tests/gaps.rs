@@ -252,3 +252,17 @@ fn a_copy_without_a_partition_is_a_gap() {
         assert_eq!(world.write(SKIP).await, Ok(vec![0, 1, 2]));
     });
 }
+
+#[test]
+fn a_topic_from_the_trash_continues_the_table() {
+    run(3, async |world| {
+        world.produce(numbers(0..6)).await;
+        world.write(Request::default()).await.unwrap();
+        world.produce(numbers(6..9)).await;
+        let (id, topic) = (world.settings.topic_id, &world.settings.topic);
+        world.admin.delete_topics(std::slice::from_ref(topic)).await.unwrap();
+        world.admin.restore_topic(id, topic, false).await.unwrap();
+        world.produce(numbers(9..12)).await;
+        assert_eq!(world.write(Request::default()).await, Ok((0..12).collect()));
+    });
+}

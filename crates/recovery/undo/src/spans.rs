@@ -1,0 +1,25 @@
+//! The offset ranges of a topic's partitions.
+
+use std::ops::Range;
+
+use client_core::{Admin, Partitions};
+use wire::Str;
+use wire::offset_spec::{EARLIEST, LATEST};
+
+pub(crate) async fn spans(
+    admin: &Admin,
+    topic: &Str,
+) -> Result<Partitions<Range<i64>>, client_core::Error> {
+    let read = || async {
+        let found = admin.cluster().partitions(topic, false).await?;
+        let all: Vec<_> = found.iter().map(|it| (topic.clone(), it.partition_index)).collect();
+        let starts = admin.offsets(all.clone(), EARLIEST, false).await?;
+        let ends = admin.offsets(all, LATEST, false).await?;
+        let mut spans = Partitions::new();
+        for ((at, start), end) in starts.into_iter().zip(ends.into_values()) {
+            spans.insert(at, start?..end?);
+        }
+        Ok::<_, client_core::Error>(spans)
+    };
+    admin.cluster().retrying(read).await
+}
