@@ -116,6 +116,32 @@ fn a_redrive_moves_dead_letters_back_and_stops_at_a_foreign_record() {
 }
 
 #[test]
+fn selected_dead_letters_move_back_and_the_others_stay() {
+    run(4, 1, async |world| {
+        let admin = &world.admin;
+        world.create("jobs", OWN, changes(&[("queue.ttl.ms", "0")])).await.expect("a queue");
+        world.produce("jobs", 0..5, 1).await;
+        world.settle("jobs", 0, 5).await;
+        let (queue, off) = (world.queue("jobs").await, changes(&[("queue.ttl.ms", "-1")]));
+        queue_admin::update(admin, &queue, off).await.expect("an update");
+        world.env.sleep(SECOND).await;
+        let before = lines(queue_admin::peek_dead_letters(admin, &queue, 9).await);
+        let plan = Redrive::plan_selected(admin, &queue, &[(0, 3), (0, 1), (0, 3)]).await;
+        let plan = plan.expect("a plan");
+        assert_eq!((plan.records, plan.renumbered), (2, 2));
+        assert_eq!(plan.execute(admin).await.ok(), Some(2));
+        world.settle("jobs", 2, 3).await;
+        let ready = lines(queue_admin::peek(admin, &world.queue("jobs").await, 9).await);
+        assert_eq!(ready, ["1 ready 0", "3 ready 0"]);
+        let after = lines(queue_admin::peek_dead_letters(admin, &queue, 9).await);
+        assert!([0, 2, 4].iter().all(|at: &usize| after.contains(&before[*at])), "{after:?}");
+        for gone in [(0, 1), (0, i64::MAX), (9, 4)] {
+            assert!(Redrive::plan_selected(admin, &queue, &[gone]).await.is_err());
+        }
+    });
+}
+
+#[test]
 fn of_two_redrives_at_once_one_stops() {
     for (seed, head_start) in [(10, 0), (11, 0), (12, 5), (13, 40)] {
         run(seed, 1, async |world| {

@@ -2,6 +2,9 @@
 //!
 //! **Invariant:** a dead letter is deleted only after its copy is acknowledged. An interrupted
 //! redrive can repeat records, but loses none.
+//!
+//! A log deletes only from its start. To take out single dead letters, those before them are
+//! appended to their partition again. So no reader needs a list of what was redriven.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,6 +17,7 @@ use client_core::{
 };
 use wire::Str;
 
+use crate::delete::other_user;
 use crate::peek::header_text;
 use crate::reader::{self, Reader};
 use crate::{Error, Queue};
@@ -24,12 +28,17 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 /// for this, so a redrive notices another by its deletions; steps of random length keep two from
 /// making the same ones.
 const STEP_MIN: usize = 100;
+const SELECTED_MAX: usize = 100;
 
 /// The plan of a redrive. Records that fail again while it runs stay dead letters.
 pub struct Redrive {
     queue: Queue,
     spans: Partitions<Range<i64>>,
+    /// The partitions and offsets to move, unless all of `spans` move.
+    selected: Option<Vec<(i32, i64)>>,
     pub records: i64,
+    /// The dead letters that stay, but get new offsets.
+    pub renumbered: i64,
     /// Whether other readers of the queue's topics may exist. They get the records again, too.
     pub has_shared_topics: bool,
 }
@@ -62,8 +71,65 @@ impl Redrive {
             spans.retain(|_, span| !span.is_empty());
             let has_shared_topics = !queue.topics.iter().all(|topic| queue.settings.owns(topic));
             let records = reader::count(admin, &spans).await;
-            Ok(Redrive { queue: queue.clone(), spans, records, has_shared_topics })
+            let queue = queue.clone();
+            Ok(Redrive { queue, spans, selected: None, records, renumbered: 0, has_shared_topics })
         })
+    }
+
+    /// Plans to move only the dead letters with these partitions and offsets.
+    ///
+    /// # Errors
+    /// One of them does not exist or cannot be moved, or another queue uses the dead letter topic.
+    pub fn plan_selected<'a>(
+        admin: &'a Admin,
+        queue: &'a Queue,
+        letters: &'a [(i32, i64)],
+    ) -> BoxFuture<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            if letters.len() > SELECTED_MAX {
+                return Err(Error::Rejected(format!("select at most {SELECTED_MAX} dead letters")));
+            }
+            let (all, topic) = (Self::plan(admin, queue, None).await?, queue.dead_letters_name()?);
+            let (mut spans, mut selected) = (Partitions::<Range<i64>>::new(), Vec::new());
+            for &(partition, offset) in letters {
+                let at = (topic.clone(), partition);
+                let missing = || {
+                    Error::Rejected(format!(
+                        "{topic}-{partition} has no dead letter at offset {offset}"
+                    ))
+                };
+                let whole = all.spans.get(&at).filter(|span| span.contains(&offset));
+                let (start, end) = (whole.ok_or_else(missing)?.start, offset + 1);
+                let mut reader = Reader::new(admin, &at, offset..end, Isolation::ReadUncommitted);
+                let found = reader.next().await?;
+                all.copy(found.first().ok_or_else(missing)?)?;
+                let span = spans.entry(at).or_insert(start..end);
+                span.end = span.end.max(end);
+                if !selected.contains(&(partition, offset)) {
+                    selected.push((partition, offset));
+                }
+            }
+            let records = selected.len() as i64;
+            let renumbered = (reader::count(admin, &spans).await - records).max(0);
+            if renumbered > 0
+                && let Some(other) = other_user(admin, queue, &topic).await?
+            {
+                return Err(Error::Rejected(format!(
+                    "queue {other} also uses {topic}, so only its oldest dead letters can be moved"
+                )));
+            }
+            Ok(Redrive { spans, selected: Some(selected), records, renumbered, ..all })
+        })
+    }
+
+    fn moves(&self, letter: &ConsumedRecord) -> bool {
+        self.selected.as_ref().is_none_or(|all| all.contains(&(letter.partition, letter.offset)))
+    }
+
+    /// A step either moves its dead letters or keeps them, so a denied write duplicates nothing.
+    fn steps<'a>(&self, letters: &'a [ConsumedRecord], max: usize) -> Vec<&'a [ConsumedRecord]> {
+        let runs = letters.chunk_by(|a, b| self.moves(a) == self.moves(b));
+        runs.flat_map(|run| run.chunks(max)).collect()
     }
 
     /// Moves the dead letters, and returns their number.
@@ -102,7 +168,7 @@ impl Redrive {
                     break;
                 }
                 let extra = admin.cluster().env().random().below(STEP_MIN as u64) as usize;
-                for letters in letters.chunks(STEP_MIN + extra) {
+                for letters in self.steps(&letters, STEP_MIN + extra) {
                     if reader::delete_in(admin, at, start).await? > start {
                         return Err(Error::Rejected(format!(
                             "another redrive, a purge or retention is deleting the dead letters \
@@ -115,7 +181,7 @@ impl Redrive {
                         start = last.offset + 1;
                         reader::delete_in(admin, at, start).await?;
                     }
-                    *moved += copied.len() as u64;
+                    *moved += copied.iter().filter(|letter| self.moves(letter)).count() as u64;
                     rest.first().map(|letter| self.copy(letter)).transpose()?;
                 }
             }
@@ -137,6 +203,16 @@ impl Redrive {
     }
 
     fn copy(&self, letter: &ConsumedRecord) -> Result<ProducerRecord, Error> {
+        if !self.moves(letter) {
+            return Ok(ProducerRecord {
+                topic: letter.topic.clone(),
+                partition: Some(letter.partition),
+                timestamp: (letter.timestamp >= 0).then_some(letter.timestamp),
+                key: letter.key.clone(),
+                value: letter.value.clone(),
+                headers: letter.headers.clone(),
+            });
+        }
         let rejected = |reason: &str| {
             let ConsumedRecord { topic, partition, offset, .. } = letter;
             Error::Rejected(format!("offset {offset} of {topic}-{partition} {reason}"))

@@ -9,20 +9,34 @@ use crate::backup::{DRY_RUN, note};
 use crate::show::{counted, printable};
 use crate::{Context, Format};
 
+pub(super) fn parse_position(text: &str) -> Result<(i32, i64), &'static str> {
+    let (partition, offset) = text.split_once(':').unwrap_or_default();
+    partition.parse().ok().zip(offset.parse().ok()).ok_or("expected PARTITION:OFFSET, such as 0:42")
+}
+
 pub(super) async fn redrive(
     context: &mut Context<'_>,
     name: &str,
     max: Option<u32>,
+    only: &[(i32, i64)],
     execute: bool,
 ) -> Result<(), Error> {
     let queue = super::offline::describe(&context.admin, name).await?;
-    let plan = Redrive::plan(&context.admin, &queue, max).await.map_err(failed)?;
+    let plan = if only.is_empty() {
+        Redrive::plan(&context.admin, &queue, max)
+    } else {
+        Redrive::plan_selected(&context.admin, &queue, only)
+    };
+    let plan = plan.await.map_err(failed)?;
     let (verb, records) = if execute {
         ("Moved", plan.execute(&context.admin).await.map_err(failed)?)
     } else {
         ("Plan: move", plan.records.unsigned_abs())
     };
     let mut text = format!("{verb} {} back into queue {name}.", counted(records, "dead letter"));
+    if plan.renumbered > 0 {
+        text += &format!(" Earlier dead letters ({}) stay, at new offsets.", plan.renumbered);
+    }
     if plan.has_shared_topics {
         text += " Other readers of its topic also get them again.";
     }

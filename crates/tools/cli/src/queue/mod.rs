@@ -64,6 +64,9 @@ pub enum QueueCommand {
         /// Moves at most this many, the oldest first.
         #[arg(long, value_name = "COUNT")]
         max: Option<u32>,
+        /// Moves only this dead letter, as `peek --dead-letters` lists it. Can be repeated.
+        #[arg(long, value_name = "PARTITION:OFFSET", conflicts_with = "max", value_parser = change::parse_position)]
+        only: Vec<(i32, i64)>,
         /// Applies the plan.
         #[arg(long)]
         execute: bool,
@@ -160,8 +163,8 @@ pub(super) async fn run(command: QueueCommand, context: &mut Context<'_>) -> Res
         QueueCommand::Peek { name, dead_letters, max } => {
             status::peek(context, &name, dead_letters, max.into()).await
         }
-        QueueCommand::Redrive { name, max, execute } => {
-            change::redrive(context, &name, max, execute).await
+        QueueCommand::Redrive { name, max, only, execute } => {
+            change::redrive(context, &name, max, &only, execute).await
         }
         QueueCommand::Purge { name, dead_letters, execute } => {
             change::purge(context, &name, dead_letters, execute).await
