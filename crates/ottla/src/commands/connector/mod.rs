@@ -1,5 +1,6 @@
 //! `ottla connector`: connectors of a worker, over its REST interface.
 
+mod debezium;
 mod moving;
 
 use std::fmt::Write as _;

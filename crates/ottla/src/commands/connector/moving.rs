@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use web::Method;
 use web::url::encode;
 
-use super::{Worker, array};
+use super::{Worker, array, debezium};
 
 /// How long tasks may take to stop, and workers to agree on who has the connector.
 const SETTLE_MAX: Duration = Duration::from_secs(90);
@@ -86,7 +86,14 @@ pub(super) async fn move_connector(
     if to.ask(Method::GET, "", None).await.is_ok() {
         return Err(format!("{} already has a connector named {name}", to.worker.at.url()));
     }
-    let validation = check(&to, &config).await?;
+    let checked = check(&to, &config).await;
+    let (validation, renamed) = match checked {
+        Ok(validation) => (validation, String::new()),
+        Err(error) => {
+            let renamed = debezium::upgrade(&mut config).ok_or(error)?;
+            (check(&to, &config).await?, renamed)
+        }
+    };
     let defaults = keep_defaults(&from, &mut config, &validation).await?;
     from.ask(Method::PUT, "/stop", None).await?;
     let mut has_group_offsets = false;
@@ -109,7 +116,7 @@ pub(super) async fn move_connector(
     if state != "STOPPED" {
         to.insist(env, Method::PUT, resumption(&state), None).await?;
     }
-    let mut text = format!("moved {name} to {}\n{defaults}", to.worker.at.url());
+    let mut text = format!("moved {name} to {}\n{renamed}{defaults}", to.worker.at.url());
     if has_group_offsets
         && let (Some(old), Some(new)) = (cluster_id(&from).await, cluster_id(&to).await)
         && old != new
