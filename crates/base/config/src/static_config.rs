@@ -107,10 +107,12 @@ const HARDENED: &[(&str, &str)] = &[
 /// The sources of a configuration. Later ones replace values of earlier ones.
 #[derive(Clone, Debug, Default)]
 pub struct Sources<'a> {
-    /// The default log directory. With a properties file, only `secure` uses it.
+    /// The default log directory. With a properties file, only `secure` and `file_adds` use it.
     pub log_dir: &'a str,
     /// The path and the content of a properties file.
     pub file: Option<(&'a str, &'a [u8])>,
+    /// Whether the file adds to the single-node defaults, instead of replacing them.
+    pub file_adds: bool,
     /// Whether the defaults are those of `--secure`.
     pub secure: bool,
     /// The variables of the environment.
@@ -148,7 +150,13 @@ impl StaticConfig {
             Some((path, content)) => {
                 let mut config = Self::new();
                 config.set_file(path, content)?;
-                if sources.secure { config.over_secure(sources.log_dir) } else { config }
+                if sources.secure {
+                    config.over_secure(sources.log_dir)
+                } else if sources.file_adds {
+                    config.over(Self::without_file(sources.log_dir))
+                } else {
+                    config
+                }
             }
             None if of_environment.get("process.roles").is_some() => Self::new(),
             None if sources.secure => Self::secure(sources.log_dir),
@@ -214,7 +222,10 @@ impl StaticConfig {
             self.harden();
             return self;
         }
-        let mut defaults = Self::secure(log_dir);
+        self.over(Self::secure(log_dir))
+    }
+
+    fn over(mut self, mut defaults: Self) -> Self {
         for (given, synonym) in [("log.dir", "log.dirs"), ("broker.id", "node.id")] {
             if self.get(given).is_some() {
                 defaults.entries.remove(synonym);

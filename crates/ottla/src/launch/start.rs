@@ -33,7 +33,8 @@ use crate::services::{SERVICES, backups};
 /// Example: ottla start --listen 0.0.0.0:9092
 #[derive(Debug, Default, Args)]
 pub struct StartArguments {
-    /// An Apache Kafka server.properties file.
+    /// An Apache Kafka server.properties file. One without a node ID, roles and a quorum adds to the
+    /// single-node defaults.
     pub file: Option<PathBuf>,
     /// Overrides a setting. Can be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE")]
@@ -141,7 +142,7 @@ pub fn run(arguments: &StartArguments) -> Result<(), StartError> {
 
 /// Does the same for `kafka-server-start`, whose start line scripts wait for even on a terminal.
 pub(crate) fn run_as_kafka(arguments: &StartArguments) -> Result<(), StartError> {
-    serve(begin(arguments)?, Greeting::Line)
+    serve(begin_with(arguments, false)?, Greeting::Line)
 }
 
 /// Runs the node of a container, whose entry point was called as `called` with `words`.
@@ -355,17 +356,28 @@ async fn tell_of(life: &Life, systemd: &Systemd) {
 /// Reads the configuration: built-in values or the file, then the environment, then the command
 /// line.
 pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError> {
+    begin_with(arguments, true)
+}
+
+/// Whether the settings are meant to be complete. Defaults would hide what is missing in them.
+fn describes_node(settings: &StaticConfig) -> bool {
+    let names = ["node.id", "broker.id", "process.roles", "zookeeper.connect"];
+    settings.names_quorum() || names.iter().any(|name| settings.get(name).is_some())
+}
+
+fn begin_with(arguments: &StartArguments, file_may_add: bool) -> Result<Beginning, StartError> {
     let environment = environment()?;
     let log_dir = data_dir(&environment);
     let path = arguments.file.as_deref();
     let content = path.map(read).transpose()?.unwrap_or_default();
     let path = path.map(Path::to_string_lossy);
-    let settings = |secure| {
+    let combine = |secure, file_adds| {
         let resolve = |it: &mut _| config_providers::resolve(&Files::os(), &environment, it);
         StaticConfig::from_sources_with(
             Sources {
                 log_dir: &log_dir.to_string_lossy(),
                 file: path.as_deref().map(|path| (path, content.as_slice())),
+                file_adds,
                 secure,
                 environment: environment.clone(),
                 mapping: Mapping::Apache,
@@ -376,14 +388,19 @@ pub(crate) fn begin(arguments: &StartArguments) -> Result<Beginning, StartError>
         )
     };
     let mut join = arguments.join.clone();
-    let (security, mut settings) = secure::choose(arguments, settings, &mut join)?;
+    let (security, mut settings) =
+        secure::choose(arguments, |secure| combine(secure, false), &mut join)?;
+    let file_adds = file_may_add && security.is_none() && !describes_node(&settings);
+    if file_adds {
+        settings = combine(false, true)?;
+    }
     if join.is_some() {
         check_wanted_id(&mut settings)?;
     }
     if let Some(url) = &arguments.tiered_storage {
         settings.tier_to(url);
     }
-    if arguments.file.is_none() || security.is_some() && !settings.names_quorum() {
+    if arguments.file.is_none() || file_adds || security.is_some() && !settings.names_quorum() {
         member::recall(&Files::os(), &mut settings)?;
     }
     let log_format = match arguments.log_format {
@@ -434,5 +451,28 @@ fn warn_of_strangers(node: &Node, config: &ServerConfig, is_secure: bool) {
              authentication and ACLs, or restrict network access",
             open.join(", ")
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_file_that_describes_no_node_adds_to_the_defaults() {
+        let directory = env::TempDir::new().unwrap();
+        let (file, data) = (directory.path().join("file"), directory.path().join("data"));
+        for (text, may_add, node_id) in [
+            ("console.cluster.name=a", true, Some("1")),
+            ("console.cluster.name=a", false, None),
+            ("process.roles=broker", true, None),
+            ("zookeeper.connect=a:1", true, None),
+        ] {
+            std::fs::write(&file, format!("{text}\nlog.dirs={}", data.display())).unwrap();
+            let arguments = StartArguments { file: Some(file.clone()), ..Default::default() };
+            let settings = begin_with(&arguments, may_add).unwrap().settings;
+            assert_eq!(settings.get("node.id"), node_id, "{text}");
+            assert_eq!(settings.get("log.dirs"), data.to_str());
+        }
     }
 }

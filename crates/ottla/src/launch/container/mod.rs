@@ -121,6 +121,7 @@ fn begin(called: &Path, environment: &[(String, String)]) -> Result<Beginning, S
         Sources {
             log_dir: "",
             file,
+            file_adds: false,
             secure: false,
             environment: environment.to_vec(),
             mapping,
