@@ -16,6 +16,7 @@ mod kerberos;
 pub mod lag;
 mod lease;
 mod membership;
+pub mod new_user;
 mod permissions;
 mod placement;
 mod producer;

@@ -1,5 +1,6 @@
 //! The ACLs of a user.
 
+pub(super) use client_core::new_user::on_prefix;
 use client_core::{AclRule, Error as ClientError, ResourcePattern};
 use kafka_tools::error::Error;
 use security::Role;
@@ -9,12 +10,7 @@ use wire::{ErrorCode, Str};
 use super::super::Context;
 
 const LITERAL: i8 = 3;
-const PREFIXED: i8 = 4;
-const ALL: i8 = 2;
 const ALLOW: i8 = 3;
-
-/// The numbers of topics, groups and transactional ids in the protocol.
-const TYPES: [i8; 3] = [2, 3, 5];
 
 /// ACLs with the resources that they are for.
 pub(crate) type Rules = Vec<(ResourcePattern, AclRule)>;
@@ -39,22 +35,6 @@ pub(super) fn transfer(rule: &mut AclRule, to: &Str) {
         Some(role) => Str::from(format!("{}@{to}", role.name)),
         None => to.clone(),
     };
-}
-
-/// The permissions to everything with names that begin with `prefix`.
-pub(super) fn on_prefix(prefix: &str, principal: &Str) -> Rules {
-    let rule = AclRule {
-        principal: principal.clone(),
-        host: Str::from_static("*"),
-        operation: ALL,
-        permission: ALLOW,
-    };
-    let pattern = |resource_type| ResourcePattern {
-        resource_type,
-        name: Str::copy_from(prefix),
-        pattern_type: PREFIXED,
-    };
-    TYPES.map(|of_type| (pattern(of_type), rule.clone())).into()
 }
 
 /// Adds ACLs.

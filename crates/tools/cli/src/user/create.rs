@@ -15,8 +15,8 @@ pub struct Create {
     /// The name of the user.
     name: String,
     /// The prefix of the topics, groups and transactional IDs that the user may use, without a
-    /// wildcard. Can be repeated.
-    #[arg(long, value_name = "TEXT", required_unless_present = "like")]
+    /// wildcard. Can be repeated. Without it or `--like`, the user gets no ACLs.
+    #[arg(long, value_name = "TEXT")]
     prefix: Vec<String>,
     /// Copies the ACLs and quotas of another user.
     #[arg(long, value_name = "USER")]
@@ -112,7 +112,10 @@ impl Create {
         }
         let mut older = authorization::of(&existing, &principal(name));
         older.retain(|rule| !rules.contains(rule));
-        if !older.is_empty() {
+        if rules.is_empty() && older.is_empty() {
+            let hint = format!("user {name} has no ACLs yet; see `ottla role grant --help`");
+            context.terminal.print_error(hint);
+        } else if !older.is_empty() {
             let resources = authorization::summary(&older, &principal(name));
             context
                 .terminal
@@ -231,17 +234,7 @@ async fn warn_of_tenants(context: &mut Context<'_>, user: &str, rules: &Rules) {
 }
 
 pub(in super::super) fn check_name(name: &str) -> Result<(), String> {
-    // SCRAM has no other names (RFC 5802), and a quote would end the name in a JAAS line.
-    let is_valid = |letter: char| letter.is_ascii_graphic() && !"\"'\\;".contains(letter);
-    let reason = match name {
-        "*" => "in an ACL it means every user",
-        "ANONYMOUS" => "in an ACL it means every unauthenticated client",
-        _ if name.is_empty() || !name.chars().all(is_valid) => {
-            "use printable ASCII without spaces, quotes, backslashes and semicolons"
-        }
-        _ => return Ok(()),
-    };
-    Err(format!("'{name}' is not a valid user name: {reason}"))
+    client_core::new_user::name_problem(name).map_or(Ok(()), Err)
 }
 
 /// An ACL matches a prefix literally, so a pattern or a list would match no topic.

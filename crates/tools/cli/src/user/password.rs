@@ -1,7 +1,5 @@
 //! Generates a password, stores its SCRAM credentials, and hands it to the operator.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client_core::Error as ClientError;
 use kafka_tools::error::Error;
 use wire::{ErrorCode, Str};
@@ -71,10 +69,7 @@ impl<'a> NewPassword<'a> {
 }
 
 pub(super) fn random(context: &Context<'_>) -> String {
-    let mut random = [0; 24];
-    context.env.random().fill(&mut random);
-    // Letters and digits need no quotes anywhere.
-    URL_SAFE_NO_PAD.encode(random).replace(['-', '_'], "x")
+    client_core::new_user::random_password(context.admin.cluster().env())
 }
 
 fn staged(path: &str) -> String {
