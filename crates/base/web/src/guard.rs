@@ -46,7 +46,10 @@ impl Guard {
             return Some(Response::error(403, &message));
         }
         let origin = request.header("origin")?;
-        if !self.lets_in(origin, host) {
+        // A reverse proxy may have replaced `Host`. No page can set this header, and browsers send
+        // it only over HTTPS or to localhost, where DNS rebinding does not work.
+        let is_same_origin = request.header("sec-fetch-site") == Some("same-origin");
+        if !is_same_origin && !self.lets_in(origin, host) {
             let message = format!(
                 "Cross-origin requests from {origin} are not allowed; add it to \
                  access.control.allow.origin"
@@ -131,6 +134,13 @@ mod tests {
         assert_eq!(get(&open, &[("host", "registry.example:8081")]), None);
         let page = ("origin", "https://a.example");
         assert_eq!(get(&local, &[("host", "localhost:8081"), page]), Some(403));
+        for (site, expected) in
+            [("same-origin", None), ("same-site", Some(403)), ("cross-site", Some(403))]
+        {
+            let site = ("sec-fetch-site", site);
+            assert_eq!(get(&local, &[("host", "127.0.0.1:8081"), page, site]), expected);
+            assert_eq!(get(&local, &[("host", "a.example"), page, site]), Some(403));
+        }
         let own = [("host", "localhost:8081"), ("origin", "http://localhost:8081")];
         assert_eq!(get(&local, &own), None);
         assert_eq!(get(&open, &[("host", "b"), page]), None);

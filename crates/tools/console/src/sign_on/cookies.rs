@@ -17,28 +17,32 @@ const ATTEMPTS_MAX: usize = 4;
 
 pub(super) struct Cookies {
     /// Whether browsers reach the console by `https`.
-    pub(super) is_secure: bool,
+    is_secure: bool,
+    /// The start of every name.
+    prefix: String,
 }
 
 impl Cookies {
-    /// Browsers let no other host set a cookie with this prefix.
-    fn prefix(&self) -> &'static str {
-        if self.is_secure { "__Host-" } else { "" }
+    pub(super) fn new(is_secure: bool, base: &str) -> Self {
+        // Browsers let no other host set a cookie with `__Host-`. That requires `Path=/`, so consoles
+        // below different paths of one host need different names.
+        let host = if is_secure { "__Host-" } else { "" };
+        Self { is_secure, prefix: format!("{host}{}", hex::encode(base)) }
     }
 
     /// The names without the prefix, and the values.
     fn all<'a>(&self, request: &'a Request) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-        let (prefix, headers) = (self.prefix(), request.headers.get_all(header::COOKIE));
+        let (prefix, headers) = (self.prefix.clone(), request.headers.get_all(header::COOKIE));
         // Another application's cookie in the same header need not be ASCII.
         let pairs =
             headers.into_iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b';'));
         pairs.filter_map(move |pair| {
-            str::from_utf8(pair).ok()?.trim().strip_prefix(prefix)?.split_once('=')
+            str::from_utf8(pair).ok()?.trim().strip_prefix(prefix.as_str())?.split_once('=')
         })
     }
 
     fn set(&self, response: &mut Response, name: &str, value: &str, age: Duration) {
-        let (prefix, age) = (self.prefix(), age.as_secs());
+        let (prefix, age) = (&self.prefix, age.as_secs());
         let secure = if self.is_secure { "; Secure" } else { "" };
         let cookie = format!(
             "{prefix}{name}={value}; Path=/; Max-Age={age}; HttpOnly; SameSite=Lax{secure}"

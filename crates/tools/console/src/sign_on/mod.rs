@@ -38,7 +38,7 @@ const ATTEMPT_MAX: Duration = Duration::from_mins(10);
 const ADDRESS_BYTES_MAX: usize = 1_024;
 
 const SIGNED_OUT_PAGE: &str = "<!doctype html><html lang=\"en\"><title>Signed out</title>\
-    <p>You are signed out of the console. <a href=\"/\">Sign in</a></p></html>";
+    <p>You are signed out of the console. <a href=\"../\">Sign in</a></p></html>";
 
 /// The settings `console.oidc.*`. `Debug` would print the secret, so there is none.
 #[derive(Clone)]
@@ -63,6 +63,8 @@ struct Inner {
     env: Env,
     /// The console as browsers name it in `Origin`.
     origin: String,
+    /// The path that a reverse proxy removes from requests, without a final slash.
+    base: String,
     provider: Provider,
     cookies: Cookies,
     sessions: Sessions,
@@ -123,9 +125,10 @@ impl SignOn {
         protected(&settings.issuer).map_err(|why| format!("console.oidc.issuer: {why}"))?;
         let own = protected(&settings.redirect_url);
         let own = own.map_err(|why| format!("console.oidc.redirect.url: {why}"))?;
-        if own.path != CALLBACK {
-            return Err(format!("console.oidc.redirect.url must have the path {CALLBACK}"));
-        }
+        let Some(base) = own.path.strip_suffix(CALLBACK).filter(|it| !it.contains(['?', '#']))
+        else {
+            return Err(format!("the path of console.oidc.redirect.url must end with {CALLBACK}"));
+        };
         if settings.client_id.is_empty() {
             return Err("console.oidc.issuer needs console.oidc.client.id".to_owned());
         }
@@ -135,12 +138,13 @@ impl SignOn {
         if !settings.parameters.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#') {
             return Err("console.oidc.authorization.parameters must be URL-encoded".to_owned());
         }
-        let origin = settings.redirect_url.trim_end_matches(CALLBACK).to_ascii_lowercase();
+        let origin = settings.redirect_url.trim_end_matches(own.path.as_str()).to_ascii_lowercase();
         let origin = origin.trim_end_matches(if own.is_tls { ":443" } else { ":80" }).to_owned();
         Ok(Self(Arc::new(Inner {
             env: env.clone(),
             origin,
-            cookies: Cookies { is_secure: own.is_tls },
+            base: base.to_owned(),
+            cookies: Cookies::new(own.is_tls, base),
             sessions: Sessions::new(env, settings.session_max),
             provider: Provider::new(env, settings)?,
             console,
@@ -240,7 +244,7 @@ impl Inner {
         let user = self.user_of(tokens.access.clone()).await?;
         let id = self.sessions.start(&user, tokens);
         // With the origin in front, no address leads to another site.
-        let mut response = redirect(&format!("{}{}", self.origin, attempt.address));
+        let mut response = redirect(&format!("{}{}{}", self.origin, self.base, attempt.address));
         self.cookies.set_session(&mut response, &id, self.sessions.age_max);
         response.set_user(&user);
         Ok(response)

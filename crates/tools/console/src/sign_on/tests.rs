@@ -98,7 +98,7 @@ struct World {
 fn cookie(response: &Response, name: &str) -> Option<String> {
     let all =
         response.headers.get_all(header::SET_COOKIE).into_iter().map(|it| it.to_str().unwrap());
-    let found = all.rev().find(|cookie| cookie.starts_with(&format!("__Host-{name}")))?;
+    let found = all.rev().find(|cookie| cookie.starts_with("__Host-") && cookie.contains(name))?;
     assert!(found.ends_with("HttpOnly; SameSite=Lax; Secure"), "{found}");
     found.split(';').next().map(str::to_owned)
 }
@@ -227,6 +227,25 @@ fn an_answer_for_another_sign_in_or_a_bad_id_token_gives_no_session() {
         ] {
             *world.provider.lies.lock() = lies.clone();
             assert!(refused(world.sign_in("/").await), "{lies}");
+        }
+    });
+}
+
+#[test]
+fn a_console_below_a_path_returns_there_and_has_its_own_cookies() {
+    with_world(async |root| {
+        let (env, redirect_url) = (root.env.clone(), format!("{ORIGIN}/Kafka/eu{CALLBACK}"));
+        let settings = SignOnSettings { redirect_url, ..settings() };
+        let console = SignOn::new(&env, settings, Arc::new(Brokers(env.clone()))).unwrap();
+        let below = World { env, provider: Arc::clone(&root.provider), console };
+        let response = below.sign_in("/topics?q=1").await;
+        assert_eq!(location(&response), format!("{ORIGIN}/Kafka/eu/topics?q=1"));
+        let both =
+            [root.sign_in("/").await, response].map(|it| cookie(&it, "ottla_session").unwrap());
+        let both = both.join("; ");
+        for world in [root, &below] {
+            let headers = [("cookie", both.as_str()), ("origin", ORIGIN)];
+            assert_eq!(world.ask(Method::POST, "/api/topics", &headers).await.status, 200);
         }
     });
 }
