@@ -1,6 +1,6 @@
 //! The messages of a chat, in the format of the Chat Completions API, and the order they must have.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use crate::error::Error;
@@ -22,6 +22,7 @@ pub(super) enum Message {
 /// A message of the model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Reply {
+    #[serde(default, deserialize_with = "text_or_parts")]
     pub(super) content: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) tool_calls: Option<Vec<ToolCall>>,
@@ -54,6 +55,22 @@ pub(super) struct Function {
     pub(super) name: String,
     /// JSON, as text.
     pub(super) arguments: String,
+}
+
+/// Joins the text of content parts. Other parts, such as the model's reasoning, are not the answer.
+fn text_or_parts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    match Value::deserialize(deserializer)? {
+        Value::Null => Ok(None),
+        Value::String(text) => Ok(Some(text)),
+        Value::Array(parts) => {
+            let texts = parts.iter().filter_map(|part| match part["type"].as_str()? {
+                member @ ("text" | "refusal") => part[member].as_str(),
+                _ => None,
+            });
+            Ok(Some(texts.collect()))
+        }
+        _ => Err(serde::de::Error::custom("content is neither text nor a list of parts")),
+    }
 }
 
 impl Reply {

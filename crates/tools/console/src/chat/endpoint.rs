@@ -19,6 +19,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(180);
 const RESPONSE_BYTES_MAX: usize = 256 << 10;
 /// Characters of the endpoint's error message that users see.
 const ERROR_CHARS_MAX: usize = 600;
+const RETRIES_MAX: usize = 3;
+/// A user who would have to wait longer gets the error instead.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 const OPERATION: &str = "/chat/completions";
 
 /// The model that the console's assistant uses.
@@ -120,10 +123,17 @@ impl ChatEndpoint {
         let request = ClientRequest { method: Method::POST, target: path.clone(), headers, body };
         let tls = is_tls.then(|| tls::Connector::new(tls::Settings::new(|_| None)));
         let mut client = Client::new(env.clone(), host, *port, tls, RESPONSE_TIMEOUT);
-        let began = env.now();
-        let response = client.send(&request).await.map_err(|error| error.to_string());
-        let reply = response.and_then(|response| self.reply(&response, usage));
-        usage.count_request(reply.is_ok(), env.now().saturating_duration_since(began));
+        let mut retries = 0;
+        let reply = loop {
+            let began = env.now();
+            let response = client.send(&request).await.map_err(|error| error.to_string());
+            let pause = response.as_ref().ok().and_then(retry_after);
+            let reply = response.and_then(|response| self.reply(&response, usage));
+            usage.count_request(reply.is_ok(), env.now().saturating_duration_since(began));
+            let Some(pause) = pause.filter(|_| retries < RETRIES_MAX) else { break reply };
+            retries += 1;
+            env.sleep(pause).await;
+        };
         reply.map_err(|reason| {
             let reason: String = self.without_key(&reason).chars().take(ERROR_CHARS_MAX).collect();
             Error::new(502, format!("Model endpoint: {reason}"))
@@ -178,9 +188,60 @@ impl ChatEndpoint {
     }
 }
 
+/// The pause that a busy endpoint asks for. A 429 without one may be a spent budget.
+fn retry_after(response: &ClientResponse) -> Option<Duration> {
+    let seconds = response.headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()?;
+    let pause = Duration::try_from_secs_f64(seconds).ok()?;
+    (matches!(response.status, 429 | 503) && pause <= RETRY_AFTER_MAX).then_some(pause)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use super::*;
+
+    /// Rejects five requests, and then answers in content parts.
+    struct Busy(AtomicUsize);
+
+    impl web::Handler for Busy {
+        fn answer(&self, request: web::Request) -> web::Answering {
+            let status = if self.0.fetch_add(1, Ordering::Relaxed) < 5 { 429 } else { 200 };
+            let part = |kind: &str, text: &str| json!({"type": kind, "text": text});
+            let parts = [part("thinking", "hm"), part("text", "h"), part("text", "i")];
+            let body = json!({"choices": [{"message": {"content": parts}}]}).to_string();
+            Box::pin(async move {
+                request.body.read(1 << 16).await.unwrap();
+                let mut response = web::Response::new(status, JSON, body);
+                response.headers.insert(header::RETRY_AFTER, HeaderValue::from_static("2"));
+                response
+            })
+        }
+    }
+
+    #[test]
+    fn a_rate_limit_is_retried_a_few_times_and_content_parts_are_joined() {
+        let sim = env::Sim::new(1);
+        let node = sim.node("node");
+        sim.block_on(async {
+            let (options, env) = (env::ListenOptions::default(), node.start());
+            let port = env.network().bind(([0, 0, 0, 0], 80).into(), &options).unwrap();
+            let (listener, busy) = (port.listen().unwrap(), Arc::new(Busy(AtomicUsize::new(0))));
+            drop(
+                env.spawn(
+                    "model",
+                    web::serve(env.clone(), listener, web::Options::default(), busy),
+                ),
+            );
+            let (model, usage, began) =
+                (endpoint("http://localhost/v1"), Usage::default(), env.now());
+            let ask = || Box::pin(model.complete(&env, Vec::new(), Vec::new(), &usage));
+            assert!(ask().await.unwrap_err().message.contains("status 429"));
+            assert_eq!(ask().await.unwrap().content.as_deref(), Some("hi"));
+            assert!(env.now().saturating_duration_since(began) >= Duration::from_secs(8));
+        });
+    }
 
     fn endpoint(url: &str) -> ChatEndpoint {
         ChatEndpoint::new(url, "m", "sk-secret").unwrap().unwrap()
