@@ -20,7 +20,7 @@ use crate::transcript;
 const NOBODY: (&str, u16) = ("127.0.0.1", 1);
 
 /// Runs `work` with a console in front of a node with these settings.
-fn with_console<T>(
+pub(crate) fn with_console<T>(
     settings: &[(&str, &str)],
     work: impl AsyncFnOnce(&Console, &client_core::Cluster) -> T,
 ) -> T {
@@ -40,7 +40,7 @@ fn with_console<T>(
 }
 
 /// A console of a cluster without anything beside it.
-fn shown(cluster: &client_core::Cluster) -> Settings {
+pub(crate) fn shown(cluster: &client_core::Cluster) -> Settings {
     let nobody = || (NOBODY.0.to_owned(), NOBODY.1);
     Settings {
         bootstrap_servers: cluster.config().bootstrap_servers.clone(),
@@ -56,11 +56,13 @@ fn shown(cluster: &client_core::Cluster) -> Settings {
         chat: None,
         node_id: None,
         cluster_name: None,
+        is_read_only: false,
+        client_listener: None,
     }
 }
 
 /// The body of an answer with status 200.
-async fn json(console: &Console, request: &str, body: &str) -> Value {
+pub(crate) async fn json(console: &Console, request: &str, body: &str) -> Value {
     let answer = transcript::ask(console, request, body).await;
     let body = answer.strip_prefix("200 ").unwrap_or_else(|| panic!("{request}: {answer}"));
     serde_json::from_str(body).expect("JSON")
@@ -612,7 +614,7 @@ fn a_node_shows_itself_and_its_connectors() {
         String::from_utf8_lossy(&asked[..count]).into_owned()
     });
     let ask = |path| get(&node, path);
-    assert!(ask("/topics/any").contains("<script type=\"module\" src=\"/app.js\">"));
+    assert!(ask("/topics/any").contains("<script type=\"module\" src=\"../app.js\">"));
     assert!(ask("/api/connect/connectors").ends_with("[\"lines\"]"));
     assert!(answering.join().expect("no panic").starts_with("GET /connectors HTTP/1.1"));
 }

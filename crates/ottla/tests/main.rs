@@ -4,6 +4,7 @@ mod amqp;
 mod connect;
 mod connect_outages;
 mod console;
+mod console_actions;
 mod container;
 mod dev;
 mod doctor;

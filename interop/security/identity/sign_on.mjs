@@ -26,7 +26,7 @@ async function signIn(user, path) {
 const status = (page, path) => page.evaluate(async (to) => (await fetch(to)).status, path);
 
 async function grantToSupport(admin) {
-  await admin.getByRole("button", { name: "Grant role" }).click();
+  await admin.getByRole("button", { name: "Grant role" }).first().click();
   await admin.getByLabel("Principal").fill("Group:support");
   await admin.getByLabel("Name or prefix").fill("billing.");
   await admin.getByRole("button", { name: "Grant", exact: true }).click();

@@ -357,6 +357,7 @@ pub(super) const STEPS: &[Step] = &[
     suite("console-operations", "console/test_operations.py", "console backup mirror").takes(2),
     suite("console-sql", "console/test_sql_page.py", "console sql-server").takes(2),
     suite("time-lag", "console/test_time_lag.py", "console client-core node").takes(2),
+    suite("console-actions", "console/test_actions.py", "console"),
     suite("console-tables", "console/test_tables.py", "console lakehouse"),
     suite("jmx-exporter", "console/test_jmx_exporter.py -k same_series", "jmx-exporter metrics").takes(2),
     suite("prometheus", "console/test_prometheus.py", "metrics deploy/ node").takes(2),

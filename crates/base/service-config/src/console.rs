@@ -1,6 +1,6 @@
 //! The settings of the console.
 
-use config::setting::{Setting, long, password, string};
+use config::setting::{Setting, boolean, long, password, string};
 use config::{Password, typed};
 
 typed! {
@@ -11,6 +11,7 @@ typed! {
         assistant_url: String = "console.assistant.url",
         cluster_name: String = "console.cluster.name",
         connect_url: String = "console.connect.url",
+        read_only: bool = "console.read.only",
         sql_url: String = "console.sql.url",
     }
 }
@@ -75,6 +76,10 @@ pub(crate) const ROWS: &[Setting] = &[
         .own()
         .works()
         .doc("Password of that truststore."),
+    boolean("console.read.only", false).own().works().doc(
+        "Whether this node's console rejects all changes, whatever the user's permissions. This \
+         covers its API, its SQL editor and AI agents, but no other port.",
+    ),
     string("console.sql.url", "http://localhost:8088").own().works().doc(
         "SQL server used by the console, as `http://host:port`. Unless it is set, the console uses \
          the node's own.",

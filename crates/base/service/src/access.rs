@@ -3,8 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use client_core::new_user::ClientListener;
 use client_core::{ClientConfig, Security, UserLogins};
-use config::endpoint::{Endpoint, SecurityProtocol};
+use config::endpoint::{Endpoint, HostPort, SecurityProtocol};
 use config::{ServerConfig, StaticConfig, Value};
 use env::Env;
 use node::http_address::resolve_any;
@@ -45,6 +46,38 @@ impl Access {
         let (Self::Open(own) | Self::Users { own, .. }) = &mut self;
         own.node_id = Some(config.node.node_id);
         self
+    }
+
+    /// The advertised listener at which a user with a SCRAM password connects: that of
+    /// `authentication.listener.name`, or else preferably not the inter-broker one.
+    pub async fn client_listener(host: Host<'_>) -> Option<ClientListener> {
+        let Host { env, config, addresses, .. } = host;
+        let mut all: Vec<&Endpoint> = config.listeners.advertised.iter().collect();
+        all.retain(|it| {
+            it.protocol.uses_sasl()
+                && !config.listeners.is_controller(&it.listener)
+                && enabled_mechanisms(config, &it.listener).contains(&"SCRAM-SHA-512")
+        });
+        let named = config.text_of("authentication.listener.name");
+        let endpoint = all.into_iter().min_by_key(|it| {
+            (!it.listener.eq_ignore_ascii_case(named), it.listener == config.listeners.inter_broker)
+        })?;
+        let host = match &endpoint.host {
+            Some(host) if !host.is_empty() => host.clone(),
+            _ => env.network().own_name().await,
+        };
+        let port = match endpoint.port {
+            0 => addresses.iter().find(|it| it.0 == endpoint.listener)?.1.port(),
+            port => port,
+        };
+        let (statics, name) = (config.static_config(), "ssl.truststore.certificates");
+        let own = format!("listener.name.{}.{name}", endpoint.listener.to_lowercase());
+        let authority = statics.get(&own).or_else(|| statics.get(name));
+        Some(ClientListener::new(
+            HostPort { host, port }.to_string(),
+            endpoint.protocol.name(),
+            authority,
+        ))
     }
 
     /// Of a program by itself, as its settings that begin with `prefix` say.

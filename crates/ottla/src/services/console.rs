@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use client_core::new_user::ClientListener;
 use client_core::{ClientConfig, Cluster, Security, UserLogin, Users};
 use config::endpoint::HostPort;
 use config::{Password, ServerConfig, StaticConfig};
@@ -92,6 +93,9 @@ pub struct ConsoleArguments {
     /// The cluster's name in the header. The default is its address.
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
+    /// Rejects all changes, whatever the client's permissions.
+    #[arg(long)]
+    pub read_only: bool,
 }
 
 /// The host and port of another server.
@@ -127,6 +131,11 @@ impl ClusterArguments {
         let of_chat =
             |name| properties.get(&format!("console.assistant.{name}")).unwrap_or_default();
         let chat = ChatEndpoint::new(of_chat("url"), of_chat("model"), of_chat("api.key"));
+        let has_scram = properties.get("sasl.mechanism") == Some("SCRAM-SHA-512");
+        let client_listener = properties.get("security.protocol").filter(|_| has_scram).map(|it| {
+            let authority = properties.get("ssl.truststore.certificates");
+            ClientListener::new(self.bootstrap_server.clone(), it, authority)
+        });
         Ok(Settings {
             bootstrap_servers: client.bootstrap_servers,
             security,
@@ -141,6 +150,8 @@ impl ClusterArguments {
             chat: chat.map_err(|error| unfit(error.to_string()))?,
             node_id: None,
             cluster_name: None,
+            is_read_only: false,
+            client_listener,
         })
     }
 }
@@ -151,7 +162,8 @@ impl ClusterArguments {
 /// Why it did not start.
 pub fn run(arguments: &ConsoleArguments) -> Result<(), StartError> {
     let (folder, cluster_name) = (arguments.data.clone(), arguments.name.clone());
-    let settings = Settings { folder, cluster_name, ..arguments.cluster.begin()? };
+    let is_read_only = arguments.read_only;
+    let settings = Settings { folder, cluster_name, is_read_only, ..arguments.cluster.begin()? };
     let listeners: Vec<String> = arguments.listeners.split(',').map(str::to_owned).collect();
     run_alone(|env| async move {
         if let Some(folder) = &settings.folder {
@@ -193,6 +205,7 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
     let key = configured.assistant_api_key.as_ref().map_or("", Password::reveal);
     let chat = ChatEndpoint::new(&configured.assistant_url, &configured.assistant_model, key);
     let chat = chat.map_err(start_error)?;
+    let client_listener = Box::pin(Access::client_listener(host)).await;
     let open = |client: ClientConfig, login: Option<Authorization>| {
         let mut schema_registry = schemas_here(config, schemas);
         schema_registry.credentials.clone_from(&login);
@@ -211,6 +224,8 @@ async fn start(host: Host<'_>, running: &mut Running) -> Result<(), StartError> 
             chat,
             node_id: Some(config.node.node_id),
             cluster_name: (!name.is_empty()).then(|| name.clone()),
+            is_read_only: configured.read_only,
+            client_listener,
         };
         Console::new(&own, settings)
     };

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use client_core::new_user::ClientListener;
 use client_core::{ClientConfig, Cluster, Producer, ProducerConfig};
 use env::Env;
 use schema_client::SchemaRegistry;
@@ -20,7 +21,7 @@ use crate::connectors::{Connector, Connectors};
 use crate::error::Error;
 use crate::operations::{BackupLocation, Operations};
 use crate::problems::Problems;
-use crate::routes::{ROUTES, schemas};
+use crate::routes::{ROUTES, only_reads, schemas};
 use crate::sampler::Keeper;
 use crate::survey::{ClusterSnapshot, Survey};
 use crate::writers::Writers;
@@ -55,6 +56,10 @@ pub struct Settings {
     pub audit_topic: Option<String>,
     /// The cluster's name in the header.
     pub cluster_name: Option<String>,
+    /// Whether every change is rejected, whatever the user's permissions.
+    pub is_read_only: bool,
+    /// Where a new user connects, if a listener with SCRAM is known.
+    pub client_listener: Option<ClientListener>,
 }
 
 /// The console. It connects to its cluster with the first request.
@@ -302,6 +307,9 @@ impl Console {
         if path == ["api", "openapi.json"] {
             let text = describe("Ottla Console", JSON, &ROUTES, schemas());
             return Ok(Response::new(200, JSON, text));
+        }
+        if self.settings().is_read_only && !only_reads(request.method.as_str(), &path) {
+            return Err(Error::read_only());
         }
         // The APIs of other servers have paths of any length.
         if let Some(server) = path.get(1).and_then(|name| other::Server::named(name)) {

@@ -25,6 +25,10 @@ impl Error {
         Self::new(403, format!("{what} is not available to tenants"))
     }
 
+    pub(crate) fn read_only() -> Self {
+        Self::new(403, "This console is read-only")
+    }
+
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self::new(404, message)
     }

@@ -51,6 +51,12 @@ pub(crate) fn file(path: &[String], request: &Request) -> Result<Response, Error
     let named = path.first().filter(|_| path.len() == 1).and_then(|name| find(name));
     let at = named.or_else(|| find(INDEX)).ok_or_else(|| Error::not_found("no such file"))?;
     let (name, content) = FILES[at];
+    if name == INDEX {
+        // A reverse proxy may have removed the start of the path, so the page's URLs are relative.
+        let up = "../".repeat(request.path.matches('/').count().saturating_sub(1));
+        let html = String::from_utf8_lossy(content).replace("=\"/", &format!("=\"{up}"));
+        return Ok(Response::new(200, content_type(name), html));
+    }
     let accepted = request.header("accept-encoding").unwrap_or_default();
     if !accepted.contains("gzip") {
         return Ok(Response::new(200, content_type(name), Bytes::from_static(content)));

@@ -7,6 +7,8 @@ use client_core::ConsumedRecord;
 use schema_client::{Decoded, Format, Part, Style};
 use serde::Serialize;
 use serde::de::IgnoredAny;
+use wire::shape::{Pair, key_json};
+use wire::stored::{group, share, txn};
 
 /// What bytes hold, as text.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -58,6 +60,12 @@ impl<'a> Decoder<'a> {
         bytes_max: usize,
     ) -> Shown {
         let bytes = if part == Part::Key { &record.key } else { &record.value };
+        if let Some(types) = coordinator_types(&record.topic) {
+            let Some(text) = coordinator_json(types, record, part) else {
+                return without_schema(bytes.as_ref(), bytes_max);
+            };
+            return Shown { kind: "json", text, ..Shown::default() }.cut(bytes.as_ref(), bytes_max);
+        }
         let decoded = match bytes {
             Some(bytes) if bytes.len() <= DECODED_BYTES_MAX => {
                 self.0.decode(&record.topic, part, bytes, &record.headers).await
@@ -85,9 +93,28 @@ impl<'a> Decoder<'a> {
     }
 }
 
+/// The record types of a coordinator's topic. Their first bytes only look like a schema ID.
+fn coordinator_types(topic: &str) -> Option<&'static [Pair]> {
+    match topic {
+        system_topics::CONSUMER_OFFSETS => Some(group::SHAPES),
+        system_topics::TRANSACTION_STATE => Some(txn::SHAPES),
+        system_topics::SHARE_GROUP_STATE => Some(share::SHAPES),
+        _ => None,
+    }
+}
+
+fn coordinator_json(types: &[Pair], record: &ConsumedRecord, part: Part) -> Option<String> {
+    let (pair, key) = key_json(types, record.key.as_ref()?).ok()?.ok()?;
+    if part == Part::Key {
+        return Some(format!("{{\"type\":{},\"data\":{key}}}", pair.record_type));
+    }
+    let (version, value) = pair.value_json(record.value.as_ref()?).ok()?;
+    Some(format!("{{\"version\":{version},\"data\":{value}}}"))
+}
+
 impl Shown {
     pub(crate) fn is_json(&self) -> bool {
-        self.kind == "json" || self.schema_id.is_some()
+        matches!(self.kind, "json" | "protobuf") || self.schema_id.is_some()
     }
 
     pub(crate) fn cut(mut self, bytes: Option<&Bytes>, bytes_max: usize) -> Self {
@@ -108,7 +135,7 @@ pub(crate) fn without_schema(bytes: Option<&Bytes>, bytes_max: usize) -> Shown {
 }
 
 /// Whether text has no control characters besides white space and the color codes of log lines.
-fn is_readable(text: &str) -> bool {
+pub(crate) fn is_readable(text: &str) -> bool {
     let is_color = |rest: &str| {
         let parameters = rest.strip_prefix("\x1b[").unwrap_or_default();
         parameters.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').starts_with('m')

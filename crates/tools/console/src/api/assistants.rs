@@ -10,9 +10,10 @@ use crate::chat::ChatEndpoint;
 use crate::error::Error;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
+    let is_writable = !call.console.settings().is_read_only;
     answer(&json!({
-        "may_change": call.console.keeper().may_assistants_change().await,
-        "may_decide": has(&call, Right::AlterConfigs).await?,
+        "may_change": is_writable && call.console.keeper().may_assistants_change().await,
+        "may_decide": is_writable && has(&call, Right::AlterConfigs).await?,
         "chat": call.console.settings().chat.as_ref().map(ChatEndpoint::describe),
     }))
 }

@@ -66,7 +66,7 @@ pub(crate) async fn may_describe(cluster: &Cluster) -> bool {
     cluster.own_cluster_operations().await.ok().is_none_or(|bits| allows(bits, Operation::Describe))
 }
 
-fn allows(operations: i32, operation: Operation) -> bool {
+pub(super) fn allows(operations: i32, operation: Operation) -> bool {
     operations == i32::MIN || operation.is_in(operations)
 }
 
@@ -93,6 +93,7 @@ pub(crate) async fn denied_topics(
 /// Tells the page which of its optional parts to load, or with `topic` whether the user may write to
 /// that topic. `*` stands for any topic.
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
+    let read_only = call.console.settings().is_read_only;
     if let Some(topic) = call.query.get("topic").map(Str::copy_from) {
         let topics: Vec<Str> = if topic.as_str() == "*" {
             let all = call.cluster().metadata(None).await?.topics;
@@ -102,9 +103,11 @@ pub(crate) async fn show(call: Call) -> Result<Response, Error> {
         };
         let count = topics.len();
         let denied = denied_topics(call.cluster(), Operation::Write, topics).await;
-        return answer(&json!({"write": denied.len() < count}));
+        return answer(&json!({"write": !read_only && denied.len() < count}));
     }
     let describe = may_describe(call.cluster()).await;
     let describe_configs = has(&call, Right::DescribeConfigs).await.unwrap_or(true);
-    answer(&json!({"describe": describe, "describe_configs": describe_configs}))
+    answer(
+        &json!({"describe": describe, "describe_configs": describe_configs, "read_only": read_only}),
+    )
 }

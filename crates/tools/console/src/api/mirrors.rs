@@ -7,7 +7,7 @@ use crate::call::{Call, json as answer};
 use crate::error::Error;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
-    let view = call.console.survey().latest().await?;
+    let view = call.console.survey().latest_complete().await?;
     let snapshot = &view.snapshot;
     answer(&json!({
         "time_ms": snapshot.time_ms,

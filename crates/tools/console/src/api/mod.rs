@@ -14,6 +14,7 @@ pub(crate) mod history;
 pub(crate) mod metrics;
 pub(crate) mod mirrors;
 pub(crate) mod moves;
+pub(crate) mod new_user;
 pub(crate) mod other;
 pub(crate) mod overview;
 pub(crate) mod policies;

@@ -23,6 +23,8 @@ struct Change {
     /// Purges the dead letters instead of the queue.
     #[serde(default)]
     dead_letters: bool,
+    /// Redrives only the dead letters with these partitions and offsets.
+    only: Option<Vec<(i32, i64)>>,
 }
 
 #[derive(Deserialize)]
@@ -86,19 +88,26 @@ pub(crate) async fn peek(call: Call) -> Result<Response, Error> {
 }
 
 pub(crate) async fn redrive(mut call: Call) -> Result<Response, Error> {
-    let (Change { preview, .. }, admin) = (call.json().await?, call.admin());
+    let (Change { preview, only, .. }, admin) = (call.json().await?, call.admin());
     let queue = queue_admin::describe(&admin, &group_id(&call)).await?;
-    let plan = Redrive::plan(&admin, &queue, None).await?;
+    let plan = match &only {
+        Some(only) => Redrive::plan_selected(&admin, &queue, only).await?,
+        None => Redrive::plan(&admin, &queue, None).await?,
+    };
     let records = if preview { plan.records.unsigned_abs() } else { plan.execute(&admin).await? };
     answer(&json!({
         "is_done": !preview,
         "records": records,
+        "renumbered": plan.renumbered,
         "has_shared_topics": plan.has_shared_topics,
     }))
 }
 
 pub(crate) async fn purge(mut call: Call) -> Result<Response, Error> {
-    let (Change { preview, dead_letters }, admin) = (call.json().await?, call.admin());
+    let (Change { preview, dead_letters, only }, admin) = (call.json().await?, call.admin());
+    if only.is_some() {
+        return Err(Error::bad_request("a purge cannot select records"));
+    }
     let queue = queue_admin::describe(&admin, &group_id(&call)).await?;
     let plan = if dead_letters {
         Purge::plan_dead_letters(&admin, &queue).await?

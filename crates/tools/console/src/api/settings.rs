@@ -14,7 +14,7 @@ use wire::messages::describe_configs_response::DescribeConfigsResourceResult;
 use crate::call::{Call, json as answer};
 use crate::error::Error;
 
-const BROKER_RESOURCE: i8 = 4;
+pub(super) const BROKER_RESOURCE: i8 = 4;
 
 /// Where a value comes from, in Kafka's numbers.
 fn source(code: i8) -> &'static str {

@@ -256,6 +256,9 @@ impl<'a> Run<'a> {
 /// Responds with a line of JSON per result, column list, row and message, until the script ends.
 pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     let (script, session): (Script, _) = (call.json().await?, session(&call.console)?);
+    if call.console.settings().is_read_only && !only_reads(&script.sql) {
+        return Err(Error::read_only());
+    }
     let lines = BodyStream::made_by(|lines| async move {
         // This future is dropped with the receiver.
         let send = async |line: String| _ = lines.send((line + "\n").into()).await;
@@ -272,13 +275,17 @@ pub(crate) async fn stream(mut call: Call) -> Result<Response, Error> {
     Ok(Response::new(200, "application/x-ndjson", lines))
 }
 
+fn only_reads(sql: &str) -> bool {
+    let script = split(sql);
+    let statements = script.statements.iter().chain(&script.rest);
+    let mut first_words = statements.filter_map(|it| tokenize(it.text).next());
+    first_words.all(|first| READING.iter().any(|word| first.is(word)))
+}
+
 /// Runs statements that change nothing, and responds with what they give within a time and a limit.
 pub(crate) async fn query(call: Call) -> Result<Response, Error> {
     let sql = call.query.get("sql").unwrap_or_default();
-    let script = split(sql);
-    let mut first_words =
-        script.statements.iter().chain(&script.rest).filter_map(|it| tokenize(it.text).next());
-    if first_words.any(|first| !READING.iter().any(|word| first.is(word))) {
+    if !only_reads(sql) {
         return Err(Error::bad_request(format!(
             "only these statements are read-only: {}",
             READING.join(", ")

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::survey::storage::Backups;
 
 pub(crate) async fn show(call: Call) -> Result<Response, Error> {
-    let view = call.console.survey().latest().await?;
+    let view = call.console.survey().latest_complete().await?;
     let list = call.console.problems().await;
     let snapshot = &view.snapshot;
     let topics = snapshot.storage.remote.iter().filter_map(|(name, remote)| {

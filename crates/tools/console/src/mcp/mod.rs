@@ -124,7 +124,9 @@ fn server() -> Value {
 
 /// Whether the operator allows tools that change the cluster.
 pub(crate) async fn may_change(console: &Console) -> bool {
-    console.settings().assistants_may_change || console.keeper().may_assistants_change().await
+    let settings = console.settings();
+    !settings.is_read_only
+        && (settings.assistants_may_change || console.keeper().may_assistants_change().await)
 }
 
 /// The console as an assistant of one user uses it.

@@ -36,6 +36,13 @@ fn record_data() -> Value {
     })
 }
 
+fn positions() -> Value {
+    json!({
+        "description": "pairs of partition and offset",
+        "type": "array", "items": {"type": "array", "items": {"type": "integer"}},
+    })
+}
+
 fn reset_target() -> Value {
     let integer = json!({"type": "integer"});
     json!({
@@ -83,6 +90,7 @@ fn resource_schemas() -> Value {
             json!({"principal": text, "permission": text, "operation": text, "resource": text,
                    "name": text, "pattern": text, "host": text}),
         ),
+        "NewUser": object(&["name"], json!({"name": text, "password": text, "prefixes": {"type": "array", "items": text}})),
         "Password": object(&["password"], json!({"password": text})),
         "RoleAssignment": object(
             &["principal", "role"],
@@ -114,15 +122,12 @@ fn resource_schemas() -> Value {
             "messages": {"type": "array", "items": {"type": "object"}}, "question": text,
             "decision": object(&["id", "approved"], json!({"id": text, "approved": {"type": "boolean"}})),
         })),
-        "RecordList": object(&["records"], json!({"records": {
-            "description": "pairs of partition and offset",
-            "type": "array", "items": {"type": "array", "items": integer},
-        }})),
+        "RecordList": object(&["records"], json!({"records": positions()})),
         "SqlScript": object(&["sql"], json!({"sql": text, "from_beginning": {"type": "boolean"}})),
         "NewQueue": object(&["name"], json!({"name": text, "partitions": integer, "max_attempts": integer})),
-        "QueueChange": object(&[], json!({"preview": flag, "dead_letters": flag})),
+        "QueueChange": object(&[], json!({"preview": flag, "dead_letters": flag, "only": positions()})),
         "TableResume": object(&[], json!({"skip": flag, "take_over": flag, "rebuild": flag})),
-        "ResendRequest": object(&[], json!({"topic": text})),
+        "ResendRequest": object(&[], json!({"topic": text, "tombstone": flag})),
         "OffsetReset": object(&["to"], json!({
             "to": reset_target(), "topic": text, "partition": integer, "preview": {"type": "boolean"},
         })),

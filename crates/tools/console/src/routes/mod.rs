@@ -36,6 +36,17 @@ pub(crate) static ROUTES: LazyLock<Vec<Route<Action>>> = LazyLock::new(|| {
     areas.into_iter().flatten().map(|route| Route { ..*route }).collect()
 });
 
+/// Whether a read-only console serves a request. Any method but GET counts as a change unless it is
+/// listed here. SQL checks each statement, and the assistant's tools call this API.
+pub(crate) fn only_reads(method: &str, path: &[String]) -> bool {
+    let path: Vec<&str> = path.iter().skip(1).map(String::as_str).collect();
+    matches!(
+        (method, path.as_slice()),
+        ("GET" | "HEAD", _)
+            | ("POST", ["topics", _, "export"] | ["sql", "stream"] | ["assistants", "chat"])
+    )
+}
+
 const FAILS: &[u16] = &[400, 403, 404, 409, 502, 503, 504];
 
 pub(crate) const fn get(

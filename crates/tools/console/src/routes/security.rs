@@ -3,7 +3,7 @@
 use web::api::Route;
 
 use super::{change, get};
-use crate::api::{access, audit, authorization, roles, tenants};
+use crate::api::{access, audit, authorization, new_user, roles, tenants};
 use crate::call::Action;
 
 pub(super) const ROUTES: &[Route<Action>] = &[
@@ -47,6 +47,13 @@ pub(super) const ROUTES: &[Route<Action>] = &[
         "/api/session",
         |_| Box::pin(async { roles::session() }),
         "Show the user of single sign-on",
+    ),
+    change(
+        ("POST", "/api/access/users"),
+        |call| Box::pin(new_user::create(call)),
+        "Create a SCRAM user with ACLs on prefixes, and get its client settings",
+        Some("NewUser"),
+        "Response",
     ),
     change(
         ("PUT", "/api/access/users/{user}"),

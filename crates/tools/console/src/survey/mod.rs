@@ -104,10 +104,19 @@ impl Survey {
     /// # Errors
     /// The cluster was never reached.
     pub(crate) async fn latest(&self) -> Result<View, Error> {
+        self.recent(|_| true).await
+    }
+
+    /// The same, but not the first snapshot after a pause, which has only the names.
+    pub(crate) async fn latest_complete(&self) -> Result<View, Error> {
+        self.recent(ClusterSnapshot::is_complete).await
+    }
+
+    async fn recent(&self, suffices: fn(&ClusterSnapshot) -> bool) -> Result<View, Error> {
         let now = self.0.cluster.env().now();
         // The first snapshots may be older than what the clock can subtract.
         let oldest = now.checked_sub(AGE_MAX);
-        self.taken_since(oldest, |_| true).await
+        self.taken_since(oldest, suffices).await
     }
 
     /// A snapshot that shows what was just changed.

@@ -1,6 +1,7 @@
 // Asks the console's own API, and nothing else.
 
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import { urlOf } from "./address";
 
 export class Failure extends Error {
   constructor(
@@ -31,7 +32,7 @@ export async function request(method: string, path: string, body: unknown, signa
   }
   let response: Response;
   try {
-    response = await fetch(`/api/${path}`, init);
+    response = await fetch(urlOf(`/api/${path}`), init);
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Failure(0, "Cannot reach the console. Check that Ottla is still running.");

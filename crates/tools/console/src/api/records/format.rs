@@ -25,9 +25,11 @@ pub(super) enum Format {
     Uuid,
     Hex,
     Base64,
+    /// Without a schema.
+    Protobuf,
 }
 
-const FORMATS: [(&str, Format); 11] = [
+const FORMATS: [(&str, Format); 12] = [
     ("auto", Format::Auto),
     ("string", Format::String),
     ("latin1", Format::Latin1),
@@ -39,6 +41,7 @@ const FORMATS: [(&str, Format); 11] = [
     ("uuid", Format::Uuid),
     ("hex", Format::Hex),
     ("base64", Format::Base64),
+    ("protobuf", Format::Protobuf),
 ];
 
 /// The formats of the key and the value.
@@ -87,6 +90,7 @@ impl Format {
             }
             Self::Hex => hex::encode(bytes),
             Self::Base64 => STANDARD.encode(bytes),
+            Self::Protobuf => super::protobuf::to_json(bytes)?,
         })
     }
 }

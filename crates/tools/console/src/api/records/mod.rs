@@ -10,6 +10,7 @@ mod format;
 mod gap;
 mod hidden;
 mod one;
+mod protobuf;
 mod range;
 mod scan;
 

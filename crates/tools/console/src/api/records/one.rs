@@ -107,18 +107,58 @@ struct Copy {
     /// The same topic if it is left out.
     #[serde(default)]
     topic: Option<String>,
+    /// Leaves the value out.
+    #[serde(default)]
+    tombstone: bool,
+}
+
+/// Followed by `topic` and `partition`, these headers say where a dead letter came from.
+const ORIGIN_HEADERS: [&str; 4] = [
+    wire::queue::header::DEAD_LETTER_PREFIX,
+    "__connect.errors.",
+    "kafka_dlt-original-",
+    "x-original-",
+];
+
+/// The partition of `topic` that has or had this record. Hashing its key may give another one,
+/// because producers have different partitioners.
+fn partition_in(topic: &str, record: &ConsumedRecord) -> Option<i32> {
+    if record.topic.as_str() == topic {
+        return Some(record.partition);
+    }
+    let value = |name: String| {
+        record.headers.iter().rfind(|it| it.key == name.as_bytes())?.value.as_deref()
+    };
+    let mut prefixes = ORIGIN_HEADERS.into_iter();
+    let prefix = prefixes.find(|it| value(format!("{it}topic")) == Some(topic.as_bytes()))?;
+    match value(format!("{prefix}partition"))? {
+        // Spring writes a 32-bit integer.
+        &[0, a, b, c] => Some(i32::from_be_bytes([0, a, b, c])),
+        digits => str::from_utf8(digits).ok()?.parse().ok(),
+    }
 }
 
 /// Sends a record again, byte for byte; its time is now.
 pub(crate) async fn copy(mut call: Call) -> Result<Response, Error> {
-    let Copy { topic } = call.json().await?;
+    let Copy { topic, tombstone } = call.json().await?;
     let record = asked(&call).await?;
+    if tombstone && record.key.is_none() {
+        return Err(Error::bad_request("a tombstone needs a key, and this record has none"));
+    }
+    let topic = topic.map_or_else(|| record.topic.clone(), Str::from);
+    let mut partition = partition_in(&topic, &record);
+    if partition.is_some() && topic != record.topic {
+        // The topic may have been created again, with fewer partitions.
+        let existing = call.cluster().partitions(&topic, true).await?;
+        partition =
+            partition.filter(|index| existing.iter().any(|it| it.partition_index == *index));
+    }
     let copy = ProducerRecord {
-        topic: topic.map_or(record.topic, Str::from),
-        partition: None,
+        topic,
+        partition,
         timestamp: None,
         key: record.key,
-        value: record.value,
+        value: record.value.filter(|_| !tombstone),
         headers: record.headers,
     };
     let delivered = call.console.producer().send(copy).await?.settled().await?;

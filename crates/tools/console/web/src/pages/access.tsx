@@ -1,6 +1,8 @@
+import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Heading, lazy, Menu, Notice, plural, send, setQuery, Table, Tabs, Title, Trouble, useAddress, useData, useFilter, usePermission, Waiting } from "../ui";
+import { Button, type Column, Destroy, EmptyState, Filter, FormDialog, go, Heading, lazy, Menu, plural, send, setQuery, Table, Tabs, Title, Trouble, useAddress, useData, useFilter, usePermission, Waiting } from "../ui";
 import { type Acl, Acls } from "./acls";
+import { ClientSettings, type CreatedUser, NewUser, PASSWORD_LENGTH_MIN } from "./new-user";
 import { type Quota, Quotas } from "./quotas";
 import { type RoleList, Roles } from "./roles";
 import { type Tenant, Tenants } from "./tenants";
@@ -23,21 +25,18 @@ interface Access {
 
 const userPath = (name: string) => `access/users/${encodeURIComponent(name)}`;
 
-function NewUser({ user, users, onClose, onDone }: { user?: string; users: User[]; onClose: () => void; onDone: () => void }) {
-  const [name, setName] = useState(user ?? "");
+function NewPassword({ user, ...handlers }: { user: string; onClose: () => void; onDone: () => void }): JSX.Element {
   const [password, setPassword] = useState("");
   return (
-    <FormDialog title={user ? `Change the password of ${user}` : "Create user"} verb="Save" action={() => send("PUT", userPath(name), { password })} success={`Saved user ${name}`} onClose={onClose} onDone={onDone}>
-      {!user && <label>Username<input required autofocus autocomplete="off" value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>}
-      <label>Password<input required type="password" autofocus={Boolean(user)} autocomplete="new-password" value={password} onInput={(event) => setPassword(event.currentTarget.value)} /></label>
-      <p class="quiet">The user can authenticate with SCRAM-SHA-256 and SCRAM-SHA-512.</p>
-      {!user && users.some((known) => known.name === name) && <Notice tone="warn">This user exists; saving replaces the password.</Notice>}
+    <FormDialog title={`Change the password of ${user}`} verb="Save" action={() => send("PUT", userPath(user), { password })} success={`Saved user ${user}`} {...handlers}>
+      <label>Password<input required type="password" minLength={PASSWORD_LENGTH_MIN} autofocus autocomplete="new-password" value={password} onInput={(event) => setPassword(event.currentTarget.value)} /></label>
     </FormDialog>
   );
 }
 
 function Users({ users, rules, roles, reload }: Access & { reload: () => void }) {
   const ask = useAddress().query.get("ask");
+  const [created, setCreated] = useState<CreatedUser>();
   const shown = useFilter(users, ({ name }) => name);
   const close = () => setQuery({ ask: null });
   const handlers = { onClose: close, onDone: () => { close(); reload(); } };
@@ -64,16 +63,19 @@ function Users({ users, rules, roles, reload }: Access & { reload: () => void })
       ),
     },
   ];
-  const empty = users.length > 0 ? <EmptyState icon="search" title="No matching users" /> : <EmptyState icon="user" title="No SCRAM users">Users created here can authenticate on listeners that enable SASL/SCRAM.</EmptyState>;
+  const create = <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "user" })}>Create user</Button>;
+  const empty = users.length > 0 ? <EmptyState icon="search" title="No matching users" /> : <EmptyState icon="user" title="No SCRAM users" actions={create}>Users created here can authenticate on listeners that enable SASL/SCRAM.</EmptyState>;
   return (
     <>
+      {created && <div class="client-settings"><ClientSettings created={created} onClose={() => setCreated(undefined)} /></div>}
       <div class="tools">
         <Filter what="users" shown={shown.length} all={users.length} />
         <span class="spacer" />
-        <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "user" })}>Create user</Button>
+        {create}
       </div>
       <Table name="Users" columns={columns} rows={shown} id={({ name }) => name} sort="name" empty={empty} />
-      {(ask === "user" || changed) && <NewUser user={changed} users={users} {...handlers} />}
+      {ask === "user" && <NewUser hasAcls={rules !== null} onCreated={setCreated} {...handlers} />}
+      {changed && <NewPassword user={changed} {...handlers} />}
       {gone && <Destroy title="Delete user" name={gone} what="Deletes the user's password, ACLs, roles and quotas, closes its connections and expires its delegation tokens." verb="Delete user" action={() => send("DELETE", userPath(gone))} success={`Deleted user ${gone}`} {...handlers} />}
     </>
   );

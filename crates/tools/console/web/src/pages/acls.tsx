@@ -105,13 +105,14 @@ export function Acls({ acls, topic, reload }: { acls: Acl[] | null; topic?: stri
   const remove = async (): Promise<void> => {
     for (const acl of deleting ?? []) await send("DELETE", "access/rules", acl);
   };
-  const empty = acls.length > 0 ? <EmptyState icon="search" title="No matching ACLs" /> : <EmptyState icon="shield" title="No ACLs">Without ACLs only super users have access, unless allow.everyone.if.no.acl.found is set.</EmptyState>;
+  const create = <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "rule" })}>Create ACL</Button>;
+  const empty = acls.length > 0 ? <EmptyState icon="search" title="No matching ACLs" /> : <EmptyState icon="shield" title="No ACLs" actions={create}>Without ACLs only super users have access, unless allow.everyone.if.no.acl.found is set.</EmptyState>;
   return (
     <>
       <div class="tools">
         <Filter what="ACLs" shown={shown.length} all={acls.length} />
         <span class="spacer" />
-        <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "rule" })}>Create ACL</Button>
+        {create}
       </div>
       <Table name="ACLs" columns={columns((acl) => setDeleting([acl]))} rows={shown} id={key} sort="principal" empty={empty} bulk={(rows) => <Button icon="trash" variant="danger" onClick={() => setDeleting(rows)}>Delete</Button>} />
       {ask === "rule" && <CreateAcls topic={topic} onClose={close} onDone={close} />}

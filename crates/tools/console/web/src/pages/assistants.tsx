@@ -1,7 +1,7 @@
 // What AI agents and the chat assistant may do, and how to connect them.
 
 import { pretty } from "../json-value";
-import { Card, Command, Notice, Properties, send, useAction, useBootstrapServer, useData, Waiting } from "../ui";
+import { Card, Command, Notice, Properties, send, urlOf, useAction, useBootstrapServer, useData, Waiting } from "../ui";
 
 export interface Assistants {
   may_change: boolean;
@@ -30,7 +30,7 @@ export function AssistantsTab() {
       <div class="columns">
         <Card title="MCP server">
           <p>Connect an agent over HTTP:</p>
-          <Command text={`${location.origin}/mcp`} />
+          <Command text={urlOf("/mcp")} />
           <p>Or over standard input and output, on its own machine:</p>
           <Command text={program} />
         </Card>

@@ -132,7 +132,7 @@ export function Produce({ topic, partitions, template, onClose, onDone }: Produc
   const dropped = (template?.headers ?? []).filter((header) => !editable.includes(header)).map(([name]) => name);
   const [drafts, setDrafts] = useState<Record<Part, Draft>>();
   const [headers, setHeaders] = useState(editable.map(([name, { text }]): [string, string] => [name, text]));
-  const [partition, setPartition] = useState("");
+  const [partition, setPartition] = useState(template ? String(template.partition) : "");
   const [sent, setSent] = useState<{ partition: number; offset: number }>();
   const { run, isBusy, problem } = useAction();
   useLayoutEffect(() => void run(async () => {
@@ -167,10 +167,12 @@ export function Produce({ topic, partitions, template, onClose, onDone }: Produc
           <div class="produce-title">
             <b>Partition</b>
             <select aria-label="Target partition" value={partition} onChange={(event) => setPartition(event.currentTarget.value)}>
-              <option value="">Automatic (by key)</option>
+              <option value="">Automatic (Java's key hash)</option>
               {Array.from({ length: partitions }, (_, index) => <option key={index} value={String(index)}>{index}</option>)}
             </select>
           </div>
+          {template && partition === String(template.partition) && partitions > 1 && <p class="quiet">This is the original record's partition. Another key may belong in another one.</p>}
+          {drafts.value.format === "null" && partition === "" && partitions > 1 && <Notice tone="warn">A tombstone deletes a key only in its own partition, and clients such as librdkafka hash keys differently. To be sure, open a record with this key and choose Produce tombstone.</Notice>}
         </form>
       )}
     </SidePanel>

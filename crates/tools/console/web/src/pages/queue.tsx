@@ -42,6 +42,7 @@ function Records({ queue, isDead }: { queue: Queue; isDead: boolean }): JSX.Elem
     { id: "key", title: "Key", wide: true, show: ({ key }) => <span class="mono" title={key.text}>{key.text.slice(0, 30)}</span> },
     { id: "value", title: "Value", main: true, show: ({ value }) => <span class="mono" title={value.text}>{value.text}</span> },
   ];
+  if (isDead) columns.push({ id: "actions", title: "Actions", actions: true, show: ({ partition, offset }) => <Button small icon="reset" label={`Redrive ${partition}:${offset}`} onClick={() => setQuery({ ask: `redrive ${partition}:${offset}` })} /> });
   const [name, empty] = isDead ? ["Oldest dead letters", "No dead letters."] : ["Oldest records", "No unfinished records."];
   return (
     <Card title={name} flush>
@@ -67,12 +68,13 @@ function PushCard({ push: { url, principal, status } }: { push: Push }): JSX.Ele
   );
 }
 
-function Redrive({ queue: { name }, ...handlers }: DialogProps): JSX.Element {
+function Redrive({ queue: { name }, only, ...handlers }: DialogProps & { only: number[][] | undefined }): JSX.Element {
   const path = `${queuePath(name)}/redrive`;
-  const { preview, problem } = usePreview<{ records: number; has_shared_topics: boolean }>(path, {});
+  const { preview, problem } = usePreview<{ records: number; renumbered: number; has_shared_topics: boolean }>(path, { only });
   return (
-    <FormDialog title={`Redrive ${name}`} verb="Redrive" disabled={!preview?.records} action={() => send("POST", path, {})} success={`Moved the dead letters back into ${name}`} {...handlers}>
-      {preview && <p role="status">{plural(preview.records, "dead letter")} will move back into the queue, where their attempts start again.</p>}
+    <FormDialog title={`Redrive ${name}`} verb="Redrive" disabled={!preview?.records} action={() => send("POST", path, { only })} success={`Moved the dead ${only ? "letter" : "letters"} back into ${name}`} {...handlers}>
+      {preview && <p role="status">{plural(preview.records, "dead letter")} will move back into the queue, where {preview.records === 1 ? "its" : "their"} attempts start again.</p>}
+      {preview && preview.renumbered > 0 && <p class="quiet">{plural(preview.renumbered, "earlier dead letter")} will stay, at new offsets.</p>}
       {preview?.has_shared_topics && <Notice tone="warn">Other readers of the queue's topic also get them again.</Notice>}
       {problem && <Notice tone="bad">{problem}</Notice>}
     </FormDialog>
@@ -91,6 +93,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
   const { data: queue, error, reload } = useData<Queue>(queuePath(name), 3000);
   const above = <a href="/queues">Queues</a>;
   if (!queue) return <><Title above={above}><Heading text={name} /></Title><Waiting error={error} /></>;
+  const selected = /^redrive (\d+):(\d+)$/.exec(ask ?? "")?.slice(1).map(Number);
   const isDead = tab === "dead-letters";
   const status = queue.push?.status;
   const close = (): void => setQuery({ ask: null });
@@ -136,7 +139,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string | undefined
           </>
         )}
       </div>
-      {ask === "redrive" && <Redrive {...dialog} />}
+      {(ask === "redrive" || selected) && <Redrive {...dialog} only={selected && [selected]} />}
       {ask === "purge" && <Purge {...dialog} isDead={isDead} />}
     </>
   );

@@ -117,10 +117,11 @@ function AllQueues(): JSX.Element {
   const [isCreating, setCreating] = useState(false);
   const rows = data?.queues ?? [];
   const shown = useFilter(rows, ({ name, topics }) => `${name} ${topics.join(" ")}`);
-  const title = <Title><Heading text="Queues" /><Button variant="main" icon="plus" onClick={() => setCreating(true)}>Create queue</Button></Title>;
+  const create = <Button variant="main" icon="plus" onClick={() => setCreating(true)}>Create queue</Button>;
+  const title = <Title><Heading text="Queues" />{create}</Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   const empty = rows.length > 0 ? <EmptyState icon="search" title="No matching queues" /> : (
-    <EmptyState icon="queue" title="No queues yet" command="ottla queue create jobs">
+    <EmptyState icon="queue" title="No queues yet" actions={create} command="ottla queue create jobs">
       A queue is a topic with a share group: each record goes to one consumer, with retries and dead letters.
     </EmptyState>
   );

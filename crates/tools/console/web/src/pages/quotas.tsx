@@ -60,10 +60,11 @@ export function Quotas({ quotas, reload }: { quotas: Quota[]; reload: () => void
     ...LIMITS.map(({ name, title, show }, at): Column<Quota> => ({ id: name, title, number: true, wide: at > 1, by: ({ values }) => values[name] ?? Infinity, show: ({ values }) => (values[name] === undefined ? "–" : show(values[name])) })),
     { id: "actions", title: "Actions", actions: true, show: (quota) => <Button icon="edit" variant="plain" small label={`Edit the quota of ${describe(quota)}`} onClick={() => setEditing({ quota })} /> },
   ];
+  const create = <Button icon="plus" variant="main" onClick={() => setEditing({})}>Create quota</Button>;
   return (
     <>
-      <div class="tools"><span class="spacer" /><Button icon="plus" variant="main" onClick={() => setEditing({})}>Create quota</Button></div>
-      <Table name="Quotas" columns={columns} rows={quotas} id={describe} sort="entity" onRowClick={(quota) => setEditing({ quota })} empty={<EmptyState icon="gauge" title="No quotas">A quota throttles a user, client ID or IP address, so that it cannot starve the others.</EmptyState>} />
+      <div class="tools"><span class="spacer" />{create}</div>
+      <Table name="Quotas" columns={columns} rows={quotas} id={describe} sort="entity" onRowClick={(quota) => setEditing({ quota })} empty={<EmptyState icon="gauge" title="No quotas" actions={create}>A quota throttles a user, client ID or IP address, so that it cannot starve the others.</EmptyState>} />
       {editing && <EditQuota quota={editing.quota} onClose={close} onDone={() => { close(); reload(); }} />}
     </>
   );

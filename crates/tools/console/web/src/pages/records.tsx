@@ -80,14 +80,14 @@ function OpenTransaction({ topic, hidden: { records, transaction } }: { topic: s
   );
 }
 
-function NoRecords({ topic, scan: { end }, view }: { topic: string; scan: Scan; view: View }): JSX.Element | null {
+function NoRecords({ topic, scan: { end }, view, action }: { topic: string; scan: Scan; view: View; action: JSX.Element | false }): JSX.Element | null {
   if (!end && view.from === "live") return <EmptyState icon="activity" title="Waiting for new records">They appear here as they are produced.</EmptyState>;
   if (end?.reason !== "end") return null;
   if (view.isNarrowed) {
     return <EmptyState icon="search" title="No matching records" actions={<Button onClick={() => setQuery({ search: null, filter: null, until: null })}>Clear filters</Button>}>The scan reached the end of the topic.</EmptyState>;
   }
   if (view.from === "time" || view.from === "offset" || view.query.has("partition")) return <EmptyState icon="records" title="No records in this range" />;
-  return <EmptyState icon="records" title="This topic has no records" command={`ottla record write ${topic} "hello"`}>Produce the first one here, or from a terminal.</EmptyState>;
+  return <EmptyState icon="records" title="This topic has no records" actions={action} command={`ottla record write ${topic} "hello"`}>Produce the first one here, or from a terminal.</EmptyState>;
 }
 
 export function Records({ topic, partitions }: { topic: string; partitions: number }): JSX.Element {
@@ -131,6 +131,7 @@ export function Records({ topic, partitions }: { topic: string; partitions: numb
     setQuery({ search });
     refresh();
   };
+  const produceButton = mayWrite && <Button icon="producer" variant="main" onClick={() => produce()}>Produce record</Button>;
   const [linkedPartition = "", linkedOffset = ""] = (linked ?? "").split("-");
   return (
     <div class="browser">
@@ -141,7 +142,7 @@ export function Records({ topic, partitions }: { topic: string; partitions: numb
           <Button icon="filter" onClick={() => setEditing(view.filters.length)}>Filter</Button>
           {scan.end ? <Button key="refresh" icon="refresh" label="Refresh" submit /> : <Button key="stop" icon="stop" label="Stop" onClick={scan.stop} />}
         </form>
-        {mayWrite && <Button icon="producer" variant="main" onClick={() => produce()}>Produce record</Button>}
+        {produceButton}
       </div>
       <Filters view={view} paths={paths} editing={editing} onEdit={setEditing} />
       {scan.end?.reason === "error" && <Notice tone="bad">{scan.end.message}</Notice>}
@@ -164,7 +165,7 @@ export function Records({ topic, partitions }: { topic: string; partitions: numb
           <Display view={view} paths={paths} />
           <Button icon="download" variant="plain" small disabled={records.length === 0} onClick={() => setQuery({ export: "1" })}>Export</Button>
         </div>
-        {records.length > 0 ? <RecordTable topic={topic} records={records} open={open} view={view} onEdit={mayWrite ? produce : undefined} /> : <NoRecords topic={topic} scan={scan} view={view} />}
+        {records.length > 0 ? <RecordTable topic={topic} records={records} open={open} view={view} onEdit={mayWrite ? produce : undefined} /> : <NoRecords action={produceButton} topic={topic} scan={scan} view={view} />}
         {scan.end?.reason === "limit" && (
           <div class="records-more">
             {view.limit < LIMIT_MAX ? <Button onClick={() => setQuery({ limit: String(Math.min(LIMIT_MAX, view.limit * 4)) })}>Load more</Button> : <span class="quiet">The list ends here. Narrow the range, or export all matching records.</span>}

@@ -83,13 +83,14 @@ export function Roles({ roles: { predefined, assignments }, reload }: { roles: R
     reload();
   };
   const revoke = ({ principal, role, scope }: Assignment): Promise<void> => send("DELETE", "access/roles", { principal, role, scope });
-  const empty = assignments.length > 0 ? <EmptyState icon="search" title="No matching roles" /> : <EmptyState icon="key" title="No roles granted">A role gives a user, or a group from LDAP or OIDC, a set of ACLs.</EmptyState>;
+  const create = <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "grant" })}>Grant role</Button>;
+  const empty = assignments.length > 0 ? <EmptyState icon="search" title="No matching roles" /> : <EmptyState icon="key" title="No roles granted" actions={create}>A role gives a user, or a group from LDAP or OIDC, a set of ACLs.</EmptyState>;
   return (
     <>
       <div class="tools">
         <Filter what="roles" shown={shown.length} all={assignments.length} />
         <span class="spacer" />
-        <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "grant" })}>Grant role</Button>
+        {create}
       </div>
       <Table name="Roles" columns={columns(setRevoking)} rows={shown} id={key} sort="principal" empty={empty} />
       {ask === "grant" && <Grant predefined={predefined} onClose={close} />}

@@ -1,4 +1,5 @@
 import "./topics.css";
+import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Button, EmptyState, Filter, FormDialog, Notice, Prose, send, setQuery, Tag, toast, Trouble, useAction, useAddress, useData, useFilter, Waiting } from "../ui";
 import { COMMON_TOPIC_CONFIGS, meaning, SUGGESTIONS } from "./config-units";
@@ -40,6 +41,18 @@ function Change({ setting, path, own, onClose, onDone }: { setting: Setting; pat
   );
 }
 
+/** Brokers list some configs, such as `iceberg.*`, only once they are set. */
+function Add({ path, ...handlers }: { path: string; onClose: () => void; onDone: () => void }): JSX.Element {
+  const [name, setName] = useState(useAddress().query.get("q") ?? "");
+  const [value, setValue] = useState("");
+  return (
+    <FormDialog title="Add config" verb="Save" action={() => send("PATCH", path, { [name.trim()]: value })} success={`Saved ${name}`} {...handlers}>
+      <label>Name<input class="mono" required autofocus value={name} onInput={(event) => setName(event.currentTarget.value)} /></label>
+      <label>Value<input class="mono" autocomplete="off" value={value} onInput={(event) => setValue(event.currentTarget.value)} /></label>
+    </FormDialog>
+  );
+}
+
 /** Overrides first, then the configs that people change most, then the rest by name. */
 function position({ name, is_own }: Setting): number {
   const common = COMMON_TOPIC_CONFIGS.indexOf(name);
@@ -50,6 +63,8 @@ export function SettingsPart({ path, own }: { path: string; own: string }) {
   const onlyOwn = useAddress().query.get("overrides") === "1";
   const { data, error, reload } = useData<{ settings: Setting[] }>(path, 10_000);
   const [changing, setChanging] = useState<Setting>();
+  const [isAdding, setAdding] = useState(false);
+  const add = <Button icon="plus" onClick={() => setAdding(true)}>Add config</Button>;
   const all = data?.settings ?? [];
   const shown = useFilter(all, ({ name, about }) => `${name} ${about ?? ""}`).filter(({ is_own }) => is_own || !onlyOwn).sort((a, b) => position(a) - position(b));
   if (!data) return <Waiting error={error} />;
@@ -60,9 +75,10 @@ export function SettingsPart({ path, own }: { path: string; own: string }) {
         <Filter what="configs" shown={shown.length} all={all.length} />
         <span class="spacer wide" />
         <label class="check"><input type="checkbox" checked={onlyOwn} onChange={(event) => setQuery({ overrides: event.currentTarget.checked ? "1" : null })} />Overrides only</label>
+        {add}
       </div>
       <div class="table-frame">
-        {shown.length === 0 ? <div class="empty"><EmptyState icon="search" title="No matching configs" /></div> : (
+        {shown.length === 0 ? <div class="empty"><EmptyState icon="search" title="No matching configs" actions={add} /></div> : (
           <table class="configs" aria-label="Configuration">
             <thead><tr><th scope="col">Config</th><th scope="col">Value</th><th scope="col" class="wide">Source</th></tr></thead>
             <tbody>
@@ -80,6 +96,7 @@ export function SettingsPart({ path, own }: { path: string; own: string }) {
           </table>
         )}
       </div>
+      {isAdding && <Add path={path} onClose={() => setAdding(false)} onDone={() => { setAdding(false); reload(); }} />}
       {changing && <Change setting={changing} path={path} own={own} onClose={() => setChanging(undefined)} onDone={() => { setChanging(undefined); reload(); }} />}
     </>
   );

@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Button, bytes, Card, type Column, Command, count, duration, EmptyState, Facts, Heading, Notice, plural, type Problem, State, Table, Tag, time, Title, to, Trouble, useData, utc, Waiting } from "../ui";
+import { EnableOnTopic } from "./enable-on-topic";
 import { OperationList, useOperations } from "./operations";
 import { ProblemList } from "./problems";
 import { BackUp, CheckTier, Restore } from "./storage-dialogs";
@@ -62,9 +63,9 @@ const BACKUP_COLUMNS: Column<Backup>[] = [
   { id: "uploaded", title: "Uploaded", hint: "What no earlier backup had", number: true, by: (row) => row.new_bytes, show: (row) => bytes(row.new_bytes) },
 ];
 
-function TieredTopics({ topics }: { topics: TieredTopic[] }): JSX.Element {
+function TieredTopics({ topics, enable }: { topics: TieredTopic[]; enable: JSX.Element }): JSX.Element {
   const empty = (
-    <EmptyState icon="database" title="No tiered topics" command="ottla config set topic orders remote.storage.enable=true">
+    <EmptyState icon="database" title="No tiered topics" actions={enable} command="ottla config set topic orders remote.storage.enable=true">
       With <code>ottla start --tiered-storage URL</code>, a topic keeps its older segments in an object store.
     </EmptyState>
   );
@@ -100,8 +101,9 @@ export function StoragePage(): JSX.Element {
   const { data, error } = useData<Storage>("storage", 2000);
   const isHidden = useData<{ describe_configs: boolean }>("permissions").data?.describe_configs === false;
   const { mayStart, operations, reload } = useOperations("backup", "restore", "tier");
-  const [dialog, setDialog] = useState<"backup" | "restore" | "verify" | "rebuild">();
+  const [dialog, setDialog] = useState<"tier" | "backup" | "restore" | "verify" | "rebuild">();
   const events = { onClose: () => setDialog(undefined), onDone: () => { setDialog(undefined); reload(); } };
+  const enable = <Button icon="plus" onClick={() => setDialog("tier")}>Tier a topic</Button>;
   const title = <Title><Heading text="Storage" /></Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   return (
@@ -114,9 +116,10 @@ export function StoragePage(): JSX.Element {
       <section>
         <div class="title-row">
           <h2>Tiered storage</h2>
+          {data.topics.length > 0 && enable}
           {mayStart && data.topics.length > 0 && <><Button icon="check" onClick={() => setDialog("verify")}>Verify</Button><Button icon="refresh" onClick={() => setDialog("rebuild")}>Rebuild metadata</Button></>}
         </div>
-        <TieredTopics topics={data.topics} />
+        <TieredTopics topics={data.topics} enable={enable} />
       </section>
       <section>
         <div class="title-row">
@@ -133,6 +136,7 @@ export function StoragePage(): JSX.Element {
           </Card>
         )}
       </section>
+      {dialog === "tier" && <EnableOnTopic title="Tier a topic" verb="Enable" settings={{ "remote.storage.enable": "true" }} {...events}><p class="quiet">Its closed segments are uploaded to the object store of <code>--tiered-storage</code>.</p></EnableOnTopic>}
       {dialog === "backup" && <BackUp {...events} />}
       {dialog === "restore" && <Restore backups={data.backups?.newest.map(({ id }) => id) ?? []} {...events} />}
       {(dialog === "verify" || dialog === "rebuild") && <CheckTier isRebuild={dialog === "rebuild"} {...events} />}

@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Button, bytes, type Column, count, duration, EmptyState, Filter, FormDialog, Heading, Notice, send, State, Table, Title, to, type Tone, Trouble, useData, useFilter, Waiting } from "../ui";
+import { EnableOnTopic } from "./enable-on-topic";
 
 interface TableStatus {
   topic: string;
@@ -72,21 +73,41 @@ function Resume({ table, ...handlers }: { table: TableStatus; onClose: () => voi
   );
 }
 
+function NewTable(handlers: { onClose: () => void; onDone: () => void }): JSX.Element {
+  const [mode, setMode] = useState("");
+  return (
+    <EnableOnTopic title="Create Iceberg table" verb="Create" settings={{ "iceberg.enable": "true", ...(mode && { "iceberg.mode": mode }) }} {...handlers}>
+      <label>
+        Mode
+        <select value={mode} onChange={(event) => setMode(event.currentTarget.value)}>
+          <option value="">Automatic</option>
+          <option value="append">Append: one row per record</option>
+          <option value="upsert">Upsert: one row per key</option>
+        </select>
+      </label>
+      <p class="quiet">The other <code>iceberg.*</code> configs can be added in the topic's Configuration tab.</p>
+    </EnableOnTopic>
+  );
+}
+
 export function TablesPage(): JSX.Element {
   const { data, error, reload } = useData<{ tables: TableStatus[]; warning: string | null }>("tables", 5000);
   const [resumed, setResumed] = useState<TableStatus>();
   const rows = data?.tables ?? [];
   const shown = useFilter(rows, ({ table, topic }) => `${table} ${topic}`);
-  const title = <Title><Heading text="Iceberg tables" /></Title>;
+  const [isCreating, setCreating] = useState(false);
+  const create = <Button icon="plus" variant="main" onClick={() => setCreating(true)}>Create table</Button>;
+  const title = <Title><Heading text="Iceberg tables" />{create}</Title>;
   if (!data) return <>{title}<Waiting error={error} /></>;
   const empty = rows.length > 0 ? <EmptyState icon="search" title="No matching tables" /> : (
-    <EmptyState icon="iceberg" title="No tables yet" command="ottla config set topic orders iceberg.enable=true">
+    <EmptyState icon="iceberg" title="No tables yet" actions={create} command="ottla config set topic orders iceberg.enable=true">
       With one setting, an Ottla topic is also an Apache Iceberg table that DuckDB, Spark and PyIceberg can query.
     </EmptyState>
   );
   return (
     <>
       {title}
+      {isCreating && <NewTable onClose={() => setCreating(false)} onDone={() => { setCreating(false); reload(); }} />}
       {resumed && <Resume table={resumed} onClose={() => setResumed(undefined)} onDone={() => { setResumed(undefined); reload(); }} />}
       <Trouble error={error} has />
       {data.warning && <Notice tone="warn">{data.warning}</Notice>}

@@ -1,7 +1,7 @@
 // The bar above every page: the cluster's name, version and health, search, the theme and the user.
 
 import type { JSX } from "preact";
-import { Button, Icon, plural, send, State, Tag, toggleTheme, useData, useOverview, useTheme } from "../ui";
+import { Button, Icon, plural, send, State, Tag, toggleTheme, urlOf, useData, useOverview, useTheme } from "../ui";
 import { PALETTE_KEY } from "./keys";
 
 function Health(): JSX.Element | null {
@@ -25,7 +25,7 @@ function SignedIn(): JSX.Element | null {
   if (!user) return null;
   const signOut = async (): Promise<void> => {
     await send("DELETE", "session");
-    location.assign("/auth/signed-out");
+    location.assign(urlOf("/auth/signed-out"));
   };
   return (
     <>
@@ -37,6 +37,7 @@ function SignedIn(): JSX.Element | null {
 
 export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSearch: () => void; onChat: () => void }): JSX.Element {
   const { data } = useOverview();
+  const isReadOnly = useData<{ read_only: boolean }>("permissions").data?.read_only;
   const theme = useTheme();
   return (
     <header class="header">
@@ -47,6 +48,7 @@ export function Header({ onMenu, onSearch, onChat }: { onMenu: () => void; onSea
           <span class="wide"><Tag>{data.version ? `Ottla ${data.version}` : "Kafka"}</Tag></span>
         </span>
       )}
+      {isReadOnly && <Tag>Read-only</Tag>}
       <Health />
       <span class="spacer" />
       <button type="button" class="search-button" onClick={onSearch}>

@@ -84,17 +84,18 @@ export function AmqpPage({ id, section }: { id: string; section: Section }): JSX
     </>
   );
   const columns = [...columnsOf(section, rows), ...(removal ? [{ id: "actions", title: "Actions", number: true, show: buttons }] : [])];
+  const create = form && <Button variant="main" icon="plus" onClick={() => ask({ Dialog: Form, row: {} })}>Create {noun}</Button>;
   const what = id === "queues" ? title : title.toLowerCase();
   return (
     <>
-      <Title><Heading text="Queues" />{form && <Button variant="main" icon="plus" onClick={() => ask({ Dialog: Form, row: {} })}>Create {noun}</Button>}</Title>
+      <Title><Heading text="Queues" />{create}</Title>
       <QueueTabs current={title} />
       {data ? (
         <>
           <Trouble error={error} has />
           {rows.filter((row) => row["kafka_error"]).map((row) => <Notice key={words(row)} tone="warn">Exchange {asText(row["name"])}: {asText(row["kafka_error"])}</Notice>)}
           <div class="tools"><Filter what={what} shown={shown.length} all={rows.length} /></div>
-          <Table name={title} columns={columns} rows={shown} id={words} empty={<EmptyState icon="queue" title={`No ${rows.length > 0 ? "matching " : ""}${what}`} />} />
+          <Table name={title} columns={columns} rows={shown} id={words} empty={<EmptyState icon="queue" actions={rows.length === 0 && create} title={`No ${rows.length > 0 ? "matching " : ""}${what}`} />} />
         </>
       ) : <Waiting error={error} />}
       {asked && <asked.Dialog section={section} row={asked.row} onClose={() => ask(undefined)} onDone={() => { ask(undefined); reload(); }} />}

@@ -4,7 +4,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Json } from "../../json";
 import { pretty } from "../../json-value";
-import { Button, bytes, copyText, exact, FormDialog, Icon, Menu, Notice, Segmented, send, Tag, time, to, toast, Trouble, useData, utc } from "../../ui";
+import { Button, bytes, copyText, exact, FormDialog, Icon, Menu, Notice, Segmented, send, Tag, time, to, toast, Trouble, urlOf, useData, utc } from "../../ui";
 import { headerPath, jsonOf, type Part, recordApi, recordId, type RecordLine, recordLink, type Shown, withoutColors } from "./record";
 import { FieldActions, Tree } from "./tree";
 import type { View } from "./view";
@@ -57,6 +57,7 @@ function PartView({ part, shown, api, view }: { part: Part; shown: Shown; api: s
           )}
         </div>
       )}
+      {shown.kind === "binary" && !shown.problem && <p class="quiet"><button type="button" class="link" onClick={() => view.set(`${part}_format`, ["protobuf"])}>Decode as Protobuf</button></p>}
       {float !== undefined && <p class="quiet">As a {floatFormat}, these bytes are {float}. <button type="button" class="link" onClick={() => view.set(`${part}_format`, [floatFormat])}>Decode as {floatFormat}</button></p>}
     </div>
   );
@@ -89,9 +90,17 @@ function Resend({ api, initial, onClose }: { api: string; initial: string; onClo
   };
   return (
     <FormDialog title="Resend record" verb="Resend" action={action} onClose={onClose} onDone={onClose}>
-      <p>The key, value and headers are produced again byte for byte, with a new timestamp.</p>
+      <p>The key, value and headers are produced again byte for byte, with a new timestamp. In the topic that it came from, the record keeps its partition.</p>
       <label>Target topic<input required list="resend-topics" value={topic} onInput={(event) => setTopic(event.currentTarget.value)} /></label>
       <datalist id="resend-topics">{topics.slice(0, 1000).map(({ name }) => <option key={name} value={name} />)}</datalist>
+    </FormDialog>
+  );
+}
+
+function Tombstone({ api, partition, onClose }: { api: string; partition: number; onClose: () => void }): JSX.Element {
+  return (
+    <FormDialog title="Produce tombstone" verb="Produce tombstone" danger action={() => send("POST", `${api}/copies`, { tombstone: true })} success={`Produced a tombstone to partition ${partition}`} onClose={onClose} onDone={onClose}>
+      <p>This record's key is produced to partition {partition} with a null value. In a compacted topic, that deletes all records with the key.</p>
     </FormDialog>
   );
 }
@@ -111,10 +120,12 @@ export function Detail({ topic, id, listed, view, onEdit, children }: DetailProp
   const api = recordApi(topic, id);
   const { data, error } = useData<RecordLine>(!listed || listed.key.is_cut || listed.value.is_cut ? `${api}?${view.formats}` : null);
   const [isResending, setResending] = useState(false);
+  const [isDeleting, setDeleting] = useState(false);
   // A reader of dead letters may be a writer of another topic.
   const mayResend = useData<{ write: boolean }>(onEdit ? null : "permissions?topic=*").data?.write ?? onEdit !== undefined;
   const record = data ?? listed;
   const header = (names: string[]): string | undefined => record?.headers.find(([name]) => names.includes(name))?.[1].text;
+  const queue = header(["__dlq.errors.group"]);
   const origin = header(ORIGIN_HEADERS);
   const [originPartition, originOffset] = [header(["__connect.errors.partition"]), header(["__connect.errors.offset"])].map((text) => /^\d+$/.exec(text ?? "")?.[0]);
   return (
@@ -123,11 +134,13 @@ export function Detail({ topic, id, listed, view, onEdit, children }: DetailProp
         {record && <span class="record-position">Partition <b>{record.partition}</b> Offset <b>{exact(record.offset)}</b> <span title={utc(record.time_ms)}>Timestamp <b>{time(record.time_ms)}</b></span></span>}
         <span class="spacer" />
         {record && origin && originPartition && originOffset && <Button small href={recordLink(origin, originPartition, originOffset)}>Original record</Button>}
+        {queue && <Button small href={to("queues", queue, "dead-letters")}>Redrive in its queue</Button>}
         {record && (
           <Menu small label="Record actions" text="Actions" items={[
-            { label: "Copy link", icon: "copy", onSelect: () => void copyText(location.origin + recordLink(topic, record.partition, record.offset)) },
+            { label: "Copy link", icon: "copy", onSelect: () => void copyText(urlOf(recordLink(topic, record.partition, record.offset))) },
             ...(onEdit ? [{ label: "Edit and produce", icon: "edit" as const, onSelect: (): void => onEdit(record) }] : []),
             ...(mayResend ? [{ label: "Resend to a topic", icon: "producer" as const, onSelect: (): void => setResending(true) }] : []),
+            ...(onEdit && record.key.kind !== "null" ? [{ label: "Produce tombstone", icon: "trash" as const, danger: true, onSelect: (): void => setDeleting(true) }] : []),
           ]} />
         )}
         {children}
@@ -139,6 +152,7 @@ export function Detail({ topic, id, listed, view, onEdit, children }: DetailProp
           <div><PartView part="key" shown={record.key} api={api} view={view} /><Headers headers={record.headers} view={view} /></div>
         </div>
       )}
+      {isDeleting && record && <Tombstone api={api} partition={record.partition} onClose={() => setDeleting(false)} />}
       {isResending && <Resend api={api} initial={origin ?? topic} onClose={() => setResending(false)} />}
     </div>
   );

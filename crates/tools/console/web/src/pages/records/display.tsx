@@ -7,7 +7,7 @@ import type { View } from "./view";
 
 /** The fields that the table view starts with. */
 const FIRST_COLUMNS = 8;
-const DECODERS = { auto: "Automatic", string: "String (UTF-8)", latin1: "String (Latin-1)", int16: "Short (16 bit)", int32: "Integer (32 bit)", int64: "Long (64 bit)", float: "Float", double: "Double", uuid: "UUID (16 bytes)", hex: "Hex", base64: "Base64" };
+const DECODERS = { auto: "Automatic", string: "String (UTF-8)", latin1: "String (Latin-1)", int16: "Short (16 bit)", int32: "Integer (32 bit)", int64: "Long (64 bit)", float: "Float", double: "Double", uuid: "UUID (16 bytes)", hex: "Hex", base64: "Base64", protobuf: "Protobuf (no schema)" };
 
 function Dropdown({ text, icon, note, children }: { text: string; icon: IconName; note: number; children: ComponentChildren }): JSX.Element {
   const [isOpen, setOpen] = useState(false);

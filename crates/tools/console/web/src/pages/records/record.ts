@@ -44,7 +44,7 @@ const parsed = new WeakMap<Shown, JsonValue | undefined>();
 
 export function jsonOf(shown: Shown): JsonValue | undefined {
   if (!parsed.has(shown)) {
-    const mayBeJson = shown.kind === "json" || shown.kind === "string" || shown.schema_id !== undefined;
+    const mayBeJson = ["json", "string", "protobuf"].includes(shown.kind) || shown.schema_id !== undefined;
     parsed.set(shown, mayBeJson ? parseJson(shown.text, shown.is_cut) : undefined);
   }
   return parsed.get(shown);

@@ -1,7 +1,7 @@
 // What the record browser shows. The URL holds all of it; columns and decoders are also remembered per topic.
 
 import { useState } from "preact/hooks";
-import { go, useAddress } from "../../ui";
+import { currentPath, go, useAddress } from "../../ui";
 
 type Remembered = "column" | "key_format" | "value_format";
 
@@ -58,7 +58,7 @@ export function useView(topic: string): View {
       // Storage is disabled: the URL still has the choice.
     }
     const search = replaced(new URLSearchParams(location.search), name, values);
-    go(location.pathname + (search && `?${search}`), true);
+    go(currentPath() + (search && `?${search}`), true);
   };
   return { from, at, until, limit: Number(url.get("limit")) || LIMIT, filters, columns: remembered("column"), formats, query, isNarrowed: filters.length > 0 || given.search !== "" || until !== "", set };
 }

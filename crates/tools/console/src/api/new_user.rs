@@ -1,0 +1,120 @@
+//! Creates a user as `ottla user create` does: with ACLs on prefixes, and with client settings.
+
+use client_core::new_user::{name_problem, on_prefix, random_password};
+use client_core::{Admin, Error as ClientError};
+use security::Operation;
+use serde::Deserialize;
+use serde_json::json;
+use web::Response;
+use wire::{ErrorCode, Str};
+
+use super::authorization::allows;
+use super::settings::BROKER_RESOURCE;
+use crate::call::{Call, json as answer};
+use crate::error::Error;
+
+const PASSWORD_CHARS_MIN: usize = 12;
+const PREFIXES_MAX: usize = 100;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewUser {
+    name: String,
+    /// Generated if it is left out.
+    password: Option<String>,
+    #[serde(default)]
+    prefixes: Vec<String>,
+}
+
+impl NewUser {
+    fn problem(&self) -> Option<String> {
+        if self.password.as_ref().is_some_and(|it| it.chars().count() < PASSWORD_CHARS_MIN) {
+            return Some(format!("the password needs at least {PASSWORD_CHARS_MIN} characters"));
+        }
+        if self.prefixes.len() > PREFIXES_MAX {
+            return Some(format!("at most {PREFIXES_MAX} prefixes are allowed"));
+        }
+        match self.prefixes.iter().find(|it| it.is_empty() || it.contains(['*', '?', ','])) {
+            Some(it) => Some(format!("'{it}' is not a valid prefix: it is matched literally")),
+            None => name_problem(&self.name),
+        }
+    }
+
+    /// The password comes last, so that nobody logs in before the ACLs hold.
+    async fn store(&self, admin: &Admin, password: &str) -> Result<(), Error> {
+        let (user, principal) =
+            (Str::copy_from(&self.name), Str::from(format!("User:{}", self.name)));
+        if !admin.describe_scram(Some(std::slice::from_ref(&user))).await?.is_empty() {
+            return Err(Error::new(409, format!("user {user} already exists")));
+        }
+        admin.check_user_name(&user).await?;
+        let mut acls: Vec<_> =
+            self.prefixes.iter().flat_map(|it| on_prefix(it, &principal)).collect();
+        if !acls.is_empty() {
+            if is_super_user(admin, &principal).await == Some(true) {
+                return Err(Error::new(
+                    409,
+                    format!("{user} is in super.users, so ACLs would not apply to it"),
+                ));
+            }
+            let existing = admin.describe_acls(None).await?;
+            acls.retain(|acl| !existing.contains(acl));
+        }
+        let mut stored = if acls.is_empty() { Ok(()) } else { admin.create_all_acls(&acls).await };
+        let mut is_rejected = stored.is_err();
+        if !is_rejected {
+            stored = admin.set_password(&user, password).await;
+            // After any other error the user may exist.
+            is_rejected = matches!(
+                stored,
+                Err(ClientError::Refused { code: ErrorCode::PolicyViolation, .. })
+            );
+        }
+        if is_rejected && !acls.is_empty() {
+            // The first error is the one to report.
+            _ = admin.delete_all_acls(&acls).await;
+        }
+        Ok(stored?)
+    }
+}
+
+/// `None` if the caller cannot read the brokers' settings.
+async fn is_super_user(admin: &Admin, principal: &str) -> Option<bool> {
+    let id = admin.describe_cluster(false).await.ok()?.brokers.first()?.broker_id;
+    let id = Str::from(id.to_string());
+    let entries = admin.describe_config_synonyms(BROKER_RESOURCE, &id).await.ok()?;
+    let users = entries.iter().find(|it| it.name.as_str() == "super.users")?.value.as_deref()?;
+    Some(users.split(';').any(|user| user.trim() == principal))
+}
+
+pub(crate) async fn create(mut call: Call) -> Result<Response, Error> {
+    let new: NewUser = call.json().await?;
+    if !allows(call.cluster().own_cluster_operations().await?, Operation::Alter) {
+        return Err(Error::new(403, "This requires the 'alter' permission on the cluster"));
+    }
+    if call.console.is_of_tenant() && new.name.starts_with('_') {
+        return Err(Error::bad_request(
+            "names that start with _ are reserved for the tenant's services",
+        ));
+    }
+    if let Some(problem) = new.problem() {
+        return Err(Error::bad_request(problem));
+    }
+    let generated = random_password(call.cluster().env());
+    new.store(&call.admin(), new.password.as_ref().unwrap_or(&generated)).await?;
+    // A password that the caller chose is not sent back.
+    let generated = new.password.is_none().then_some(generated);
+    let password = generated.as_deref().unwrap_or("PASSWORD");
+    let user = match call.cluster().known_tenant() {
+        Some(tenant) => format!("{tenant}/{}", new.name),
+        None => new.name,
+    };
+    let clients = call.console.settings().client_listener.as_ref().map(|listener| {
+        json!({
+            "java": listener.java(&user, password),
+            "librdkafka": listener.librdkafka(&user, password),
+            "environment": listener.environment(&user, password),
+        })
+    });
+    answer(&json!({"user": user, "password": generated, "clients": clients}))
+}
