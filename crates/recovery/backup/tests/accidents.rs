@@ -168,3 +168,24 @@ fn the_plan_lists_users_who_share_only_a_name() {
         }
     });
 }
+
+#[test]
+fn the_records_of_a_re_created_topic_are_appended_after_the_gap_once() {
+    run(6, async |world| {
+        let (site, _) = backed_up(world).await;
+        let options = RestoreOptions { append: true, ..renamed("orders", "orders") };
+        world.restore(&site, &options).await.expect_err("it is the same topic");
+        let old = site.read("orders", 0).await;
+        delete(&site).await;
+        site.create("orders", 1, &[]).await;
+        write(&site.producer(None), "orders", 0, "new", Some("v")).await;
+        world.restore(&site, &options).await.expect("a restore");
+        let rows = site.read("orders", 0).await;
+        assert_eq!((&rows[..5], rows.len()), (&old[..], 6));
+        assert!(rows[5].0 > 600_000_000 && rows[5].1 == "new", "{rows:?}");
+        world
+            .until("the offset is back", async || committed(&site, "billing").await == Some(3))
+            .await;
+        world.restore(&site, &options).await.expect_err("it is restored already");
+    });
+}

@@ -57,7 +57,8 @@ impl Plan {
         warnings.extend(queues.filter(|it| it.state == TargetState::Missing).map(|it| {
             format!("AMQP deletes a queue whose topic is missing; declare that of {} again if it is gone", it.name)
         }));
-        self.check_topics()
+        self.check_topics()?;
+        Box::pin(self.append_namesake(progress)).await
     }
 
     async fn attempt(

@@ -28,7 +28,8 @@ impl Plan {
         };
         Err(Error::Rejected(format!(
             "cannot restore topic {name}, because {reason}: delete it, leave it out with --exclude, or \
-             choose another name with --topic {source}=NAME"
+             choose another name with --topic {source}=NAME; if it was re-created, \
+             --topic {source} --append keeps its records after the restored ones"
         )))
     }
 

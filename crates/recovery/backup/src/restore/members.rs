@@ -48,9 +48,13 @@ impl Plan {
     }
 
     pub(super) fn check_members(&self) -> Result<(), Error> {
-        // Without a gap, a position in the deleted topic may be out of range.
+        // Without a gap, a position in the deleted topic may be out of range. With a temporary name,
+        // the members have positions in the newer topic.
         let groups = self.groups_with_members(|group, topic| {
-            group.is_share_group || topic.state != TargetState::Missing || !topic.has_gap
+            group.is_share_group
+                || topic.state != TargetState::Missing
+                || !topic.has_gap
+                || *topic.name != *topic.source
         });
         if groups.is_empty() {
             return Ok(());

@@ -4,6 +4,7 @@
 //! command resumes one that was interrupted.
 
 mod alternatives;
+mod append;
 mod choose;
 mod commits;
 mod execute;
@@ -58,6 +59,8 @@ pub struct RestoreOptions {
     pub allow_torn_transactions: bool,
     /// Topics of the backup with their new names. If empty, everything is restored.
     pub topics: Vec<(String, String)>,
+    /// Appends the records of the newer topic that has taken the name of the only one in `topics`.
+    pub append: bool,
     pub excluded: Vec<String>,
     /// Groups whose offsets are not restored.
     pub excluded_groups: Vec<String>,
@@ -143,7 +146,7 @@ impl TopicPlan {
     }
 
     fn keeps_name(&self) -> bool {
-        *self.name == *self.source
+        *self.name == *self.source || append::final_name(&self.name) == self.source
     }
 
     fn closed_settings(&self) -> Settings {
@@ -159,6 +162,7 @@ impl Plan {
         options: &'a RestoreOptions,
     ) -> BoxFuture<'a, Result<Plan, Error>> {
         Box::pin(async move {
+            let options = &options.with_temporary_name()?;
             // A broker that is down still counts for the replication factor.
             let admin = &Admin::new(cluster);
             let brokers = retrying(cluster.env(), &|| {
@@ -203,6 +207,7 @@ impl Plan {
                 .await?;
             retrying(cluster.env(), &|| Box::pin(plan.check_gaps_are_safe())).await?;
             plan.inspect().await?;
+            retrying(cluster.env(), &|| Box::pin(plan.check_append())).await?;
             plan.validate().await?;
             plan.warn(brokers.len());
             Box::pin(plan.warn_of_cluster()).await;

@@ -58,8 +58,8 @@ impl Plan {
         let mut groups = BTreeMap::<String, Group>::new();
         for ((id, topic, partition), position) in positions {
             let Position { is_share_group, offset, metadata, mut deliveries } = position;
-            let part =
-                topics.get(&*topic).and_then(|it| it.parts.get(usize::try_from(partition).ok()?));
+            let Some(topic) = topics.get(&*topic) else { continue };
+            let part = usize::try_from(partition).ok().and_then(|index| topic.parts.get(index));
             let Some(part) = part.filter(|_| id != FINISHED_GROUP) else { continue };
             let group = groups.entry(id.clone()).or_insert(Group {
                 id,
@@ -68,7 +68,7 @@ impl Plan {
             });
             deliveries.truncate(part.end);
             group.offsets.push(GroupOffset {
-                topic,
+                topic: topic.name.to_string(),
                 partition,
                 offset: offset.min(part.end),
                 metadata,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use system_topics::{CONSUMER_OFFSETS, Names};
 use wire::{ErrorCode, Str};
 
+use super::append::final_name;
 use super::mark::Mark;
 use super::part::Part;
 use super::source::Origin;
@@ -62,7 +63,7 @@ impl Plan {
                 topic.has_gap = topic.keeps_name()
                     && !self.options.reuse_offsets
                     && topic.row.is_none()
-                    && !gap::must_be_contiguous(&name);
+                    && !gap::must_be_contiguous(&topic.source);
                 topic.reserves_ids =
                     topics::allocates_ids(&topic.name) && !self.options.reuse_offsets;
                 self.topics.push(topic);
@@ -131,7 +132,7 @@ impl Plan {
         };
         let first = self.copy_at(all[0]);
         let mut settings = first.configs.clone();
-        if *first.name != *name {
+        if final_name(&first.name) != final_name(name) {
             // The Iceberg table belongs to the topic with the original name.
             settings.retain(|setting, _| !system_topics::jobs::is_topic_setting(setting));
         }

@@ -25,6 +25,9 @@ pub struct Restore {
     /// Restores only this topic, optionally under a new name. Can be repeated.
     #[arg(long = "topic", value_name = "TOPIC[=NAME]", conflicts_with = "excluded")]
     topics: Vec<String>,
+    /// If the topic was deleted and created again, keeps its new records after the restored ones.
+    #[arg(long, requires = "topics")]
+    append: bool,
     /// Leaves out this topic. Can be repeated.
     #[arg(long = "exclude", value_name = "TOPIC")]
     excluded: Vec<String>,
@@ -72,6 +75,7 @@ impl Restore {
                 .iter()
                 .map(|it| pair(it).unwrap_or_else(|| (it.clone(), it.clone())))
                 .collect(),
+            append: self.append,
             excluded: self.excluded.clone(),
             excluded_groups: self.excluded_groups.clone(),
             replication_factor: self.replicas,
@@ -87,6 +91,9 @@ impl Restore {
         let (cluster, progress) = (patient(context), Progress::default());
         let mut plan = showing(context, &progress, Plan::new(&cluster, &store, &options)).await?;
         show(context, &plan)?;
+        if self.append {
+            note(context, "It then gets the records of the newer topic, and replaces it.")?;
+        }
         plan.check().map_err(failed)?;
         if !self.execute {
             note(context, DRY_RUN)?;
