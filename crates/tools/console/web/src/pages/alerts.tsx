@@ -95,7 +95,7 @@ function Receivers({ alerts, reload }: { alerts: Alerts; reload: () => void }) {
   const close = () => setDeleting(undefined);
   return (
     <Card title="Receivers" flush>
-      <Table name="Receivers" columns={columns} rows={settings.receivers} id={({ id }) => String(id)} localSort empty={<EmptyState icon="bell" title="No receivers">Add Slack, PagerDuty or a webhook to be notified when an alert fires and when it resolves.</EmptyState>} />
+      <Table name="Receivers" columns={columns} rows={settings.receivers} id={({ id }) => String(id)} localSort empty={<EmptyState icon="bell" title="No receivers" actions={alerts.may_change && <Button icon="plus" variant="main" onClick={() => setQuery({ ask: "receiver" })}>Add receiver</Button>}>Add Slack, PagerDuty or a webhook to be notified when an alert fires and when it resolves.</EmptyState>} />
       {deleting && (
         <FormDialog title="Delete receiver" verb="Delete" danger action={() => save(settings, [], deleting.id)} success="Deleted the receiver" onClose={close} onDone={() => { close(); reload(); }}>
           <p>{CHANNELS[deleting.channel].name} at {deleting.to} will no longer be notified.</p>
