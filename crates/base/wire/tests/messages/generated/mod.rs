@@ -7355,6 +7355,78 @@ impl Filled for extensions::refetch_response::RefetchResponse {
     }
 }
 
+impl Filled for extensions::list_trash_request::ListTrashRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topics = f.array("topics");
+        let unknown_tagged_fields = f.tags();
+        Self { topics, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::list_trash_response::ListTrashResponse {
+    fn fill(f: &mut Fill, v: i16) -> Self {
+        let retention_ms = f.i64("retention_ms");
+        let too_large = f.array("too_large");
+        let entries = f.structs::<extensions::list_trash_response::TrashEntry>("entries", v);
+        let unknown_tagged_fields = f.tags();
+        Self { retention_ms, too_large, entries, unknown_tagged_fields }
+    }
+}
+
+impl Filled for extensions::list_trash_response::TrashEntry {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic_id = f.uuid("topic_id");
+        let name = f.str("name");
+        let deleted_ms = f.i64("deleted_ms");
+        let deleted_by = f.str("deleted_by");
+        let partitions = f.i32("partitions");
+        let is_restoring = f.bool("is_restoring");
+        let size = f.i64("size");
+        let copies = f.array("copies");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic_id,
+            name,
+            deleted_ms,
+            deleted_by,
+            partitions,
+            is_restoring,
+            size,
+            copies,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::store_outcome_request::StoreOutcomeRequest {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let topic_ids = f.array("topic_ids");
+        let producer_id = f.i64("producer_id");
+        let producer_epoch = f.i16("producer_epoch");
+        let committed = f.bool("committed");
+        let coordinator_epoch = f.i32("coordinator_epoch");
+        let transaction_version = f.i16("transaction_version");
+        let unknown_tagged_fields = f.tags();
+        Self {
+            topic_ids,
+            producer_id,
+            producer_epoch,
+            committed,
+            coordinator_epoch,
+            transaction_version,
+            unknown_tagged_fields,
+        }
+    }
+}
+
+impl Filled for extensions::store_outcome_response::StoreOutcomeResponse {
+    fn fill(f: &mut Fill, _v: i16) -> Self {
+        let error_code = f.i16("error_code");
+        let unknown_tagged_fields = f.tags();
+        Self { error_code, unknown_tagged_fields }
+    }
+}
+
 impl Filled for extensions::export_credentials_request::ExportCredentialsRequest {
     fn fill(f: &mut Fill, _v: i16) -> Self {
         let unknown_tagged_fields = f.tags();
@@ -9781,6 +9853,10 @@ pub(crate) const CASES: &[Case] = &[
     Case::of::<extensions::digest_response::DigestResponse>(),
     Case::of::<extensions::refetch_request::RefetchRequest>(),
     Case::of::<extensions::refetch_response::RefetchResponse>(),
+    Case::of::<extensions::list_trash_request::ListTrashRequest>(),
+    Case::of::<extensions::list_trash_response::ListTrashResponse>(),
+    Case::of::<extensions::store_outcome_request::StoreOutcomeRequest>(),
+    Case::of::<extensions::store_outcome_response::StoreOutcomeResponse>(),
     Case::of::<extensions::export_credentials_request::ExportCredentialsRequest>(),
     Case::of::<extensions::export_credentials_response::ExportCredentialsResponse>(),
     Case::of::<extensions::scram_keys::ScramKeys>(),
