@@ -1,7 +1,7 @@
 //! Restores after a person's mistake, into a cluster that is in use.
 
 use backup::{Plan, Progress, RestoreOptions};
-use client_core::{Consumer, ConsumerConfig, OffsetReset, ScramChange};
+use client_core::{Consumer, ConsumerConfig, OffsetReset, Partitioner, ScramChange};
 use object_storage::{Fault, Operation};
 use security::ScramHash;
 use wire::Str;
@@ -187,5 +187,37 @@ fn the_records_of_a_re_created_topic_are_appended_after_the_gap_once() {
             .until("the offset is back", async || committed(&site, "billing").await == Some(3))
             .await;
         world.restore(&site, &options).await.expect_err("it is restored already");
+    });
+}
+
+#[test]
+fn appended_keys_follow_the_partitioner_of_the_records_before_the_gap() {
+    run(7, async |world| {
+        let site = world.site("site", 1, &[]).await;
+        // The first one is the default.
+        let place = |key: &str| Partitioner::ALL[1].partition_for_key(key.as_bytes(), 3) as i32;
+        for partitions in [3, 1] {
+            site.create("orders", partitions, &[]).await;
+            let producer = site.producer(None);
+            for key in (0..12).map(|number| format!("k{number}")) {
+                write(&producer, "orders", place(&key) % partitions, &key, Some("v")).await;
+            }
+            if partitions == 3 {
+                world.backup(&site).await;
+                delete(&site).await;
+            }
+        }
+        let options = RestoreOptions { append: true, ..renamed("orders", "orders") };
+        world.restore(&site, &options).await.expect("a restore");
+        let mut count = 0;
+        for index in 0..3 {
+            count += site
+                .read("orders", index)
+                .await
+                .iter()
+                .filter(|row| place(&row.1) == index)
+                .count();
+        }
+        assert_eq!(count, 24);
     });
 }

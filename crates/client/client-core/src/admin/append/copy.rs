@@ -83,12 +83,16 @@ pub(super) async fn partitioner(
     if ends.len() == count {
         return Ok(None);
     }
-    let mut starts = offsets(admin, topic, EARLIEST).await?;
-    for (start, end) in starts.iter_mut().zip(&ends) {
-        *start = (end - SAMPLE_OFFSETS).max(*start);
-    }
+    let starts = offsets(admin, topic, EARLIEST).await?;
+    let tails: Vec<i64> =
+        starts.iter().zip(&ends).map(|it| (it.1 - SAMPLE_OFFSETS).max(*it.0)).collect();
+    let heads: Vec<i64> =
+        starts.iter().zip(&ends).map(|it| (it.0 + SAMPLE_OFFSETS).min(*it.1)).collect();
+    // A topic from a backup ends with a gap, so its first keys have to do.
+    let is_gap = Reader::new(admin, topic, &tails, &ends).read().await?.is_none();
+    let (from, to) = if is_gap { (&starts, &heads) } else { (&tails, &ends) };
     let (mut scores, mut keys) = (Partitioner::ALL.map(|hash| (hash, 0_usize)), 0_usize);
-    let mut reader = Reader::new(admin, topic, &starts, &ends);
+    let mut reader = Reader::new(admin, topic, from, to);
     while let Some(records) = reader.read().await? {
         for record in records {
             let Some(key) = &record.key else { continue };
