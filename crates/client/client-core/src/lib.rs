@@ -29,6 +29,7 @@ mod snapshot;
 mod state_topic;
 mod streams_member;
 mod tokens;
+mod traffic;
 mod users;
 
 pub use admin::{
@@ -69,6 +70,7 @@ pub use streams_member::{
     Endpoint, EndpointPartitions, InternalTopic, StreamsAssignment, StreamsMember,
     StreamsMemberConfig, StreamsStatus, StreamsTasks, Subtopology, remove_streams_member,
 };
+pub use traffic::Traffic;
 pub use users::{LoginError, UserLogin, UserLogins, Users};
 pub use wire::{ErrorCode, Str, queue};
 

@@ -219,6 +219,10 @@ impl Security {
         Ok(lifetime)
     }
 
+    pub(crate) fn uses_sasl(&self) -> bool {
+        self.proof.is_some()
+    }
+
     async fn log_in(&self, env: &Env, connection: &Connection) -> Result<Option<Duration>, Error> {
         let login = match self.proof.as_deref() {
             None => return Ok(None),

@@ -101,6 +101,14 @@ impl Cluster {
         }))
     }
 
+    /// Counts the connections that this client and its [separate](Self::separate) ones open from now
+    /// on. Only the first call has an effect.
+    #[must_use]
+    pub fn counted(self, traffic: &Arc<crate::Traffic>) -> Self {
+        _ = self.0.servers.traffic.set(Arc::clone(traffic));
+        self
+    }
+
     /// Returns a client with the same settings and its own connections. A connection delivers
     /// responses in order, so requests that must not wait for each other need separate clients.
     /// They share what they know of the brokers.
@@ -122,7 +130,12 @@ impl Cluster {
     pub(crate) fn naming_node(&self) -> Option<Self> {
         let config = self.config();
         let client_id = format!("{}{NODE_SUFFIX}{}", config.client_id, config.node_id?);
-        Some(Self::new(self.env(), ClientConfig { client_id, node_id: None, ..config.clone() }))
+        let named =
+            Self::new(self.env(), ClientConfig { client_id, node_id: None, ..config.clone() });
+        Some(match self.0.servers.traffic.get() {
+            Some(traffic) => named.counted(traffic),
+            None => named,
+        })
     }
 
     /// Returns a new member id for a share group, which allows 36 characters.
@@ -351,7 +364,7 @@ impl Cluster {
     pub(crate) async fn dial_broker(&self, id: i32, role: Role) -> Result<Connection, Error> {
         let (host, port) = self.address(id).await?;
         let watch = self.0.watchdog.watch(id, (host.clone(), port), role);
-        watch.connect(self.0.servers.dialing.open(&host, port)).await
+        watch.connect(self.0.servers.open(&host, port)).await
     }
 
     async fn address(&self, broker: i32) -> Result<Address, Error> {
@@ -370,7 +383,7 @@ impl Cluster {
             return Ok(connection.watched(watchdog.watch(id, server, role)));
         }
         let watch = watchdog.watch(id, server.clone(), role);
-        Box::pin(watch.connect(connections.connect(&servers.dialing, &server))).await
+        Box::pin(watch.connect(connections.connect(servers, &server))).await
     }
 
     /// Connects to a server by its address, or returns the open connection.
@@ -379,7 +392,7 @@ impl Cluster {
     /// The server cannot be reached.
     pub fn to<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
         Box::pin(async move {
-            self.0.connections.connect(&self.0.servers.dialing, &(host.to_owned(), port)).await
+            self.0.connections.connect(&self.0.servers, &(host.to_owned(), port)).await
         })
     }
 

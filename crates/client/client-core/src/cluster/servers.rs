@@ -70,13 +70,13 @@ impl Pool {
     /// Returns the open connection to a server, or opens one.
     pub(super) async fn connect(
         &self,
-        dialing: &Dialing,
+        servers: &Servers,
         server: &Address,
     ) -> Result<Connection, Error> {
         if let Some(connection) = self.get(server) {
             return Ok(connection);
         }
-        let opened = dialing.open(&server.0, server.1).await?;
+        let opened = servers.open(&server.0, server.1).await?;
         let connections = &mut self.lock().connections;
         // Another task may have connected first. All tasks must use the same connection, because
         // requests on two connections can change their order.
@@ -102,6 +102,7 @@ pub(super) enum Via<'a> {
 #[derive(Debug)]
 pub(super) struct Servers {
     pub(super) dialing: Dialing,
+    pub(super) traffic: std::sync::OnceLock<std::sync::Arc<crate::Traffic>>,
     bootstrap: Vec<Address>,
     /// `None` before the first Metadata response.
     brokers: Mutex<Option<BTreeMap<i32, Address>>>,
@@ -118,8 +119,12 @@ enum Failure {
 
 impl Servers {
     pub(super) fn new(dialing: Dialing, bootstrap: Vec<Address>) -> Self {
-        let (brokers, avoided, lookups) = Default::default();
-        Self { dialing, bootstrap, brokers, avoided, lookups }
+        let (traffic, brokers, avoided, lookups) = Default::default();
+        Self { dialing, traffic, bootstrap, brokers, avoided, lookups }
+    }
+
+    pub(super) fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
+        self.dialing.open_counted(host, port, self.traffic.get())
     }
 
     /// Deprioritizes a server temporarily. One that is cut off from the cluster still serves
@@ -205,7 +210,7 @@ impl Servers {
                 _ => &self.lookups,
             },
         };
-        pool.connect(&self.dialing, server).await
+        pool.connect(self, server).await
     }
 
     /// Tries the servers in order, the next one whenever the last has failed or is still silent,

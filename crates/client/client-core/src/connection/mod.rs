@@ -31,6 +31,7 @@ use crate::api_kind::is_change;
 use crate::cluster::{Role, Watch};
 use crate::error::{Error, Failover};
 use crate::security::Security;
+use crate::traffic::Traffic;
 
 /// The maximum number of requests that wait to be written.
 const IN_FLIGHT_MAX: usize = 64;
@@ -74,6 +75,15 @@ impl Dialing {
     /// # Errors
     /// The server cannot be reached, does not use Kafka's protocol, or rejects the authentication.
     pub fn open<'a>(&'a self, host: &'a str, port: u16) -> CallFuture<'a, Connection> {
+        self.open_counted(host, port, None)
+    }
+
+    pub(crate) fn open_counted<'a>(
+        &'a self,
+        host: &'a str,
+        port: u16,
+        traffic: Option<&'a Arc<Traffic>>,
+    ) -> CallFuture<'a, Connection> {
         Box::pin(async move {
             let Self { env, thread, security, client_id, timeout, silence_max } = self;
             let timeout = *timeout;
@@ -96,7 +106,7 @@ impl Dialing {
             let halves = within(env, timeout, opening).await.ok_or_else(timed_out)?;
             let halves = halves.map_err(failed)?;
             let (requests, outgoing) = mpsc::channel(IN_FLIGHT_MAX);
-            let transport = Arc::new(Transport::new(env.now()));
+            let transport = Arc::new(Transport::new(env.now(), traffic.cloned()));
             let running = Arc::clone(&transport).run(env.clock().clone(), halves, outgoing);
             let task = match thread {
                 Some(thread) => thread.spawn("client connection", running),
@@ -120,7 +130,11 @@ impl Dialing {
             shared.versions =
                 keys.map(|key| (key.api_key, (key.min_version, key.max_version))).collect();
             let connection = Connection { shared: Arc::new(shared), watch: None };
-            if let Some(lifetime) = security.begin(env, &connection).await? {
+            let begun = security.begin(env, &connection).await;
+            if let Some(traffic) = traffic.filter(|_| security.uses_sasl()) {
+                traffic.login_ended(begun.as_ref().err());
+            }
+            if let Some(lifetime) = begun? {
                 // The margin lets the last requests get their responses before the session expires.
                 let _ = connection.shared.ends.set(env.now() + lifetime.mul_f64(SESSION_USED));
             }

@@ -12,6 +12,7 @@ use wire::{ApiKey, Frame};
 
 use crate::api_kind::is_lookup;
 use crate::foreign::Speaks;
+use crate::traffic::{OpenConnection, Traffic};
 
 /// A longer response means that the connection is broken.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
@@ -36,6 +37,7 @@ pub(crate) struct Outgoing {
 #[derive(Debug)]
 pub(super) struct Transport {
     in_flight: Mutex<InFlight>,
+    traffic: Option<Arc<Traffic>>,
     /// The protocol of the server, once it is known not to be Kafka's.
     pub(super) foreign: OnceLock<Speaks>,
 }
@@ -88,14 +90,14 @@ impl Drop for Running {
 }
 
 impl Transport {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant, traffic: Option<Arc<Traffic>>) -> Self {
         let in_flight = InFlight {
             requests: VecDeque::new(),
             unordered: None,
             last_response: now,
             busy_since: now,
         };
-        Self { in_flight: Mutex::new(in_flight), foreign: OnceLock::new() }
+        Self { in_flight: Mutex::new(in_flight), traffic, foreign: OnceLock::new() }
     }
 
     fn in_flight(&self) -> MutexGuard<'_, InFlight> {
@@ -128,6 +130,7 @@ impl Transport {
         (mut reader, mut writer): (SocketReader, SocketWriter),
         outgoing: mpsc::Receiver<Outgoing>,
     ) {
+        let _open = self.traffic.clone().map(OpenConnection::new);
         let _running = Running(Arc::clone(&self));
         // Dropped first, so that a caller whose request has failed finds the connection closed.
         let mut outgoing = outgoing;
@@ -163,6 +166,9 @@ impl Transport {
     /// Counts a request as in flight, and returns its bytes.
     fn register(&self, clock: &Clock, request: Outgoing) -> io::Result<Bytes> {
         let frame = request.frame.flatten()?;
+        if let Some(traffic) = &self.traffic {
+            traffic.sent(frame.len());
+        }
         let Some(answer) = request.answer else { return Ok(frame) };
         let mut in_flight = self.in_flight();
         if in_flight.requests.is_empty() {
@@ -186,6 +192,9 @@ impl Transport {
                 }
             };
             previous = frame.len();
+            if let Some(traffic) = &self.traffic {
+                traffic.received(4 + previous);
+            }
             let next = {
                 let mut in_flight = self.in_flight();
                 in_flight.last_response = clock.now();
@@ -263,7 +272,7 @@ mod tests {
     fn a_correlation_id_that_is_in_flight_is_replaced() {
         let sim = env::Sim::new(1);
         let node = sim.node("client");
-        let transport = sim.block_on(async { Transport::new(node.start().now()) });
+        let transport = sim.block_on(async { Transport::new(node.start().now(), None) });
         transport.multiplex();
         let api = ApiKey::ApiVersions;
         let add = || transport.in_flight().add(api, 7, oneshot::channel().0);
