@@ -16,7 +16,7 @@ from harness.nodes import HTTP, NO_HTTP, Apache, Node, Ottla, free_port
 RELEASES = {0: "0.20.0", 1: "1.0.1"}
 SETTINGS = {"num.partitions": 3, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 #: Labels that the dashboards expect from their own scrape configurations. The queries select any value.
-TARGET_LABELS = "job|env|instance|hostname|cluster|kafka_cluster|namespace|strimzi_io_\\w+|kubernetes_pod_name"
+TARGET_LABELS = "job|env|instance|hostname|cluster|kafka_\\w+|namespace|strimzi_io_\\w+|kubernetes_pod_name"
 
 Series = tuple[str, frozenset[tuple[str, str]]]
 

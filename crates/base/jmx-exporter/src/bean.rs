@@ -21,6 +21,9 @@ pub(crate) fn object_name(row: &Row, sample: &Sample<'_>) -> Option<ObjectName> 
         let (placeholder, value) = (format!("{{{label}}}"), sample.label(label));
         match name.properties.iter_mut().find(|it| it.1 == placeholder) {
             Some(property) => property.1 = sanitize(&value),
+            None if name.domain.contains(&placeholder) => {
+                name.domain = name.domain.replace(&placeholder, &value);
+            }
             None if value.is_empty() || mbean.attributes.contains(&placeholder) => {}
             None => return None,
         }

@@ -83,6 +83,15 @@ fn strings_tenants_and_statistics_are_exported() {
 }
 
 #[test]
+fn a_label_can_be_part_of_the_domain() {
+    let page = "debezium_metrics_Connected{plugin=\"mysql\",context=\"streaming\",name=\"a\"} 1\n";
+    assert_eq!(
+        exported("", Version::V1, page),
+        ["debezium_mysql_connector_metrics_Connected{context=\"streaming\",server=\"a\"} 1"]
+    );
+}
+
+#[test]
 fn mistakes_are_rejected_by_name() {
     for (yaml, message) in [
         ("lowercase: true", "the key lowercase is not"),

@@ -19,6 +19,7 @@ mod internal_topics;
 mod java_order;
 mod json_config;
 mod loggers;
+mod meters;
 mod metrics_page;
 mod original_defaults;
 mod owner;

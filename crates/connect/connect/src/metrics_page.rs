@@ -9,6 +9,7 @@ use metrics::{Metric, Text, Value};
 
 use crate::group::Unit;
 use crate::herder::{Herder, kind_of};
+use crate::meters::write_captures;
 use crate::store::{State, TaskId};
 use crate::task::Counts;
 
@@ -61,7 +62,13 @@ impl Herder {
         let tasks: Vec<Shown> = tasks.collect();
         let mut text = Text::default();
         text.one(&table::TASKS, [], tasks.len());
+        let now_ms = self.worker().env().clock().wall_ms();
+        self.worker().meter().write(&mut text);
         if let Some(standing) = self.standing() {
+            self.worker().meter().write_group(&mut text, now_ms);
+            if standing.is_member {
+                text.one(&table::EPOCH, [], standing.generation);
+            }
             let connectors =
                 standing.units.iter().filter(|unit| unit.task == Unit::CONNECTOR).count();
             text.one(&table::REBALANCING, [], !standing.is_member);
@@ -82,7 +89,11 @@ impl Herder {
             }
         }
         write_averages(&mut text, &tasks);
-        let now_ms = self.worker().env().clock().wall_ms();
+        write_recent(&mut text, &tasks, now_ms);
+        write_clients(&mut text, &tasks);
+        let captures: Vec<_> =
+            tasks.iter().filter_map(|it| it.counts.capture.lock().clone()).collect();
+        write_captures(&mut text, &captures, now_ms);
         each(&mut text, &table::WAITING, tasks.iter(), |it| {
             Some(it.waiting_seconds(now_ms).into())
         });
@@ -129,11 +140,17 @@ fn write_states(text: &mut Text, tasks: &[Shown]) {
                 .sample([&task.id.connector, &task.number, &state_name(state)], Value::from(true));
         }
     }
+    let connectors = || tasks.chunk_by(|a, b| a.id.connector == b.id.connector);
+    let mut family = text.family(&table::TOTAL_TASKS);
+    connectors().for_each(|it| family.sample([it[0].id.connector.as_str()], it.len()));
+    let mut family = text.family(&table::DESTROYED_TASKS);
+    connectors().for_each(|it| family.sample([it[0].id.connector.as_str()], 0));
     for (metric, state) in [
         (&table::RUNNING_TASKS, State::Running),
         (&table::PAUSED_TASKS, State::Paused),
         (&table::FAILED_TASKS, State::Failed),
         (&table::UNASSIGNED_TASKS, State::Unassigned),
+        (&table::RESTARTING_TASKS, State::Restarting),
     ] {
         let mut count: BTreeMap<&str, usize> = BTreeMap::new();
         for task in tasks {
@@ -142,6 +159,43 @@ fn write_states(text: &mut Text, tasks: &[Shown]) {
         let mut family = text.family(metric);
         count.into_iter().for_each(|(name, count)| family.sample([name], count));
     }
+}
+
+fn write_recent(text: &mut Text, tasks: &[Shown], now_ms: i64) {
+    let mut write = |metric: &'static Metric<2>,
+                     is_sink: Option<bool>,
+                     value: fn(&Counts, i64) -> Option<f64>| {
+        let of_kind = tasks.iter().filter(|task| is_sink.is_none_or(|is| is == task.is_sink));
+        each(text, metric, of_kind, |counts| value(counts, now_ms).map(Value::from));
+    };
+    write(&table::BATCH_SIZE_MAX, None, |it, now| it.batch_sizes.max(now));
+    write(&table::RUNNING_RATIO, None, |it, now| Some(it.states.lock().ratios(now)[0]));
+    write(&table::PAUSE_RATIO, None, |it, now| Some(it.states.lock().ratios(now)[1]));
+    write(&table::POLL_TIME_AVG, Some(false), |it, now| it.call_times.average(now));
+    write(&table::POLL_TIME_MAX, Some(false), |it, now| it.call_times.max(now));
+    write(&table::PUT_TIME_AVG, Some(true), |it, now| it.call_times.average(now));
+    write(&table::PUT_TIME_MAX, Some(true), |it, now| it.call_times.max(now));
+    write(&table::ACTIVE_AVG, Some(false), |it, now| it.active.average(now));
+    write(&table::ACTIVE_MAX, Some(false), |it, now| it.active.max(now));
+}
+
+fn write_clients(text: &mut Text, tasks: &[Shown]) {
+    let mut write = |of_sources: &'static Metric<1>,
+                     of_sinks: &'static Metric<1>,
+                     counter: fn(&Counts) -> &AtomicU64| {
+        for (metric, client, is_sink) in
+            [(of_sources, "producer", false), (of_sinks, "consumer", true)]
+        {
+            let mut family = text.family(metric);
+            for task in tasks.iter().filter(|it| it.is_sink == is_sink) {
+                let id = format!("connector-{client}-{}", task.id);
+                family.sample([id.as_str()], counter(&task.counts).load(Ordering::Relaxed));
+            }
+        }
+    };
+    write(&table::PRODUCER_CONNECTIONS, &table::CONSUMER_CONNECTIONS, |it| &it.traffic.connections);
+    write(&table::PRODUCER_BYTES_IN, &table::CONSUMER_BYTES_IN, |it| &it.traffic.bytes_in);
+    write(&table::PRODUCER_BYTES_OUT, &table::CONSUMER_BYTES_OUT, |it| &it.traffic.bytes_out);
 }
 
 fn each<'a>(
@@ -170,6 +224,12 @@ fn write_averages(text: &mut Text, tasks: &[Shown]) {
     });
     each(text, &table::COMMIT_SUCCESS, tasks.iter(), |counts| {
         ratio(get(&counts.commits), commits(counts))
+    });
+    each(text, &table::COMMIT_FAILURE, tasks.iter(), |counts| {
+        ratio(get(&counts.commits_failed), commits(counts))
+    });
+    each(text, &table::COMMITS_SKIPPED, tasks.iter().filter(|it| it.is_sink), |_| {
+        Some(Value::Integer(0))
     });
     let event = |counts: &Counts| counts.last_event.load(Ordering::Relaxed);
     each(text, &table::LAG, tasks.iter(), |counts| {

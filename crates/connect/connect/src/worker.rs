@@ -14,6 +14,7 @@ use crate::catalogue::Catalogue;
 use crate::client_settings::{ClientSettings, Purpose};
 use crate::error::ApiError;
 use crate::loggers::Loggers;
+use crate::meters::{Rules, WorkerMeter};
 use crate::original_defaults;
 use crate::providers::Providers;
 use crate::settings::{Mode, WorkerSettings};
@@ -36,6 +37,8 @@ struct Inner {
     configs: ConfigStore,
     statuses: StatusStore,
     offsets: OffsetStore,
+    meter: WorkerMeter,
+    rules: Option<Rules>,
     loggers: OnceLock<Arc<dyn Loggers>>,
 }
 
@@ -52,6 +55,7 @@ impl Worker {
     ) -> Result<Self, ApiError> {
         let wrong = |error: SettingError| ApiError::bad(error.to_string());
         let providers = Providers::new(env, &settings.all).map_err(wrong)?;
+        let rules = Box::pin(Rules::load(env, &settings.all)).await.map_err(wrong)?;
         let memory = |apply| ready(Ok(Log::in_memory(apply)));
         let (configs, statuses, offsets) = match &settings.mode {
             Mode::Standalone { offsets_file } => {
@@ -98,11 +102,19 @@ impl Worker {
                 (configs, statuses, offsets)
             }
         };
-        let env = env.clone();
-        let loggers = OnceLock::new();
-        let inner =
-            Inner { env, id, settings, catalogue, providers, configs, statuses, offsets, loggers };
-        Ok(Worker(Arc::new(inner)))
+        Ok(Worker(Arc::new(Inner {
+            env: env.clone(),
+            id,
+            settings,
+            catalogue,
+            providers,
+            configs,
+            statuses,
+            offsets,
+            meter: WorkerMeter::new(env.clock().wall_ms()),
+            rules,
+            loggers: OnceLock::new(),
+        })))
     }
 
     /// Lets people see and change the levels of these loggers. Only the first call has an effect.
@@ -118,6 +130,14 @@ impl Worker {
 
     pub(crate) fn env(&self) -> &Env {
         &self.0.env
+    }
+
+    pub(crate) fn meter(&self) -> &WorkerMeter {
+        &self.0.meter
+    }
+
+    pub(crate) fn rules(&self) -> Option<&Rules> {
+        self.0.rules.as_ref()
     }
 
     pub(crate) fn id(&self) -> &str {

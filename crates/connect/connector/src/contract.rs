@@ -139,6 +139,11 @@ pub trait SourceTask: Send {
         false
     }
 
+    /// What the task counts for Debezium's metrics.
+    fn meter(&self) -> Option<Arc<crate::CaptureMeter>> {
+        None
+    }
+
     /// Hears at which offset of its partition a record was written, in the order of the records.
     /// In a transaction, the record may still be aborted.
     fn delivered(&mut self, partition: &Arc<JsonObject>, offset: &JsonObject, written_at: i64) {

@@ -6,6 +6,7 @@
 //! connector knows nothing of Kafka's protocol.
 
 mod adjustment;
+mod capture;
 mod check;
 mod compat;
 mod contract;
@@ -22,6 +23,7 @@ mod setting;
 mod settings;
 mod value;
 
+pub use capture::{CaptureMeter, CaptureState, CapturedEvents, SnapshotState};
 pub use check::{Outcome, Report, Step};
 pub use compat::{Compat, Handling, Review};
 pub use contract::{

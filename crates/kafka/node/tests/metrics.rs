@@ -152,6 +152,9 @@ fn everything_in_the_table_is_told() {
                 || OF_OPTIONAL_FEATURES.iter().any(|it| name.starts_with(it))
                 || [
                     "_connect_",
+                    "debezium_",
+                    "kafka_producer_",
+                    "kafka_consumer_",
                     "_console_",
                     "ottla_http_",
                     "_sql_",

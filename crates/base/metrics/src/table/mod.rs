@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod connect;
 pub mod console;
 pub mod coordinators;
+pub mod debezium;
 pub mod encryption;
 pub mod groups;
 pub mod health;
@@ -67,6 +68,7 @@ pub static AREAS: &[Area] = &[
     Area { title: "Process", rows: process::ROWS },
     Area { title: "Services", rows: services::ROWS },
     Area { title: "Kafka Connect (also at /metrics of its REST API)", rows: connect::ROWS },
+    Area { title: "Change data capture", rows: debezium::ROWS },
     Area { title: "SQL (also at /metrics of its REST API)", rows: sql::ROWS },
     Area { title: "Console (also at /metrics of its listener)", rows: console::ROWS },
 ];
@@ -104,6 +106,7 @@ mod tests {
         // Names that dashboards know, whatever their kind.
         let known = |name: &str| {
             name.starts_with("kafka_server_kafkaserver_linux_disk_")
+                || name.starts_with("debezium_")
                 || name.starts_with("jvm_gc_collection_seconds_")
                 || name.starts_with("kafka_connect_task_error_")
                 || name.starts_with("kafka_server_brokermetadatametrics_")

@@ -65,7 +65,11 @@ pub(super) async fn health(_: Call) -> Answer {
 
 /// Figures for Prometheus.
 pub(super) async fn metrics(call: Call) -> Answer {
-    let page = bytes::Bytes::from(call.herder.metrics().await);
+    let (worker, mut page) = (call.herder.worker(), call.herder.metrics().await);
+    if let Some(rules) = worker.rules() {
+        page = rules.apply(worker.env(), page).await;
+    }
+    let page = bytes::Bytes::from(page);
     Ok(Response::new(200, "text/plain; version=0.0.4; charset=utf-8", page))
 }
 

@@ -188,6 +188,9 @@ impl Protocol {
         assignment: Assignment,
         is_eager: bool,
     ) -> After {
+        let worker = self.herder.worker();
+        // As in Kafka, a rebalance is timed from the assignment.
+        let began = worker.env().now();
         // After this time, the heartbeats tell whether the worker has lost its group.
         let config = &self.settings.config;
         let limit = config.session_timeout + 2 * config.heartbeat_interval;
@@ -235,6 +238,7 @@ impl Protocol {
         group.standing.send_replace(standing);
         self.herder.renew_session_key().await;
         self.herder.reconcile().await;
+        worker.meter().rebalanced(worker.env().now() - began, worker.env().clock().wall_ms());
         // What was taken away here is given to others in the next round.
         if has_revoked { After::JoinAgain } else { After::Stay(delay.map(Duration::from_millis)) }
     }

@@ -90,6 +90,7 @@ impl Herder {
         };
         let cluster =
             Cluster::new(self.worker().env(), client.cluster("connect-group").map_err(wrong)?);
+        let cluster = cluster.counted(&self.worker().meter().group);
         let member = take_part(self.clone(), group.clone(), cluster, settings);
         let env = self.worker().env();
         _ = self.0.member_tasks.set([

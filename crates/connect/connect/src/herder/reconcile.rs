@@ -104,7 +104,7 @@ impl Herder {
             if running.connectors.get(name) == Some(&now) || !self.runs(name, None) {
                 continue;
             }
-            running.connectors.insert(name.to_owned(), now);
+            let before = running.connectors.insert(name.to_owned(), now);
             let tasks = match connector.target {
                 Target::Stopped => Ok(Vec::new()),
                 Target::Started | Target::Paused => self.tasks_of(settings),
@@ -115,6 +115,10 @@ impl Herder {
                 (Ok(_), Target::Paused) => (State::Paused, None),
                 (Ok(_), Target::Stopped) => (State::Stopped, None),
             };
+            // Pausing and resuming are no starts.
+            if before.is_none_or(|it| it.0 != *settings) {
+                self.worker().meter().connectors.count(status);
+            }
             self.tell_connector(name, status, trace).await;
             let Ok(tasks) = tasks else { continue };
             let same = tasks.iter().eq(connector.tasks.iter().map(|task| &**task));

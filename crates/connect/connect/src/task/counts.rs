@@ -4,9 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
+use client_core::Traffic;
 use env::Instant;
+use parking_lot::Mutex;
 
 use super::errors::ErrorCounts;
+use crate::meters::{Capture, Recent, StateTimes};
 
 /// Counts of one task. Times are in microseconds.
 #[derive(Debug, Default)]
@@ -17,8 +20,15 @@ pub(crate) struct Counts {
     /// Records that were sent to topics or put into the sink.
     pub(crate) records_out: AtomicU64,
     pub(crate) batches: AtomicU64,
-    pub(crate) batch_size_max: AtomicU64,
-    pub(crate) busy: AtomicU64,
+    pub(crate) batch_sizes: Recent,
+    /// Of a source's polls or a sink's puts, in milliseconds.
+    pub(crate) call_times: Recent,
+    /// A source's records that Kafka has not acknowledged.
+    pub(crate) active: Recent,
+    pub(crate) states: Mutex<StateTimes>,
+    /// Of a source's producer or a sink's consumer.
+    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) capture: Mutex<Option<Capture>>,
     pub(crate) commits: AtomicU64,
     pub(crate) commits_failed: AtomicU64,
     pub(crate) commit_time: AtomicU64,
@@ -38,11 +48,14 @@ impl Counts {
         }
     }
 
-    pub(super) fn polled(&self, records: usize) {
+    pub(super) fn polled(&self, records: usize, now_ms: i64) {
         let records = records as u64;
         self.records_in.fetch_add(records, Ordering::Relaxed);
         self.batches.fetch_add(1, Ordering::Relaxed);
-        self.batch_size_max.fetch_max(records, Ordering::Relaxed);
+        self.batch_sizes.record(records as f64, now_ms);
+        if let Some(capture) = &*self.capture.lock() {
+            drop(capture.meter.observe(now_ms));
+        }
     }
 
     /// Notes a record that went on; `happened_at` and `now` are in milliseconds since 1970.
@@ -54,8 +67,10 @@ impl Counts {
         }
     }
 
-    pub(super) fn busy(&self, time: Duration) {
-        self.busy.fetch_add(micros(time), Ordering::Relaxed);
+    pub(super) fn disconnected(&self) {
+        if let Some(capture) = &*self.capture.lock() {
+            capture.meter.disconnected();
+        }
     }
 
     pub(super) fn committed(&self, began: Instant, now: Instant, is_good: bool) {

@@ -96,7 +96,8 @@ impl RunningTask {
         let env = worker.env().separate_equal(&format!("connect {id}"))?;
         let counts = Arc::new(Counts::default());
         let (sender, commands) = Commands::new(command);
-        let status = Arc::new(TaskStatus::new(worker.clone(), id.clone(), generation));
+        let status =
+            Arc::new(TaskStatus::new(worker.clone(), id.clone(), generation, Arc::clone(&counts)));
         let context = Context {
             env: env.clone(),
             worker: worker.clone(),
@@ -130,6 +131,7 @@ impl RunningTask {
             if let Some(trace) = &trace {
                 tracing::error!("task {id} failed: {trace}");
             }
+            of_ended.disconnected();
             of_ended.waiting_since.store(0, Ordering::Relaxed);
             status.publish(state, trace).await;
             drop(env);
@@ -299,6 +301,7 @@ async fn run(
     let mut producer = produce.producer()?;
     match plugin {
         Plugin::Source(source) => {
+            let cluster = cluster.counted(&context.counts.traffic);
             let transactions = Transactions::new(worker.settings(), &settings)?;
             if let (Some(_), Mode::Distributed(group)) = (&transactions, &worker.settings().mode) {
                 producer.transactional_id = Some(transactional_id(&group.id, &context.id));
@@ -327,7 +330,7 @@ async fn run(
             let config = consume.cluster(&format!("connector-consumer-{}", context.id))?;
             let group =
                 consume.consumer(&format!("{SINK_GROUP_PREFIX}{}", context.id.connector))?;
-            let cluster = Cluster::new(&context.env, config);
+            let cluster = Cluster::new(&context.env, config).counted(&context.counts.traffic);
             let mut consumer = Consumer::new(&cluster, group);
             subscribe(&mut consumer, &settings)?;
             let run = SinkRun::new(

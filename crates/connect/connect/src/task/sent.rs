@@ -54,6 +54,10 @@ impl Sent {
         None
     }
 
+    pub(super) fn unacknowledged(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Takes the first record for safe.
     pub(super) fn pass(&mut self) {
         if let Some(Waiting { partition, offset, .. }) = self.waiting.pop_front() {

@@ -136,8 +136,7 @@ impl<'a> SinkRun<'a> {
                 }
             }
             let records = self.poll(task).await?;
-            self.context.counts.polled(records.len());
-            let began = env.now();
+            self.context.counts.polled(records.len(), env.clock().wall_ms());
             let mut batch = self.convert(records).await?;
             let interruption = batch.interruption.take();
             if !batch.ends.is_empty() || self.opened.is_empty() {
@@ -147,7 +146,6 @@ impl<'a> SinkRun<'a> {
                 return Ok(());
             }
             self.report_unread(task).await;
-            self.context.counts.busy(env.now().saturating_duration_since(began));
             if let Some(failure) = interruption {
                 let backoff = self.errors.retry(&failure, &mut self.outage, env.now())?;
                 self.context.wait(&failure.message, &mut self.commands, backoff).await;
@@ -373,6 +371,7 @@ impl<'a> SinkRun<'a> {
     ) -> Result<bool, Error> {
         let mut backoff = BACKOFF;
         let assigned = self.consumer.assignment().len();
+        let began = self.context.env.now();
         loop {
             match self.context.watch("writing a batch", task.put(&records)).await {
                 Ok(()) => break,
@@ -397,6 +396,7 @@ impl<'a> SinkRun<'a> {
             }
         }
         let now = self.context.env.clock().wall_ms();
+        self.context.counts.call_times.record_ms(self.context.env.now() - began, now);
         for record in &records {
             self.context.counts.written(record.record.timestamp, || now);
         }

@@ -15,6 +15,7 @@ use super::topics::KnownTopics;
 use super::transaction::{Transactions, failed};
 use super::{BACKOFF, Context, RETRY_PAUSE_MAX};
 use crate::herder::Ownership;
+use crate::meters::Capture;
 use crate::store::OffsetStore;
 
 /// A poll only returns when there are records, so an idle source has recovered once it has run this
@@ -96,9 +97,13 @@ impl SourceRun<'_> {
         let offsets = offsets.map_err(|error| Error::Retry(error.message))?;
         self.handover.start_from(offsets.clone());
         let Some(mut task) = self.start(source, settings, offsets).await? else { return Ok(()) };
+        let prefix = settings.given("topic.prefix").unwrap_or_default();
+        *self.context.counts.capture.lock() =
+            task.meter().and_then(|it| Capture::new(source.description().class, prefix, it));
         let result = self.work(&mut *task).await;
         let last = self.end(&mut *task, result.is_ok()).await;
         task.stop().await;
+        self.context.counts.disconnected();
         result.and(last)
     }
 
@@ -167,6 +172,7 @@ impl SourceRun<'_> {
                 }
                 Command::Run => {}
             }
+            let asked = env.now();
             let polled = tokio::select! {
                 biased;
                 _ = self.commands.changed() => continue,
@@ -184,7 +190,7 @@ impl SourceRun<'_> {
             match polled {
                 Ok(records) => {
                     backoff.reset();
-                    self.process(task, records).await?;
+                    self.process(task, records, env.now() - asked).await?;
                     if task.wants_commit() {
                         self.settle(task).await?;
                         continue;
@@ -211,20 +217,22 @@ impl SourceRun<'_> {
         &mut self,
         task: &mut dyn SourceTask,
         records: Vec<SourceRecord>,
+        poll_time: Duration,
     ) -> Result<(), Error> {
         let context = self.context;
         if !records.is_empty() {
             self.handover.end();
             context.goes_on().await;
         }
-        context.counts.polled(records.iter().filter(|r| !r.is_checkpoint()).count());
-        let began = context.env.now();
+        let now_ms = context.env.clock().wall_ms();
+        context.counts.polled(records.iter().filter(|r| !r.is_checkpoint()).count(), now_ms);
+        context.counts.call_times.record_ms(poll_time, now_ms);
         self.send(records).await?;
         self.collect(task).await?;
+        context.counts.active.record(self.sent.unacknowledged() as f64, now_ms);
         if self.transactions.as_ref().is_some_and(Transactions::ends_with_poll) {
             self.commit(task).await?;
         }
-        context.counts.busy(context.env.now().duration_since(began));
         Ok(())
     }
 

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
+use super::Counts;
 use crate::store::{State, Status, TaskId};
 use crate::worker::Worker;
 
 pub(super) struct TaskStatus {
     worker: Worker,
     id: TaskId,
+    counts: Arc<Counts>,
     /// The generation of the group that assigned the task.
     generation: i32,
     /// Locked during a write, so that a repeated status cannot overtake a newer one.
@@ -17,8 +19,8 @@ pub(super) struct TaskStatus {
 }
 
 impl TaskStatus {
-    pub(super) fn new(worker: Worker, id: TaskId, generation: i32) -> Self {
-        Self { worker, id, generation, last: Mutex::new(None) }
+    pub(super) fn new(worker: Worker, id: TaskId, generation: i32, counts: Arc<Counts>) -> Self {
+        Self { worker, id, counts, generation, last: Mutex::new(None) }
     }
 
     pub(super) async fn publish(&self, state: State, trace: Option<String>) {
@@ -30,6 +32,10 @@ impl TaskStatus {
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         };
         let mut last = self.last.lock().await;
+        if last.is_none() {
+            self.worker.meter().tasks.count(state);
+        }
+        self.counts.states.lock().enter(state, self.worker.env().clock().wall_ms());
         self.write(last.insert(status)).await;
     }
 

@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use connector::{Error, JsonObject, Record, SourceRecord};
+use connector::{CaptureMeter, Error, JsonObject, Record, SourceRecord};
 use tokio::sync::mpsc;
 
 /// Where a reader stands.
@@ -32,6 +32,7 @@ type Chunk<P> = Vec<Event<P>>;
 /// The reader's side.
 #[derive(Debug)]
 pub(crate) struct Outbox<P> {
+    pub(crate) meter: Arc<CaptureMeter>,
     chunks: mpsc::Sender<Chunk<P>>,
     chunk: Chunk<P>,
     bytes: usize,
@@ -95,6 +96,7 @@ impl<P> Outbox<P> {
     pub(crate) async fn flush(&mut self) {
         if !self.chunk.is_empty() {
             self.bytes = 0;
+            self.meter.enqueued(self.chunk.len());
             // Without a receiver the task is gone, and the reader with it.
             let _ = self.chunks.send(std::mem::take(&mut self.chunk)).await;
         }
@@ -108,6 +110,7 @@ pub(crate) type Start<P> = Box<dyn FnMut(Option<P>, Outbox<P>) -> Reader + Send>
 
 /// The runtime's side.
 pub(crate) struct Feed<P> {
+    pub(crate) meter: Arc<CaptureMeter>,
     start: Start<P>,
     limits: Limits,
     running: Option<Running<P>>,
@@ -159,6 +162,7 @@ impl<P: SourcePosition> Feed<P> {
     ) -> Self {
         let offset = position.as_ref().map(SourcePosition::offset).unwrap_or_default();
         Feed {
+            meter: Arc::default(),
             start,
             limits,
             running: None,
@@ -180,13 +184,16 @@ impl<P: SourcePosition> Feed<P> {
         let running = self.running.get_or_insert_with(|| {
             let (sender, chunks) = mpsc::channel(self.limits.chunks);
             let (chunk, limits) = (Vec::new(), self.limits);
-            let outbox = Outbox { chunks: sender, chunk, bytes: 0, limits };
+            self.meter.queue_opened(limits.chunks.saturating_mul(limits.records));
+            let outbox =
+                Outbox { meter: Arc::clone(&self.meter), chunks: sender, chunk, bytes: 0, limits };
             Running { reader: Ok((self.start)(self.position.clone(), outbox)), chunks }
         });
         match poll_fn(|cx| running.poll(cx)).await {
             Ok(chunk) => Ok(self.hand_over(chunk)),
             Err(ended) => {
                 self.running = None;
+                self.meter.disconnected();
                 ended.map_err(|error| self.count_retry(error))?;
                 self.is_done = true;
                 std::future::pending().await
@@ -208,6 +215,7 @@ impl<P: SourcePosition> Feed<P> {
     /// record costs more than to read a few records again.
     fn hand_over(&mut self, chunk: Chunk<P>) -> Vec<SourceRecord> {
         self.retries = 0;
+        self.meter.dequeued(chunk.len());
         self.is_at_checkpoint = chunk.last().is_some_and(|event| event.record.is_none());
         let last = chunk.iter().rposition(|event| event.position.is_some());
         let mut records = Vec::with_capacity(chunk.len());

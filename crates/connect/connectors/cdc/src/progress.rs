@@ -109,6 +109,10 @@ impl Progress {
         self.begun == 0
     }
 
+    pub(crate) fn waiting_tables(&self) -> usize {
+        self.waiting.len()
+    }
+
     pub(crate) fn take_table(&mut self) -> Option<usize> {
         let table = self.waiting.pop_front()?;
         self.begun = self.begun.max(table + 1);

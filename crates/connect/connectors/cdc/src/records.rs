@@ -28,7 +28,7 @@ pub(crate) type RowValues = Vec<Value>;
 /// Makes records.
 #[derive(Debug)]
 pub(crate) struct Recorder {
-    env: Env,
+    pub(crate) env: Env,
     pub(crate) options: Arc<Options>,
     operations: [Value; 5],
     transaction: Option<Transaction>,

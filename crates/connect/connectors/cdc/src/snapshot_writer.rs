@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use connector::Record;
+use connector::{Record, SnapshotState};
 use futures_util::future::try_join_all;
 use tokio::sync::Mutex;
 
@@ -16,6 +16,8 @@ use crate::records::Recorder;
 
 /// After this many rows, a connection lets the others read.
 const ROWS_PER_TURN: u64 = 128;
+/// How often a table's count of rows is updated in the metrics, as in Debezium.
+const ROWS_PER_REPORT: u64 = 10_000;
 
 /// Runs the scans of all connections. Tokio's budget is off, because the first scan would use it up
 /// in every poll and starve the others; [`SnapshotWriter::push`] yields instead.
@@ -42,6 +44,7 @@ impl<P: SourcePosition> SnapshotOutput<'_, P> {
     /// Gives up the missing rows.
     pub(crate) async fn abort(&mut self) {
         self.running = self.complete.clone();
+        self.out.meter.snapshot_ended(SnapshotState::Aborted);
         self.notify("ABORTED", Vec::new()).await;
     }
 
@@ -95,6 +98,8 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         output: &'a mut SnapshotOutput<'o, E::Position>,
         progress: Progress,
     ) -> Self {
+        output.out.meter.snapshot_started(progress.tables.len(), progress.waiting_tables());
+        output.out.meter.time_snapshot(output.recorder.env.clock().wall_ms());
         output.notify("STARTED", Vec::new()).await;
         Self(Mutex::new(State {
             encoder,
@@ -133,6 +138,10 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         }
         let next = HeldRow { table: scan.table, row, bytes, is_first: scan.rows == 1, key };
         let mut state = self.0.lock().await;
+        state.output.out.meter.read(1);
+        if scan.rows.is_multiple_of(ROWS_PER_REPORT) {
+            state.output.out.meter.scanned(&state.progress.tables[scan.table], scan.rows);
+        }
         state.release().await;
         if let Some(held) = scan.held.replace(next) {
             let marker = if held.is_first { "first_in_data_collection" } else { "true" };
@@ -148,6 +157,7 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         } else {
             state.progress.complete(table);
         }
+        state.output.out.meter.table_ended(&state.progress.tables[table], rows);
         tracing::info!("snapshot read {rows} rows of {}", state.progress.tables[table]);
         let mut data = state.naming(table, "scanned_collection");
         data.extend([("total_rows_scanned", rows.to_string()), ("status", "SUCCEEDED".to_owned())]);
@@ -162,6 +172,7 @@ impl<'a, 'o, E: RowEncoder> SnapshotWriter<'a, 'o, E> {
         if let Some(held) = state.held.take() {
             state.write(HeldRow { key: None, ..held }, "last").await;
         }
+        state.output.out.meter.snapshot_ended(SnapshotState::Completed);
         state.output.notify("COMPLETED", Vec::new()).await;
         state.output.out.flush().await;
     }

@@ -192,6 +192,10 @@ struct Task(Feed<BinlogPosition>);
 
 #[async_trait]
 impl SourceTask for Task {
+    fn meter(&self) -> Option<Arc<connector::CaptureMeter>> {
+        Some(Arc::clone(&self.0.meter))
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         self.0.poll().await
     }

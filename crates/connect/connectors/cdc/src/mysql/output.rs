@@ -95,6 +95,7 @@ impl Output<'_> {
         self.incremental.changed(&mapped.table, &rows.0);
         self.incremental.changed(&mapped.table, &rows.1);
         let mut records = self.announce(transaction);
+        self.out.meter.changed(self.at() / 1000);
         self.recorder.change(&mapped.table, operation, rows, source, &transaction.id, &mut records);
         self.push(records, size).await;
         Ok(())

@@ -54,6 +54,7 @@ impl<'a> Stream<'a> {
             && has_gtids(queries, config.flavor).await?;
         tracing::info!("streaming the binlog from {}:{}", position.file, position.position);
         let mut dump = Dump::follow(config, position, by_gtids).await?;
+        self.output.out.meter.connected();
         let every = config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
         let every = Duration::from_millis(every.unwrap_or(86_400_000));
         let mut beat = env.now() + every;
@@ -191,7 +192,11 @@ impl<'a> Stream<'a> {
             Control::Begin { .. } | Control::Savepoint(_) | Control::RollbackTo(_) => {
                 return self.collect(Logged::Control(control)).await;
             }
-            Control::XaCommit(ref xid) => self.commit_prepared(xid).await?,
+            Control::XaCommit(ref xid) => {
+                self.commit_prepared(xid).await?;
+                self.output.out.meter.committed();
+            }
+            Control::Commit => self.output.out.meter.committed(),
             _ => {}
         }
         let mut transaction = self.take_transaction();
@@ -293,7 +298,10 @@ impl<'a> Stream<'a> {
             return self.unreadable("a row event has no table map event");
         };
         let at = At { position: &self.output.position, end: self.span.end };
-        let Some(decoder) = self.catalog.decoder(map, at).await? else { return Ok(()) };
+        let Some(decoder) = self.catalog.decoder(map, at).await? else {
+            self.output.out.meter.filtered();
+            return Ok(());
+        };
         if let Some(setting) = event.partial {
             let (database, table) = &decoder.id;
             return self.unreadable(&format!(

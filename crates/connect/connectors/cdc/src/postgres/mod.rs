@@ -163,6 +163,10 @@ struct Task {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn meter(&self) -> Option<Arc<connector::CaptureMeter>> {
+        Some(Arc::clone(&self.feed.meter))
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, Error> {
         let records = self.feed.poll().await?;
         self.wants_commit = records.last().is_some_and(SourceRecord::is_checkpoint);

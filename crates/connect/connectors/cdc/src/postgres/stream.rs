@@ -93,6 +93,7 @@ impl Stream<'_> {
     /// Follows changes until something fails, or a signal wants to have tables read first.
     pub(crate) async fn follow(&mut self) -> Result<(), PgError> {
         self.start().await?;
+        self.out.meter.connected();
         let heartbeat = self.config.options.heartbeat.as_ref().map(|heartbeat| heartbeat.every_ms);
         let heartbeat = heartbeat.map(Duration::from_millis);
         let mut next_status = self.env.now() + self.config.status_interval;
@@ -339,7 +340,10 @@ impl Stream<'_> {
         (old, new): (Option<OldRow>, Option<Vec<Cell>>),
         size: usize,
     ) -> Result<(), PgError> {
-        let Some(mut mapped) = self.mapped(relation)? else { return Ok(()) };
+        let Some(mut mapped) = self.mapped(relation)? else {
+            self.out.meter.filtered();
+            return Ok(());
+        };
         let complete = old.as_ref().filter(|old| old.complete).map(|old| &old.cells);
         for cells in [complete, new.as_ref()].into_iter().flatten() {
             if mapped.misfits(cells).next().is_some() {
@@ -386,6 +390,7 @@ impl Stream<'_> {
         self.announce(&mut records);
         let source = self.source(&mapped.table.path);
         let id = self.transaction_id(lsn);
+        self.out.meter.changed(self.position.at / 1000);
         self.recorder.change(&mapped.table, operation, rows, source, &id, &mut records);
         self.push(records, size).await;
     }
@@ -443,6 +448,7 @@ impl Stream<'_> {
         self.resume.commit();
         let id = self.transaction_id(end_lsn);
         let Some(open) = self.transaction.take() else { return };
+        self.out.meter.committed();
         self.position.lsn = end_lsn;
         self.position.commit = Some(end_lsn);
         self.position.message = Some("COMMIT");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bson::{Bson, Document, RawDocumentBuf, Timestamp, doc};
+use connector::{CaptureMeter, SnapshotState};
 use mongodb::raw_batch_cursor::RawBatch;
 use tokio::sync::mpsc;
 
@@ -33,14 +34,21 @@ pub(super) struct Reader<'a> {
 }
 
 /// Sends batches until an error, which it sends last, or until the receiver is dropped.
-pub(super) async fn run(connection: Arc<Connection>, plan: Plan, start: Start, sender: Sender) {
+pub(super) async fn run(
+    connection: Arc<Connection>,
+    plan: Plan,
+    start: Start,
+    sender: Sender,
+    meter: Arc<CaptureMeter>,
+) {
     let read = async {
         let reader = Reader { plan: &plan, deployment: connection.get().await? };
-        reader.read(start, &sender).await
+        reader.read(start, &sender, &meter).await
     };
     tokio::select! {
         () = sender.closed() => {}
         result = Box::pin(read) => if let Err(error) = result {
+            meter.disconnected();
             connection.unpin().await;
             _ = sender.send(Err(error)).await;
         }
@@ -53,10 +61,16 @@ async fn send(sender: &Sender, batch: Batch) {
 }
 
 impl Reader<'_> {
-    async fn read(&self, mut start: Start, sender: &Sender) -> Result<(), Error> {
+    async fn read(
+        &self,
+        mut start: Start,
+        sender: &Sender,
+        meter: &CaptureMeter,
+    ) -> Result<(), Error> {
         if let Start::Snapshot(interrupted) = start {
             let (position, time) = self.snapshot_position(interrupted).await?;
-            self.snapshot(&position, time, sender).await?;
+            self.snapshot(&position, time, sender, meter).await?;
+            meter.snapshot_ended(SnapshotState::Completed);
             send(sender, Batch::Changes { events: Vec::new(), position: position.clone() }).await;
             start = Start::After(position);
         }
@@ -65,7 +79,7 @@ impl Reader<'_> {
         }
         // The server closes the stream when the watched collection or database is dropped.
         loop {
-            let next = self.stream(&start, sender).await?;
+            let next = self.stream(&start, sender, meter).await?;
             if next == start {
                 return Err(Error::Unavailable("the server closed the change stream".to_owned()));
             }
@@ -74,8 +88,14 @@ impl Reader<'_> {
     }
 
     /// Returns where the stream stood when the server closed it.
-    async fn stream(&self, start: &Start, sender: &Sender) -> Result<Start, Error> {
+    async fn stream(
+        &self,
+        start: &Start,
+        sender: &Sender,
+        meter: &CaptureMeter,
+    ) -> Result<Start, Error> {
         let mut cursor = self.watch(start, self.plan.batch_size).await?;
+        meter.connected();
         let (mut reached, mut fragments) = (start.clone(), Vec::new());
         while let Some(batch) = cursor.next().await? {
             let events = merge_fragments(documents(&batch)?, &mut fragments)?;
@@ -142,6 +162,7 @@ impl Reader<'_> {
         position: &ResumeToken,
         time: Option<Timestamp>,
         sender: &Sender,
+        meter: &CaptureMeter,
     ) -> Result<(), Error> {
         let batch = |(namespace, documents), is_last| Batch::Snapshot {
             namespace,
@@ -151,8 +172,14 @@ impl Reader<'_> {
         };
         // One batch is held back until it is known whether it is the last.
         let mut held = None;
+        let mut scans = Vec::new();
         for (namespace, has_changes) in self.namespaces().await? {
-            let Some(mut command) = self.plan.snapshot.command(&namespace)? else { continue };
+            let command = self.plan.snapshot.command(&namespace)?;
+            scans.extend(command.map(|command| (namespace, has_changes, command)));
+        }
+        meter.snapshot_started(scans.len(), scans.len());
+        for (namespace, has_changes, mut command) in scans {
+            let (name, mut rows) = (format!("{}.{}", namespace.database, namespace.collection), 0);
             if self.plan.streams && !has_changes {
                 tracing::warn!("{}", no_changes(&namespace));
             }
@@ -165,12 +192,16 @@ impl Reader<'_> {
                 self.deployment.cursor(&namespace.database, command, size, None).await?;
             while let Some(next) = cursor.next().await? {
                 let documents = documents(&next)?;
+                rows += documents.len() as u64;
+                meter.read(documents.len() as u64);
+                meter.scanned(&name, rows);
                 if !documents.is_empty()
                     && let Some(previous) = held.replace((namespace.clone(), documents))
                 {
                     send(sender, batch(previous, false)).await;
                 }
             }
+            meter.table_ended(&name, rows);
         }
         if let Some(last) = held {
             send(sender, batch(last, true)).await;

@@ -22,6 +22,7 @@ pub(crate) struct Task {
     env: Env,
     connection: Arc<Connection>,
     plan: Plan,
+    meter: Arc<connector::CaptureMeter>,
     format: Box<dyn Format>,
     /// Where a new reader starts: after everything that was returned.
     start: Start,
@@ -37,6 +38,7 @@ impl Task {
             env: env.clone(),
             connection: Arc::new(Connection::new(env, plan.uri.clone())),
             plan,
+            meter: Arc::default(),
             format,
             start,
             batches: None,
@@ -50,7 +52,13 @@ impl Task {
         let batches = self.batches.get_or_insert_with(|| {
             let (sender, batches) = mpsc::channel(BATCHES_MAX);
             let connection = Arc::clone(&self.connection);
-            let run = reader::run(connection, self.plan.clone(), self.start.clone(), sender);
+            let run = reader::run(
+                connection,
+                self.plan.clone(),
+                self.start.clone(),
+                sender,
+                Arc::clone(&self.meter),
+            );
             drop(self.env.spawn("mongodb reader", run));
             batches
         });
@@ -75,7 +83,12 @@ impl Task {
             }
         };
         for event in &events {
+            let first = records.len();
             self.format.change(event, &mut records)?;
+            match records.get(first) {
+                Some(record) => self.meter.changed(record.happened_at.unwrap_or(0)),
+                None => self.meter.filtered(),
+            }
         }
         let now = self.env.now();
         let is_first = !matches!(self.start, Start::After(_));
@@ -98,6 +111,10 @@ impl Task {
 
 #[async_trait]
 impl SourceTask for Task {
+    fn meter(&self) -> Option<Arc<connector::CaptureMeter>> {
+        Some(Arc::clone(&self.meter))
+    }
+
     async fn poll(&mut self) -> Result<Vec<SourceRecord>, connector::Error> {
         self.wants_commit = false;
         loop {
