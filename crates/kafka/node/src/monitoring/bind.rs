@@ -48,6 +48,7 @@ impl Monitoring {
                     config.value("metrics.anonymous.names"),
                     Some(config::Value::Boolean(false))
                 ),
+                shows_jobs: Arc::default(),
                 logins: Arc::default(),
                 env: env.clone(),
                 phase: Arc::default(),

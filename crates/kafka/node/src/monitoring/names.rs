@@ -36,14 +36,37 @@ const PUBLIC_LABELS: &[&str] = &[
 
 /// Labels of connectors and queries, which a tenant's admins see in their own tenant's series.
 const JOB_LABELS: &[&str] = &[
+    "clientid",
     "connector",
     "connector_class",
     "connector_type",
     "connector_version",
+    "context",
+    "name",
+    "plugin",
     "query",
     "status",
+    "table",
     "task",
 ];
+
+/// The prefixes of the series that can name a connector or query.
+const JOB_SERIES: &[&str] = &[
+    "debezium_",
+    "kafka_connect_",
+    "kafka_consumer_",
+    "kafka_producer_",
+    "ottla_connect_",
+    "ottla_problem",
+    "ottla_sql_",
+];
+
+/// The series whose names need a login.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Guarded {
+    All,
+    Jobs,
+}
 
 /// The stored names that a client may see. By default there are none.
 #[derive(Debug, Default)]
@@ -58,9 +81,12 @@ pub struct VisibleNames {
 
 impl VisibleNames {
     /// Filters whole lines of the exposition format.
-    pub(super) fn filter(&self, lines: &[u8]) -> Vec<u8> {
+    pub(super) fn filter(&self, lines: &[u8], guarded: Guarded) -> Vec<u8> {
         let lines = String::from_utf8_lossy(lines);
-        let is_shown = |line: &&str| self.shows_sample(line);
+        let is_guarded = |line: &str| {
+            guarded == Guarded::All || JOB_SERIES.iter().any(|it| line.starts_with(it))
+        };
+        let is_shown = |line: &&str| !is_guarded(line) || self.shows_sample(line);
         lines.split_inclusive('\n').filter(is_shown).collect::<String>().into_bytes()
     }
 
