@@ -104,6 +104,9 @@ impl MetadataListener {
                 self.broker.tell_controller();
             }
         }
+        if !self.replicas.copy_reports().is_empty() {
+            self.broker.tell_controller();
+        }
     }
 }
 

@@ -196,12 +196,13 @@ async fn register(
 }
 
 /// What is done for the replicas from time to time.
-fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) -> [Task<()>; 5] {
+fn keep_replicas_up(env: &Env, replicas: &Arc<Replicas>, config: &ServerConfig) -> [Task<()>; 6] {
     let replicas = || Arc::clone(replicas);
     [
         env.spawn("keys", replicas().keep_keys(settings::ms(config.encryption.check_interval_ms))),
         env.spawn("retention", replicas().expire(settings::expiry(config))),
         env.spawn("upkeep", replicas().upkeep(settings::upkeep(config))),
+        env.spawn("trash", replicas().run_trash_jobs()),
         env.spawn("index repair", replicas().mend_indexes()),
         env.spawn(
             "producer expiry",

@@ -184,3 +184,26 @@ fn a_new_topic_waits_while_the_key_file_is_the_wrong_one() {
         });
     }
 }
+
+#[test]
+fn a_deleted_topic_follows_a_rotation_and_is_restored_with_the_new_key() {
+    on_a_node(5, async |broker, user| {
+        set_keys(broker, &[V1]).await;
+        let node = start_with(&broker.start(), SETTINGS).await;
+        let cluster = client(&user.start());
+        create(&cluster, &TOPIC, Some("k")).await.unwrap();
+        produce(&cluster, "one").await;
+        Admin::new(&cluster).delete_topics(&[TOPIC]).await.unwrap();
+        let node = restart(broker, node, SETTINGS).await;
+        set_keys(broker, &[V1, V2]).await;
+        set_keys(broker, &[V2]).await;
+        let _node = restart(broker, node, SETTINGS).await;
+        let cluster = client(&user.start());
+        let admin = Admin::new(&cluster);
+        let id = admin.list_trash().await.unwrap().topics[0].id;
+        admin.restore_topic(id, &TOPIC, false).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        produce(&cluster, "two").await;
+        assert_eq!(read_all(&cluster).await, ["one", "two"]);
+    });
+}

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use log::{TrashKind, TrashedLog};
 use metadata::controller::TRASH_PARTITIONS_MAX;
 use metadata::{TrashState, TrashedTopic};
 use requests::{Operation, Resource};
@@ -43,17 +42,14 @@ fn entries(request: &Request) -> Vec<TrashEntry> {
     let mut entries = BTreeMap::<Uuid, TrashEntry>::new();
     let trash = &request.image.trash;
     entries.extend(trash.iter().filter_map(|it| Some((it.id, entry(request, it)?))));
-    for dir in request.broker.replicas.dirs().dirs().iter().filter(|dir| !dir.is_offline()) {
-        for item in dir.trash_items().iter().filter(|it| it.kind != TrashKind::Segments) {
-            if let Some(copy) = TrashedLog::at(dir, &item.path)
-                && let Some(entry) = entries.get_mut(&item.topic_id)
-                && let Some(topic) = trash.get(item.topic_id)
-                && let Some(partition) = topic.partitions.get(copy.partition as usize)
-            {
-                entry.size += item.bytes as i64;
-                if partition.candidates().contains(&request.broker.node_id) {
-                    entry.copies.push(copy.partition);
-                }
+    for copy in request.broker.replicas.trashed_logs() {
+        if let Some(entry) = entries.get_mut(&copy.topic_id)
+            && let Some(topic) = trash.get(copy.topic_id)
+            && let Some(partition) = topic.partitions.get(copy.partition as usize)
+        {
+            entry.size += copy.bytes() as i64;
+            if partition.candidates().contains(&request.broker.node_id) {
+                entry.copies.push(copy.partition);
             }
         }
     }

@@ -29,7 +29,8 @@ pub(crate) async fn handle(
     let mut markers: Vec<WritableTxnMarkerResult> = Vec::with_capacity(begun.len());
     let mut places = HashMap::with_capacity(begun.len());
     for begun in begun {
-        let Begun { producer_id, topics } = begun;
+        let Begun { end, topics } = begun;
+        let producer_id = end.producer_id;
         let mut results = Vec::with_capacity(topics.len());
         for (name, partitions) in topics {
             let mut result = WritableTxnMarkerTopicResult { name, ..Default::default() };
@@ -39,6 +40,12 @@ pub(crate) async fn handle(
                     error_code: request.broker.finish_marker(marker).await.code(),
                     ..WritableTxnMarkerPartitionResult::default()
                 });
+            }
+            if result.partitions.iter().any(|it| it.error_code == 0)
+                && !request.broker.store_missed_outcome(&result.name, end).await
+            {
+                let retry = ErrorCode::NotLeaderOrFollower.code();
+                result.partitions.iter_mut().for_each(|it| it.error_code = retry);
             }
             results.push(result);
         }
@@ -58,7 +65,7 @@ pub(crate) async fn handle(
 
 /// The markers of one producer that are being written.
 struct Begun {
-    producer_id: i64,
+    end: TransactionEnd,
     topics: Vec<(Str, Vec<(i32, Marker)>)>,
 }
 
@@ -86,6 +93,6 @@ impl Begun {
             let partitions = partitions.collect();
             (topic.name, partitions)
         });
-        Self { producer_id: marker.producer_id, topics: topics.collect() }
+        Self { end, topics: topics.collect() }
     }
 }

@@ -57,7 +57,13 @@ impl Broker {
             match image.topics.partition(topic, *index) {
                 None => results.push((partition, MarkerResult::Gone)),
                 Some(placed) if placed.leader == self.node_id => {
-                    here.push((self.begin_marker(topic, *index, &end), partition));
+                    let marker = self.begin_marker(topic, *index, &end);
+                    // The name may have passed to a new topic meanwhile.
+                    if self.image().topics.id(topic) == image.topics.id(topic) {
+                        here.push((marker, partition));
+                    } else {
+                        results.push((partition, MarkerResult::Retry));
+                    }
                 }
                 Some(placed) if placed.has_leader() => {
                     elsewhere.entry(placed.leader).or_default().insert(partition);

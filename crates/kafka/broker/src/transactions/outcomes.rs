@@ -10,7 +10,7 @@ use txn::TopicPartition;
 use wire::extension::Extension as _;
 use wire::extensions::{StoreOutcomeRequest, StoreOutcomeResponse};
 use wire::messages::DeleteTopicsRequest;
-use wire::{Response, Uuid};
+use wire::{Response, Str, Uuid};
 
 use crate::state::Broker;
 
@@ -39,6 +39,18 @@ impl Broker {
             }
         }
         ids
+    }
+
+    /// Call after a marker was written to `topic`. Its coordinator may not have seen that the name
+    /// has passed to a new topic. Returns false if the marker must be sent again.
+    pub(crate) async fn store_missed_outcome(&self, topic: &Str, end: TransactionEnd) -> bool {
+        let image = self.image();
+        if image.trash.without_outcome(topic, end.producer_id).next().is_none() {
+            return true;
+        }
+        let partitions = BTreeSet::from([TopicPartition { topic: topic.clone(), partition: 0 }]);
+        let deleted = self.topics_without_outcome(&image, &partitions, end.producer_id);
+        deleted.is_empty() || Box::pin(self.store_outcome(deleted, end)).await
     }
 
     /// Returns false if it must be tried again.

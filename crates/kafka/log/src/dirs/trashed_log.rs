@@ -3,22 +3,24 @@
 //! It is named `TOPIC-PARTITION.trash_ID_OFFSETS-delete`, so Apache Kafka and older releases remove
 //! it. The name has all that the checkpoints knew of the log. So a deletion is one atomic rename, which
 //! needs neither a flush nor disk space, and a start opens no file of the trash. A restore recovers the
-//! log as after a crash.
+//! log as after a crash, unless it was flushed in the meantime.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use encryption::WrappedKey;
 use wire::Uuid;
 
 use super::LogDirs;
 use crate::dir::home::Home;
+use crate::format::encryption_metadata::{self, ENCRYPTION_METADATA_FILE};
 use crate::log::recovery::Known;
 use crate::log::{cleaned_up_to, load};
-use crate::{Error, Log, LogDir, LogSettings, OffsetCheckpoint, Stray, TopicPartition};
+use crate::{Error, FlushJob, Log, LogDir, LogSettings, OffsetCheckpoint, Stray, TopicPartition};
 
 const MARK: &str = "trash_";
 const SUFFIX: &str = "-delete";
-/// The rest of a name has at most 160 of its 255 bytes.
+/// The rest of a name has at most 170 of its 255 bytes.
 const TOPIC_CHARS_MAX: usize = 80;
 
 #[derive(Clone, Debug)]
@@ -39,6 +41,8 @@ struct Offsets {
     /// `None` if the log may have lost records before its deletion.
     log_end: Option<i64>,
     bytes: i64,
+    /// Whether the files are as after a clean shutdown.
+    is_clean: bool,
 }
 
 impl TrashedLog {
@@ -46,6 +50,7 @@ impl TrashedLog {
         let known =
             [offsets.log_start, offsets.recovery_point, offsets.high_watermark, offsets.bytes];
         let numbers = known.map(Some).into_iter().chain([offsets.cleaned_up_to, offsets.log_end]);
+        let numbers = numbers.chain(offsets.is_clean.then_some(Some(1)));
         let numbers: Vec<String> =
             numbers.map(|it| it.map(|it| format!("{:x}", it.max(0))).unwrap_or_default()).collect();
         let topic: String = of.topic.chars().take(TOPIC_CHARS_MAX).collect();
@@ -68,6 +73,7 @@ impl TrashedLog {
             bytes: number()?,
             cleaned_up_to: number(),
             log_end: number(),
+            is_clean: number() == Some(1),
         };
         let partition = replica.rsplit_once('-')?.1.parse().ok()?;
         Some(Self { dir: dir.clone(), topic_id, partition, name: name.to_owned(), offsets })
@@ -92,6 +98,36 @@ impl TrashedLog {
             && !log.is_incomplete()
     }
 
+    /// Runs the job of [`Log::close_later`], and records that in the name.
+    /// It must not be evictable meanwhile. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// Files cannot be written. A restore then scans the log.
+    pub fn flush(&self, of: &TopicPartition, job: &FlushJob) -> Result<Self, Error> {
+        job.run_closed()?;
+        let offsets = Offsets { recovery_point: job.up_to(), is_clean: true, ..self.offsets };
+        let (flushed, path) = (Self::new(&self.dir, of, self.topic_id, offsets), self.path());
+        let renamed = self.dir.files().rename(&path, flushed.path());
+        renamed.map_err(|source| Error::Io { path, source })?;
+        Ok(flushed)
+    }
+
+    /// The data key of an encrypted log. Blocks on disk I/O.
+    pub fn wrapped_key(&self) -> Option<WrappedKey> {
+        let bytes = self.dir.files().read(self.path().join(ENCRYPTION_METADATA_FILE)).ok()?;
+        encryption_metadata::decode(&bytes).ok()
+    }
+
+    /// Stores the same data key in a newer wrapping. Blocks on disk I/O.
+    ///
+    /// # Errors
+    /// The file cannot be written, as after an eviction.
+    pub fn rewrap(&self, key: &WrappedKey) -> Result<(), Error> {
+        let path = self.path().join(ENCRYPTION_METADATA_FILE);
+        let written = self.dir.files().write_atomically(&path, &encryption_metadata::encode(key));
+        written.map_err(|source| Error::Io { path, source })
+    }
+
     /// Recovers the log in place. It must not be evictable meanwhile. Blocks on disk I/O.
     ///
     /// # Errors
@@ -113,7 +149,7 @@ impl TrashedLog {
             recovery_point: self.offsets.recovery_point,
             log_start_offset: self.offsets.log_start,
             cleaned_up_to: self.offsets.cleaned_up_to,
-            clean: false,
+            clean: self.offsets.is_clean,
             is_replicated,
             now_ms,
         };
@@ -144,6 +180,10 @@ impl TrashedLog {
             dir.keep_log_starts(&[(name.clone(), log.log_start_offset())])?;
         }
         log.home().rename(&name.to_string())?;
+        if self.offsets.is_clean {
+            // A power loss must not bring that name back for a log with new records.
+            dir.sync()?;
+        }
         log.topic_partition = name.clone();
         log.directory_changed = true;
         Ok(log)
@@ -170,6 +210,7 @@ impl LogDirs {
             cleaned_up_to: log.cleaned_up_to(),
             log_end: is_whole.then(|| log.log_end_offset()),
             bytes: log.size() as i64,
+            is_clean: false,
         };
         let trashed = TrashedLog::new(log.dir(), log.topic_partition(), topic_id, offsets);
         match Self::retire_as(log, &trashed.name) {
@@ -217,6 +258,7 @@ fn trash_in(
             cleaned_up_to: cleaned.get(name).copied(),
             log_end: None,
             bytes: sizes.map(|it| it.len as i64).sum(),
+            is_clean: false,
         };
         let log = TrashedLog::new(dir, name, *topic_id, offsets);
         dir.written(&from, files.rename(&from, log.path()))?;

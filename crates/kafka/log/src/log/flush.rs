@@ -71,6 +71,18 @@ impl FlushJob {
     /// not be retried. [`Error::NoSpace`]: give the job to [`Log::flush_postponed`].
     pub fn run(&self) -> Result<(), Error> {
         self.home.check_open()?;
+        self.write()
+    }
+
+    /// As [`run`](Self::run), for a log that was closed by its move to the trash.
+    pub(crate) fn run_closed(&self) -> Result<(), Error> {
+        self.home.dir.check_online()?;
+        let written = self.write();
+        self.segments.iter().for_each(|segment| segment.close_files());
+        written
+    }
+
+    fn write(&self) -> Result<(), Error> {
         if self.metadata_changed {
             sync_topic_id(&self.home)?;
         }
@@ -338,6 +350,28 @@ impl Log {
             segment.times.trim(times)?;
             self.directory_changed = true;
         }
+        if let Some(job) = self.last_flush(now_ms) {
+            job.run()?;
+            self.flushed(&job);
+        }
+        self.home().close();
+        Ok(())
+    }
+
+    /// Returns a job that does the syncs of [`close`](Self::close), for a log that takes no more
+    /// records. `None` after an I/O error.
+    pub fn close_later(&mut self, now_ms: i64) -> Option<FlushJob> {
+        let segment = self.active_segment();
+        self.active.give_back(&segment).ok()?;
+        if self.active.largest.is_some() {
+            self.active.index_time(&segment).ok()?;
+        }
+        self.directory_changed = true;
+        // The active segment's indexes are completed like those of a closed one.
+        Some(FlushJob { active_base_offset: i64::MAX, ..self.last_flush(now_ms)? })
+    }
+
+    fn last_flush(&mut self, now_ms: i64) -> Option<FlushJob> {
         if self.jobs.as_ref().is_some_and(|jobs| Arc::strong_count(jobs) > 1) {
             // An in-flight job may find the log closed, so all its work is repeated.
             let end = self.log_end_offset();
@@ -347,11 +381,6 @@ impl Log {
             self.metadata_changed = self.topic_id.is_some();
         }
         producer_snapshot::take(self);
-        if let Some(job) = self.flush(now_ms) {
-            job.run()?;
-            self.flushed(&job);
-        }
-        self.home().close();
-        Ok(())
+        self.flush(now_ms)
     }
 }

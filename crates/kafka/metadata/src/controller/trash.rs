@@ -1,5 +1,7 @@
 //! Adds deleted topics to the trash, and removes them: on request, by age, and above its bounds.
 
+use std::collections::BTreeSet;
+
 use sorting::SharedSort as _;
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
@@ -16,6 +18,8 @@ const TOPICS_MAX: usize = 1_000;
 pub const TRASH_PARTITIONS_MAX: usize = 20_000;
 /// The most bytes that entries add to the batch of a deletion.
 const BATCH_BYTES_MAX: usize = 4 << 20;
+/// More than the record of a transaction outcome has.
+const OUTCOME_BYTES: usize = 160;
 /// Copies stay pinned for at most this long if the client of a restore goes away.
 const RESTORING_MAX_MS: i64 = 90_000;
 
@@ -31,10 +35,14 @@ impl Controller {
         for entry in topics.filter_map(|it| self.trash_entry(it, by, now_ms)).take(TOPICS_MAX) {
             let description = entry.encode_description();
             bytes += description.iter().map(String::len).sum::<usize>();
+            let carried = self.image.trash.entry(entry.id).map(|it| it.carried_outcomes());
+            let (carried, removal) =
+                (carried.unwrap_or_default(), self.image.trash.removal(entry.id));
+            bytes += (carried.len() + removal.len()) * OUTCOME_BYTES;
             if bytes > BATCH_BYTES_MAX {
                 return;
             }
-            decision.records.extend(self.image.trash.removal(entry.id));
+            decision.records.extend(removal.into_iter().chain(carried));
             for (nth, value) in description.into_iter().enumerate() {
                 let record = TrashImage::record(entry.id, &nth.to_string(), Some(value.into()));
                 decision.records.push(record);
@@ -81,18 +89,25 @@ impl Controller {
     }
 
     /// Erases the topics that `decision` did not find by their IDs, because they are in the trash.
+    /// Those that it deletes bypass the trash.
     pub fn erase_from_trash(
         &self,
         decision: &mut Decision<Vec<DeletedTopic>>,
         rights: &dyn Fn(&str) -> TopicRights,
     ) {
+        let erased = decision.response.iter().filter(|it| it.result.is_ok());
+        for topic in erased.filter_map(|it| self.image.topics.by_id(it.topic.id)).take(TOPICS_MAX) {
+            let mut brokers = topic.partitions().flat_map(|it| it.1.replicas.iter().copied());
+            decision.records.extend(self.image.trash.removal(topic.id));
+            decision.records.extend(self.tombstone(topic.id, &mut brokers));
+        }
         for deleted in &mut decision.response {
             if deleted.result.as_ref().is_err_and(|it| it.reason == Reason::UnknownTopicId)
                 && let Some(entry) = self.image.trash.get(deleted.topic.id)
             {
                 deleted.result = match rights(&entry.name) {
                     TopicRights::Delete => {
-                        decision.records.extend(self.image.trash.removal(entry.id));
+                        decision.records.extend(self.erasure(entry));
                         deleted.topic.name = Some(entry.name.clone());
                         Ok(())
                     }
@@ -101,6 +116,37 @@ impl Controller {
                 };
             }
         }
+    }
+
+    fn erasure(&self, entry: &TrashedTopic) -> Vec<MetadataRecord> {
+        let mut records = self.image.trash.removal(entry.id);
+        if entry.state != TrashState::Restored {
+            let mut brokers = entry.partitions.iter().flat_map(|it| it.replicas.iter().copied());
+            records.extend(self.tombstone(entry.id, &mut brokers));
+        }
+        records
+    }
+
+    /// Tells the brokers that are down to delete their logs, which they would keep as strays.
+    fn tombstone(
+        &self,
+        id: Uuid,
+        brokers: &mut dyn Iterator<Item = i32>,
+    ) -> Option<MetadataRecord> {
+        let mut down = BTreeSet::new();
+        down.extend(brokers.filter(|id| self.misses_erasures(*id)));
+        let is_stored = !down.is_empty()
+            && self.image.trash.tombstone_count() < TOPICS_MAX
+            && self.image.broker_without_trash().is_none();
+        is_stored.then(|| TrashImage::tombstone(id, &down))
+    }
+
+    fn misses_erasures(&self, broker: i32) -> bool {
+        self.image.cluster.broker(broker).is_some_and(|it| !it.is_active())
+    }
+
+    fn obsolete_tombstones(&self) -> Vec<Uuid> {
+        self.image.trash.obsolete_tombstones(&|id| self.misses_erasures(id))
     }
 
     /// Stores how a transaction has ended that may be open in deleted topics.
@@ -128,6 +174,9 @@ impl Controller {
 
     /// The wall time at which [`Self::expire_trash`] has work.
     pub fn trash_due_ms(&self) -> Option<i64> {
+        if !self.obsolete_tombstones().is_empty() {
+            return Some(i64::MIN);
+        }
         self.image.trash.entries().next()?;
         let retention_ms = self.trash_retention_ms();
         let (mut topics, mut partitions, mut due_ms) = (0, 0, i64::MAX);
@@ -146,12 +195,15 @@ impl Controller {
             self.image.trash.entries().map(|it| (!it.is_routine(), it)).collect();
         entries.shared_sort_by_key(|it| (it.0, it.1.changed_ms));
         let (mut topics, mut partitions, mut records) = (0, 0, Vec::new());
+        for id in self.obsolete_tombstones() {
+            records.extend(self.image.trash.removal(id));
+        }
         for (_, entry) in entries.into_iter().rev() {
             let is_due = self.entry_due_ms(entry, retention_ms) <= now_ms;
             if is_due && entry.state == TrashState::Restoring {
                 records.push(state_record(entry, TrashState::Deleted, now_ms));
             } else if is_due || is_too_much(topics + 1, partitions + entry.partitions.len()) {
-                records.extend(self.image.trash.removal(entry.id));
+                records.extend(self.erasure(entry));
             } else {
                 topics += 1;
                 partitions += entry.partitions.len();

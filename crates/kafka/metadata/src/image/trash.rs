@@ -3,17 +3,19 @@
 //! They are stored as the cluster-wide broker settings `trash.topic.ID.FIELD`, which Apache Kafka and
 //! older releases keep and ignore. Clients can neither describe nor alter them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use wire::stored::metadata::{ConfigRecord, MetadataRecord};
 use wire::{Str, Uuid};
 
-use super::{ConfigMap, Image, ResourceType, TrashState, TrashedTopic};
+use super::{ConfigMap, Image, ResourceType, TransactionOutcome, TrashState, TrashedTopic};
 
 const PREFIX: &str = "trash.topic.";
 /// The most transaction outcomes of one topic.
 const OUTCOMES_MAX: usize = 1_000;
+/// The only field of a tombstone: the brokers that were down when the topic was erased.
+const ERASED_FIELD: &str = "erased";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrashImage {
@@ -90,6 +92,26 @@ impl TrashImage {
         })
     }
 
+    pub(crate) fn tombstone(id: Uuid, brokers: &BTreeSet<i32>) -> MetadataRecord {
+        let brokers = Vec::from_iter(brokers.iter().map(i32::to_string));
+        Self::record(id, ERASED_FIELD, Some(brokers.join(",").into()))
+    }
+
+    pub(crate) fn tombstone_count(&self) -> usize {
+        self.fields.len() - self.topics.len()
+    }
+
+    /// The erased topics of which no broker `is_down` any more.
+    pub(crate) fn obsolete_tombstones(&self, is_down: &dyn Fn(i32) -> bool) -> Vec<Uuid> {
+        if self.tombstone_count() == 0 {
+            return Vec::new();
+        }
+        let is_obsolete =
+            |ids: &Str| !ids.split(',').any(|id| id.parse::<i32>().is_ok_and(is_down));
+        let all = self.fields.iter();
+        all.filter(|it| it.1.get(ERASED_FIELD).is_some_and(is_obsolete)).map(|it| *it.0).collect()
+    }
+
     /// The records that remove an entry, if there is one.
     pub(crate) fn removal(&self, id: Uuid) -> Vec<MetadataRecord> {
         let fields = self.fields.get(&id).into_iter().flat_map(|fields| fields.keys());
@@ -127,6 +149,30 @@ impl TrashImage {
 }
 
 impl TrashedTopic {
+    pub fn has_outcomes(&self) -> bool {
+        !self.outcomes.is_empty() || !self.earlier_outcomes.is_empty()
+    }
+
+    /// How the transaction has ended that a producer began in `leader_epoch`, and that is still open
+    /// in the restored topic.
+    pub fn outcome(&self, producer_id: i64, leader_epoch: i32) -> Option<TransactionOutcome> {
+        let later = (producer_id, leader_epoch.saturating_add(1))..=(producer_id, i32::MAX);
+        let last = self.outcomes.get(&producer_id).filter(|_| leader_epoch < self.leader_epoch);
+        self.earlier_outcomes.range(later).next().map(|it| it.1).or(last).copied()
+    }
+
+    /// The records that keep the outcomes of a restored topic through its next deletion, since their
+    /// markers may not be replicated yet.
+    pub(crate) fn carried_outcomes(&self) -> Vec<MetadataRecord> {
+        let last = self.outcomes.iter().map(|it| ((*it.0, self.leader_epoch), it.1));
+        let all = last.chain(self.earlier_outcomes.iter().rev().map(|it| (*it.0, it.1)));
+        let records = all.take(OUTCOMES_MAX).map(|((producer_id, epoch), outcome)| {
+            let field = format!("q{producer_id}_{epoch}");
+            TrashImage::record(self.id, &field, Some(outcome.encode().into()))
+        });
+        records.collect()
+    }
+
     pub(crate) fn lacks_outcome(&self, producer_id: i64) -> bool {
         self.outcomes.len() < OUTCOMES_MAX && !self.outcomes.contains_key(&producer_id)
     }
@@ -148,6 +194,13 @@ impl Image {
     /// Whether a topic exists or can be restored. Only otherwise may its data be destroyed.
     pub fn keeps_topic(&self, id: Uuid) -> bool {
         self.topics.by_id(id).is_some() || self.trash.contains(id)
+    }
+
+    /// Whether a topic was erased while one of its brokers was down. That the image lacks a topic
+    /// does not prove this, since the metadata may be from a backup.
+    pub fn has_erased(&self, id: Uuid) -> bool {
+        self.trash.fields.get(&id).is_some_and(|it| it.contains_key(ERASED_FIELD))
+            && !self.keeps_topic(id)
     }
 
     /// A copy in which the name of a deleted topic has that topic's settings.

@@ -7,6 +7,7 @@
 //! | `state` | The format version, the state, its time, and the leader epoch |
 //! | `0`, `1`, … | The description, split because a value has at most 32,767 bytes |
 //! | `pPRODUCER_ID` | How that producer's transaction ended |
+//! | `qPRODUCER_ID_EPOCH` | The same for an earlier deletion, which was undone in that leader epoch |
 
 use std::collections::BTreeMap;
 use std::str::{FromStr, Split};
@@ -52,6 +53,8 @@ pub struct TrashedTopic {
     pub partitions: Vec<TrashedPartition>,
     /// The first transaction that each producer has ended since the deletion, by producer ID.
     pub outcomes: BTreeMap<i64, TransactionOutcome>,
+    /// Those of earlier deletions, by producer ID and the leader epoch of the restore.
+    pub earlier_outcomes: BTreeMap<(i64, i32), TransactionOutcome>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -184,6 +187,10 @@ impl TrashedTopic {
         for (field, value) in fields {
             if let Some(producer) = field.strip_prefix('p') {
                 topic.outcomes.insert(producer.parse().ok()?, TransactionOutcome::decode(value)?);
+            } else if let Some(key) = field.strip_prefix('q') {
+                let (producer, epoch) = key.split_once('_')?;
+                let key = (producer.parse().ok()?, epoch.parse().ok()?);
+                topic.earlier_outcomes.insert(key, TransactionOutcome::decode(value)?);
             }
         }
         Some(topic)
@@ -214,6 +221,31 @@ impl<'a> Words<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_transaction_keeps_its_outcome_through_a_second_deletion() {
+        let ended = |committed| TransactionOutcome {
+            producer_epoch: 1,
+            committed,
+            coordinator_epoch: 0,
+            transaction_version: 2,
+        };
+        let outcomes = BTreeMap::from([(7, ended(false))]);
+        let first = TrashedTopic { leader_epoch: 3, outcomes, ..TrashedTopic::default() };
+        let mut fields = ConfigMap::from([
+            (STATE_FIELD.into(), TrashState::Restored.encode(0, 5).into()),
+            ("0".into(), first.encode_description().concat().into()),
+            ("p7".into(), ended(true).encode().into()),
+        ]);
+        for record in first.carried_outcomes() {
+            let wire::stored::metadata::MetadataRecord::Config(record) = record else { continue };
+            let field = Str::copy_from(record.name.rsplit('.').next().expect("a field"));
+            fields.insert(field, record.value.expect("a value"));
+        }
+        let second = TrashedTopic::decode(first.id, &fields).expect("an entry");
+        let found = [2, 3, 5].map(|epoch| second.outcome(7, epoch));
+        assert_eq!(found, [Some(ended(false)), Some(ended(true)), None]);
+    }
 
     #[test]
     fn an_entry_is_read_as_written_and_only_when_it_is_complete() {

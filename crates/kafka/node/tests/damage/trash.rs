@@ -2,6 +2,8 @@
 
 use client_core::{Admin, Error};
 use wire::Uuid;
+use wire::messages::WriteTxnMarkersRequest;
+use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 
 use super::*;
 
@@ -174,5 +176,101 @@ fn transactions_that_ended_while_the_topic_was_deleted_end_alike_in_it() {
         let aborted =
             Vec::from_iter(data.aborted_transactions.iter().flatten().map(|it| it.first_offset));
         assert_eq!((data.last_stable_offset, aborted), (4, vec![1]));
+    });
+}
+
+#[test]
+fn a_restore_does_not_scan_what_was_unflushed_at_the_deletion() {
+    with_topic(&[("segment.bytes", "100000000")], async |world| {
+        let keys = world.fill(0..6).await;
+        let id = delete(world).await;
+        for node in 1..=3 {
+            // A scan would truncate the log at this byte of the first batch.
+            let path = format!("/data/{}/00000000000000000000.log", copies(world, node)[0]);
+            let files = world.host(node).disk().files();
+            let mut bytes = files.read(&path).expect("a segment");
+            bytes[1_000] ^= 1;
+            files.write_atomically(path, &bytes).expect("a file");
+        }
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        world.assert_everywhere(3, &keys[3..]).await;
+    });
+}
+
+#[test]
+fn a_broker_that_hung_applies_the_deletion_and_the_restore_together() {
+    with_topic(&[], async |world| {
+        let mut keys = world.fill(0..3).await;
+        world.host(3).pause();
+        world.await_state(60, 1, &[1, 2]).await;
+        let id = delete(world).await;
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        world.host(3).resume();
+        world.await_state(60, 1, &[1, 2, 3]).await;
+        keys.extend(world.fill(3..4).await);
+        world.pass(2).await;
+        world.assert_everywhere(0, &keys).await;
+        assert!(copies(world, 3).is_empty());
+    });
+}
+
+#[test]
+fn an_erasure_reaches_a_broker_that_was_down_since_before_the_deletion() {
+    for bypasses in [false, true] {
+        with_topic(&[], async |world| {
+            world.fill(0..1).await;
+            world.stop(3).await;
+            if bypasses {
+                admin(world).erase_topics(&[TOPIC]).await.expect("a response");
+            } else {
+                admin(world).erase_trash(delete(world).await).await.expect("an erasure");
+            }
+            world.start(&[3]).await;
+            world.pass(2).await;
+            let entries = world.host(3).disk().files().read_dir("/data").expect("a directory");
+            let mut left = entries.iter().filter(|it| it.name.starts_with("t-0"));
+            assert!(left.all(|it| it.name.ends_with("-delete")));
+            assert_eq!(*world.image().trash, metadata::TrashImage::default());
+        });
+    }
+}
+
+#[test]
+fn a_marker_of_a_coordinator_that_has_not_seen_the_new_topic_reaches_the_old_one() {
+    with_topic(&[], async |world| {
+        let (id, leader) = (delete(world).await, connect(&world.env, "n1:9092"));
+        create_assigned(&leader, TOPIC, &[1, 2, 3]).await;
+        world.pass(2).await;
+        let topic = WritableTxnMarkerTopic {
+            name: TOPIC,
+            partition_indexes: vec![0],
+            ..Default::default()
+        };
+        let marker =
+            WritableTxnMarker { producer_id: 7, topics: vec![topic], ..Default::default() };
+        let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+        leader.broker(1).await.expect("a connection").call(&request).await.expect("a response");
+        world.pass(2).await;
+        assert!(world.image().trash.get(id).expect("an entry").outcomes.contains_key(&7));
+    });
+}
+
+#[test]
+fn a_missed_marker_is_written_below_the_minimum_isr() {
+    with_topic(&[], async |world| {
+        let config = ProducerConfig { transactional_id: Some("x".into()), ..Default::default() };
+        let producer = Producer::new(&connect(&world.env, "n1:9092"), config);
+        producer.init_transactions().await.expect("an ID");
+        producer.begin_transaction().expect("a transaction");
+        let record = ProducerRecord { topic: TOPIC, ..Default::default() };
+        producer.send(record).await.expect("room").settled().await.expect("an offset");
+        assert_eq!(world.configure(OF_TOPIC, "min.insync.replicas", Some("3")).await, 0);
+        let id = delete(world).await;
+        producer.abort_transaction().await.expect("an abort");
+        world.pass(2).await;
+        world.stop(3).await;
+        assert_eq!(restore(world, id, "t").await, Ok(()));
+        let segment = world.host(1).disk().files().read("/data/t-0/00000000000000000000.log");
+        assert_eq!(records::batches(&segment.expect("a file")).map_while(Result::ok).count(), 2);
     });
 }

@@ -73,9 +73,29 @@ impl Partition {
         leader_epoch: Option<i32>,
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
+        self.append_marker(end, ALL, leader_epoch, now_ms)
+    }
+
+    /// Appends a marker that a restored partition has missed, even below the minimum ISR. Otherwise
+    /// the producer's next transaction could come first, and decide this one too.
+    pub(crate) fn append_missed_end(
+        &self,
+        end: &TransactionEnd,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
+        self.append_marker(end, 1, None, now_ms)
+    }
+
+    fn append_marker(
+        &self,
+        end: &TransactionEnd,
+        acks: i16,
+        leader_epoch: Option<i32>,
+        now_ms: i64,
+    ) -> Result<Appended, AppendError> {
         let batch = transactions::marker(end, now_ms)?;
         let mut state = self.lock_to_serve()?;
-        state.admit(ALL, leader_epoch)?;
+        state.admit(acks, leader_epoch)?;
         if matches!(self.admit_writer(None), Err(AppendError::Mirrored(_))) {
             // The transaction has no record in a mirror, and its marker would take an offset.
             let end = state.log.log_end_offset();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use encryption::{KeyringFigures, Wanted};
+use encryption::{KeyringFigures, Wanted, WrappedKey};
 use log::{LockedLog, Log, ReplicaKind, TopicPartition, TrashedLog};
 use metadata::Image;
 use parking_lot::{Mutex, MutexGuard};
@@ -27,8 +27,10 @@ pub(crate) struct Keys {
     locked: Mutex<BTreeMap<TopicPartition, Vec<LockedLog>>>,
     /// Notified when a replica begins to wait for a key.
     pub(super) is_wanted: Notify,
-    /// Notified when a key has arrived or was destroyed.
-    changed: Notify,
+    /// Notified when a key has arrived or was destroyed, and when jobs of the trash have ended.
+    pub(super) changed: Notify,
+    /// The data keys of deleted topics, as of the last check.
+    pub(super) in_trash: Mutex<BTreeSet<WrappedKey>>,
 }
 
 /// The state of encryption at rest on a broker.
@@ -53,12 +55,14 @@ impl Replicas {
             return;
         }
         let (mut check_due, mut pause) = (env.now() + interval, RETRY.0);
+        let mut gone = BTreeSet::new();
         loop {
             let wanted = self.wanted_keys();
             if keyring.fetch_all(&wanted).await {
                 self.keys.changed.notify_one();
             }
             if env.now() >= check_due {
+                Box::pin(self.fetch_trash_keys(&mut gone)).await;
                 keyring.check().await;
                 let replicas = Arc::clone(&self);
                 env.blocking(move || replicas.follow_check()).await;
@@ -74,7 +78,7 @@ impl Replicas {
         }
     }
 
-    /// Returns when [`make_waiting`](Self::make_waiting) has work because of keys.
+    /// Returns when [`make_waiting`](Self::make_waiting) has work because of keys or the trash.
     pub async fn keys_changed(&self) {
         self.keys.changed.notified().await;
     }
@@ -92,6 +96,7 @@ impl Replicas {
         if let Some(tiering) = self.context.tiering.get() {
             tiering.forget_destroyed_keys();
         }
+        self.rewrap_trash();
         let mut rewrapped = 0;
         for partition in self.encrypted() {
             let of_copy = partition.future.lock().as_ref().and_then(|copy| copy.log.rewrap());
@@ -182,6 +187,9 @@ impl Replicas {
         if is_placed {
             return self.keep_locked(locked);
         }
+        if locked.topic_id().is_some_and(|id| image.has_erased(id)) {
+            return self.retire(|| self.dirs().retire_locked(&locked, ReplicaKind::Delete));
+        }
         tracing::warn!(
             "{name} is not assigned to this broker; setting its log aside as a stray log"
         );
@@ -240,6 +248,7 @@ impl Replicas {
             Some(Wanted::Wrapped(wrapped)) => Some(wrapped.clone()),
             _ => None,
         }));
+        wrapped.extend(self.keys.in_trash.lock().iter().cloned());
         wrapped.sort_by_cached_key(|key| std::cmp::Reverse(key.version()));
         let versions = wrapped.into_iter().filter_map(|key| key.version().map(|it| (key.name, it)));
         let mut oldest_versions = BTreeMap::new();

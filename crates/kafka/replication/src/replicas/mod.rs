@@ -4,10 +4,12 @@ mod branches;
 mod duplicates;
 mod keys;
 mod leaderless;
+mod pinned;
 mod placement;
 mod start;
 mod strays;
 mod trash;
+mod trash_keys;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
@@ -421,14 +423,18 @@ impl Replicas {
         self.remove_with(replica, &|state| self.dirs.delete(&state.log));
     }
 
-    fn remove_with(&self, replica: &Partition, retire: &dyn Fn(&State) -> Result<(), log::Error>) {
+    fn remove_with(
+        &self,
+        replica: &Partition,
+        retire: &dyn Fn(&mut State) -> Result<(), log::Error>,
+    ) {
         self.set(replica.topic(), replica.index(), Slot::Elsewhere);
         self.leaderless.remove(replica.topic_id(), replica.index());
         self.context.leader_changed(replica, None);
         // Delete the future log first: startup would promote one that has no current log.
         self.retire(|| self.end_move(replica));
-        let state = replica.lock();
-        self.retire(|| retire(&state));
+        let mut state = replica.lock();
+        self.retire(|| retire(&mut state));
         let (dir, name) = (state.log.dir().clone(), state.log.topic_partition().clone());
         drop(state);
         self.has_left(&dir, &name);

@@ -46,6 +46,11 @@ impl Replicas {
     /// Sets a log aside if it is not assigned to this broker or has an outdated topic ID.
     fn check_placed(&self, image: &Image, loaded: LoadedLog) -> Option<LoadedLog> {
         let name = loaded.log.topic_partition();
+        if loaded.log.topic_id().is_some_and(|id| image.has_erased(id)) {
+            tracing::info!("{name} was erased while this broker was down; deleting its log");
+            self.retire(|| self.dirs().delete(&loaded.log));
+            return None;
+        }
         let topic = image.topics.by_name(&name.topic);
         let placed = topic.filter(|topic| {
             topic.partition(name.partition).is_some_and(|p| p.replicas.contains(&self.node_id))

@@ -16,29 +16,29 @@ use replica::TransactionEnd;
 use wire::Uuid;
 
 use super::leaderless::log_end;
+use super::pinned::{Jobs, Pinned, Work};
 use super::{Replicas, Slot};
 use crate::partition::Partition;
 use crate::settings::TopicSettings;
+
+/// A restore scans fewer unflushed bytes than these faster than they could be flushed.
+const FLUSH_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Copies {
     /// By topic ID and partition index. Changed only under the `change` lock.
     pinned: Mutex<BTreeMap<(Uuid, i32), Pinned>>,
     reports: Mutex<Vec<LogReport>>,
-}
-
-#[derive(Debug)]
-struct Pinned {
-    copy: TrashedLog,
-    recovered: Option<Log>,
-    /// The data key that the recovery waits for.
-    wanted: Option<Wanted>,
+    jobs: Jobs,
 }
 
 impl Copies {
-    /// An interrupted move between directories leaves two copies. The larger one is kept.
     pub(super) fn pin(&self, copy: TrashedLog) {
-        let mut new = Pinned { copy, recovered: None, wanted: None };
+        self.add(Pinned::new(copy));
+    }
+
+    /// An interrupted move between directories leaves two copies. The larger one is kept.
+    fn add(&self, mut new: Pinned) {
         if let Some(mut other) = self.take(new.copy.topic_id, new.copy.partition) {
             if other.copy.bytes() > new.copy.bytes() {
                 std::mem::swap(&mut other, &mut new);
@@ -61,30 +61,7 @@ impl Copies {
     }
 
     pub(super) fn wanted_keys(&self) -> Vec<Wanted> {
-        self.pinned.lock().values().filter_map(|it| it.wanted.clone()).collect()
-    }
-}
-
-impl Pinned {
-    fn recover(
-        &mut self,
-        settings: &TopicSettings,
-        replicas: &[i32],
-        now_ms: i64,
-    ) -> Result<Log, log::Error> {
-        let recovered = match self.recovered.take() {
-            Some(log) => Ok(log),
-            None => self.copy.load(Arc::clone(&settings.log), replicas.len() > 1, now_ms),
-        };
-        self.wanted = match &recovered {
-            Err(log::Error::NoKey { wanted, .. }) => wanted.as_deref().cloned(),
-            _ => None,
-        };
-        recovered
-    }
-
-    fn discard(self) {
-        self.copy.dir.discard(vec![self.copy.path()]);
+        self.pinned.lock().values().filter_map(|it| it.wanted().cloned()).collect()
     }
 }
 
@@ -98,6 +75,25 @@ impl Replicas {
             replicas.extend(here.map(|it| (TopicPartition::new(&*entry.name, it.0), entry.id)));
         }
         dirs.trash_unloaded(&replicas);
+    }
+
+    /// Flushes and recovers the copies of deleted topics. Never returns.
+    pub async fn run_trash_jobs(self: Arc<Self>) {
+        loop {
+            self.copies.jobs.run_next(self.env()).await;
+            self.keys.changed.notify_one();
+        }
+    }
+
+    /// This broker's copies of deleted topics, in the directories that are online.
+    pub fn trashed_logs(&self) -> Vec<TrashedLog> {
+        let mut copies =
+            Vec::from_iter(self.copies.pinned.lock().values().map(|it| it.copy.clone()));
+        for dir in self.dirs().dirs() {
+            copies.extend(dir.trash_items().iter().filter_map(|it| TrashedLog::at(dir, &it.path)));
+        }
+        copies.retain(|it| !it.dir.is_offline());
+        copies
     }
 
     /// The reports for the restores that are in progress.
@@ -121,7 +117,16 @@ impl Replicas {
         self.remove_with(replica, &|state| {
             let is_whole = self.is_registered_in(before) && !state.is_placeholder;
             let (id, high_watermark) = (replica.topic_id(), state.replica.high_watermark());
-            self.copies.pin(self.dirs().trash(&state.log, id, high_watermark, is_whole)?);
+            let (log, percent) = (&mut state.log, self.directory_settings().trash_max_disk_percent);
+            let mut pinned = Pinned::new(self.dirs().trash(log, id, high_watermark, is_whole)?);
+            if log.unflushed_bytes() >= FLUSH_BYTES_MIN
+                && log.dir().trash_fits(log.size(), percent)
+                && let Some(flush) = log.close_later(self.context.wall_ms())
+            {
+                let work = Work::Flush(log.topic_partition().clone(), Box::new(flush));
+                pinned.start(work, &self.copies.jobs);
+            }
+            self.copies.add(pinned);
             Ok(())
         });
     }
@@ -164,7 +169,16 @@ impl Replicas {
         let partition = topic.partition(name.partition)?;
         let mut pinned = self.copies.take(topic.id, name.partition)?;
         self.forget_checkpoints(&pinned.copy.dir, name);
-        let recovered = pinned.recover(settings, &partition.replicas, self.context.wall_ms());
+        pinned.finish();
+        let (is_replicated, now_ms) = (partition.replicas.len() > 1, self.context.wall_ms());
+        let recovered = match pinned.recovered.take() {
+            Some(Ok(log)) => Ok(log),
+            _ => pinned.copy.load(Arc::clone(&settings.log), is_replicated, now_ms),
+        };
+        if let Err(log::Error::NoKey { path, wanted, reason }) = &recovered {
+            let (path, wanted, reason) = (path.clone(), wanted.clone(), reason.clone());
+            pinned.recovered = Some(Err(log::Error::NoKey { path, wanted, reason }));
+        }
         match recovered.and_then(|log| pinned.copy.restore(log, name)) {
             Ok(mut log) => {
                 log.set_settings(Arc::clone(&settings.log));
@@ -212,10 +226,11 @@ impl Replicas {
 
     fn release_copies(&self, image: &Image) {
         let all = std::mem::take(&mut *self.copies.pinned.lock());
-        for ((topic_id, index), pinned) in all {
+        for ((topic_id, index), mut pinned) in all {
+            let is_idle = pinned.poll();
             let is_offline = |topic: &Topic| self.slot(&topic.name, index).online().is_none();
             match image.trash.get(topic_id) {
-                Some(entry) if entry.state == TrashState::Deleted => {
+                Some(entry) if is_idle && entry.state == TrashState::Deleted => {
                     pinned.copy.dir.trash_put(TrashItem {
                         path: pinned.copy.path(),
                         topic_id,
@@ -239,28 +254,44 @@ impl Replicas {
     fn report_copies(&self, image: &Image, entry: &TrashedTopic, reports: &mut Vec<LogReport>) {
         let settings = self.settings_of(&image.with_configs_of(entry), &entry.name);
         for (index, partition) in (0..).zip(&entry.partitions) {
-            if !partition.candidates().contains(&self.node_id) {
-                // The controller waits until every broker has seen the restore begin.
-                reports.extend((index == 0).then(|| CopyReport::Missing.encode(entry, index)));
-                continue;
-            }
-            let Some(mut pinned) = self.copies.take(entry.id, index) else {
-                reports.push(CopyReport::Missing.encode(entry, index));
-                continue;
+            let report = match self.copies.take(entry.id, index) {
+                Some(mut pinned) => {
+                    let work = self.recovery(&settings, &partition.replicas);
+                    let report = self.report_copy(&mut pinned, work);
+                    self.copies.put(pinned);
+                    report
+                }
+                None => Some(CopyReport::Missing),
             };
-            match pinned.recover(&settings, &partition.replicas, self.context.wall_ms()) {
-                Ok(log) => {
-                    let (end, is_intact) = (log_end(&log), pinned.copy.is_intact(&log));
-                    reports.push(CopyReport::Found { end, is_intact }.encode(entry, index));
-                    pinned.recovered = Some(log);
-                }
-                Err(_) if pinned.wanted.is_some() => {}
-                Err(error) => {
-                    tracing::warn!("cannot recover {}-{index} in the trash: {error}", entry.name);
-                    reports.push(CopyReport::Missing.encode(entry, index));
-                }
+            if partition.candidates().contains(&self.node_id) {
+                reports.extend(report.map(|it| it.encode(entry, index)));
             }
-            self.copies.put(pinned);
+        }
+    }
+
+    fn recovery(&self, settings: &TopicSettings, replicas: &[i32]) -> Work {
+        let (settings, now_ms) = (Arc::clone(&settings.log), self.context.wall_ms());
+        Work::Recover { settings, is_replicated: replicas.len() > 1, now_ms }
+    }
+
+    /// `None` until the copy is recovered, which this starts.
+    fn report_copy(&self, pinned: &mut Pinned, recovery: Work) -> Option<CopyReport> {
+        if !pinned.poll() {
+            return None;
+        }
+        match (&pinned.recovered, pinned.wanted()) {
+            (Some(Ok(log)), _) => {
+                Some(CopyReport::Found { end: log_end(log), is_intact: pinned.copy.is_intact(log) })
+            }
+            (Some(Err(error)), None) => {
+                tracing::warn!("cannot recover {}: {error}", pinned.copy.path().display());
+                Some(CopyReport::Missing)
+            }
+            (_, Some(key)) if self.dirs().keyring().get(key).is_err() => None,
+            _ => {
+                pinned.start(recovery, &self.copies.jobs);
+                None
+            }
         }
     }
 
@@ -270,7 +301,7 @@ impl Replicas {
         if !self.is_registered_in(image) {
             return;
         }
-        for entry in image.trash.entries().filter(|it| !it.outcomes.is_empty()) {
+        for entry in image.trash.entries().filter(|it| it.has_outcomes()) {
             let Some(topic) = image.topics.by_id(entry.id) else { continue };
             for (index, _) in topic.partitions().filter(|it| it.1.leader == self.node_id) {
                 if let Slot::Online(replica) = self.slot(&topic.name, index) {
@@ -285,25 +316,27 @@ impl Replicas {
 fn end_transactions(replica: &Partition, entry: &TrashedTopic, now_ms: i64) {
     let state = replica.lock();
     let epochs = state.log.leader_epochs();
-    let is_old = |offset: i64| {
-        let epoch = epochs.epoch_for_offset(offset).or_else(|| Some(epochs.earliest()?.epoch));
-        epoch.is_some_and(|epoch| epoch < entry.leader_epoch)
-    };
-    let producers = state.log.producers().active();
-    let open: Vec<_> =
-        producers.filter(|it| it.current_txn_first_offset.is_some_and(is_old)).collect();
+    let mut open = Vec::new();
+    for producer in state.log.producers().active() {
+        if let Some(offset) = producer.current_txn_first_offset
+            && let Some(epoch) =
+                epochs.epoch_for_offset(offset).or_else(|| Some(epochs.earliest()?.epoch))
+            && let Some(outcome) = entry.outcome(producer.producer_id, epoch)
+        {
+            open.push((producer.producer_id, outcome));
+        }
+    }
     drop(state);
-    for producer in open {
-        let Some(outcome) = entry.outcomes.get(&producer.producer_id) else { continue };
+    for (producer_id, outcome) in open {
         let (committed, coordinator_epoch) = (outcome.committed, outcome.coordinator_epoch);
         let end = TransactionEnd {
-            producer_id: producer.producer_id,
+            producer_id,
             producer_epoch: outcome.producer_epoch,
             marker: EndTxnMarker { committed, coordinator_epoch },
             transaction_version: outcome.transaction_version,
         };
-        // Tried again when the ISR changes, and periodically.
-        if let Err(error) = replica.append_transaction_end(&end, None, now_ms) {
+        // Tried again with each metadata update, and periodically.
+        if let Err(error) = replica.append_missed_end(&end, now_ms) {
             tracing::info!("cannot yet end a transaction in the restored {replica:?}: {error}");
         }
     }
