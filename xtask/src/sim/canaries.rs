@@ -17,7 +17,8 @@ use crate::Outcome;
 /// The number of seeds within which a planted bug must be found.
 const SEEDS: u64 = 400;
 const MIRROR_SEEDS: u64 = 4;
-const KINDS: &[&str] = &["--cluster", "--damage", "--disks", "--encrypted", "--queues", "--tiered"];
+const KINDS: &[&str] =
+    &["--cluster", "--damage", "--disks", "--encrypted", "--queues", "--tiered", "--undo"];
 /// The directories that are not copied.
 const LEFT_OUT: &[&str] = &["target", ".git", "node_modules", "corpus", "artifacts"];
 

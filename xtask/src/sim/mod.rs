@@ -3,7 +3,7 @@
 //! `--cluster` those of three nodes that replicate, with `--disks` those in which they start with
 //! the wrong directories, with `--tiered` those with an object store, with `--queues` a queue,
 //! with `--encrypted` those with encryption at rest, with `--damage` those with a degraded broker
-//! and lost segments.
+//! and lost segments, with `--undo` those in which deleted topics and records are restored.
 //!
 //! `sim --mirror [--seeds N] [--from S]`: runs the tests of mirror links, with N seeds of two clusters.
 //!
@@ -51,7 +51,7 @@ impl Arguments {
                 "--mirror" => parsed.mirror = true,
                 "--dev" => parsed.dev = true,
                 "--twice" | "--cluster" | "--damage" | "--disks" | "--queues" | "--tiered"
-                | "--encrypted" => parsed.rest.push(argument.clone()),
+                | "--encrypted" | "--undo" => parsed.rest.push(argument.clone()),
                 "--log" | "--events" => parsed.rest.extend([argument.clone(), value()?.clone()]),
                 other => return Err(format!("unexpected argument {other}")),
             }

@@ -9,6 +9,7 @@
 //! of the network between them. In [`run_disks()`] they start with empty, restored or each other's
 //! directories. [`run_tiered()`] adds an object store with faults to a node or a cluster.
 //! In [`run_damage()`] a broker is degraded, and replicas lose segments.
+//! In [`run_undo()`] topics and records are deleted by mistake, and restored.
 //! [`run_queues()`] has a queue with dead letters, delays and key order on a cluster.
 //! [`cost_of()`] tells what many nodes with many partitions cost.
 
@@ -31,7 +32,7 @@ mod value;
 mod workload;
 
 pub use audit::StoredPartition;
-pub use cluster::{DamagePlan, DiskPlan, NodeFault, run_cluster, run_damage, run_disks};
+pub use cluster::{DamagePlan, DiskPlan, NodeFault, run_cluster, run_damage, run_disks, run_undo};
 pub use encrypted::run_encrypted;
 pub use faults::Fault;
 pub use plan::{Cleanup, ClientPlan, GroupProtocol, Plan, TopicPlan};

@@ -37,6 +37,8 @@ pub struct Plan {
     pub disks: Option<crate::DiskPlan>,
     /// How a broker is degraded and which nodes lose segments, in a run about that.
     pub damage: Option<crate::DamagePlan>,
+    /// Whether an operator deletes topics and records, and undoes that.
+    pub undoes: bool,
     /// The object store of a run with tiered storage.
     pub store: Option<crate::StorePlan>,
 }
@@ -200,6 +202,7 @@ impl Plan {
             faults_for,
             disks: None,
             damage: None,
+            undoes: false,
             store: None,
         }
     }

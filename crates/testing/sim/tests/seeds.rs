@@ -11,6 +11,8 @@ const CLUSTER_SEEDS: u64 = 6;
 const DISK_SEEDS: u64 = 6;
 /// One seed for each kind of degradation.
 const DAMAGE_SEEDS: u64 = 4;
+/// At least one seed for each kind of mistake.
+const UNDO_SEEDS: u64 = 4;
 /// The number of seeds with tiered storage.
 const TIERED_SEEDS: u64 = 4;
 /// The number of seeds with a queue.
@@ -59,6 +61,14 @@ fn no_seed_with_damage_breaks_an_invariant() {
     let report = no_seed_fails(DAMAGE_SEEDS, &["--damage"]);
     for fault in ["stalled", "full", "blocked", "clocks", "missing", "shortened"] {
         assert!(report.contains(fault), "{fault}: {report}");
+    }
+}
+
+#[test]
+fn no_seed_with_undone_mistakes_breaks_an_invariant() {
+    let report = no_seed_fails(UNDO_SEEDS, &["--undo"]);
+    for undone in ["topic deletions", "record deletions", "retention typos", "a node missed"] {
+        assert!(report.contains(undone), "{undone}: {report}");
     }
 }
 

@@ -3,7 +3,8 @@
 //! text. With `--cluster` each run has three nodes; with `--disks` they also start with the
 //! wrong directories. With `--tiered` there is an object store with faults, with `--queues` a queue.
 //! With `--encrypted` all topics are encrypted at rest. With `--damage` a broker is degraded and
-//! replicas lose segments; a line before the result counts these faults.
+//! replicas lose segments; a line before the result counts these faults. With `--undo` topics and
+//! records are deleted and restored, and that line counts the undos.
 //! `--size NODES,PARTITIONS,REPLICAS` runs no
 //! seed, but tells what a cluster of that size costs. `cargo xtask sim` builds this program and runs it
 //! on all cores.
@@ -55,7 +56,7 @@ fn parse() -> Result<Arguments, String> {
             "--twice" => parsed.twice = true,
             "--until-failed" => parsed.until_failed = true,
             flag @ ("--cluster" | "--damage" | "--disks" | "--queues" | "--tiered"
-            | "--encrypted") => parsed.kind = Some(flag.to_owned()),
+            | "--encrypted" | "--undo") => parsed.kind = Some(flag.to_owned()),
             "--events" => parsed.events = Some(value()?),
             "--size" => {
                 let text = value()?;
@@ -172,6 +173,7 @@ fn simulate(seed: u64, kind: Option<&str>) -> sim::Outcome {
         Some("--queues") => sim::run_queues(seed),
         Some("--encrypted") => sim::run_encrypted(seed),
         Some("--tiered") => sim::run_tiered(seed),
+        Some("--undo") => sim::run_undo(seed),
         Some(_) => sim::run_cluster(seed),
         None => sim::run(seed),
     }

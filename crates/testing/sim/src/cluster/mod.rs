@@ -9,6 +9,7 @@ mod faults;
 mod plan;
 mod replicas;
 mod served;
+mod undo;
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use client_core::Admin;
 use config::{Origin, StaticConfig};
 use env::{Env, Sim, SimNode, watch};
 
@@ -26,6 +28,7 @@ use self::disks::Incidents;
 use self::faults::Harm;
 pub use self::faults::NodeFault;
 use self::replicas::Replicas;
+use self::undo::Operator;
 use crate::audit;
 use crate::encrypted::{self, Writes};
 use crate::history::{Event, History};
@@ -89,6 +92,12 @@ pub fn run_disks(seed: u64) -> Outcome {
 #[must_use]
 pub fn run_damage(seed: u64) -> Outcome {
     run_plan(Plan::of_damage(seed))
+}
+
+/// Runs a seed in which topics and records are deleted by mistake, and restored.
+#[must_use]
+pub fn run_undo(seed: u64) -> Outcome {
+    run_plan(Plan::of_undo(seed))
 }
 
 pub(crate) fn run_plan(plan: Plan) -> Outcome {
@@ -188,12 +197,18 @@ impl Stage<'_> {
         if let Some(damage) = &self.plan.damage {
             Box::pin(incidents.degrade(self.sim, damage.degradation)).await;
         }
+        let operator = Box::pin(Operator::new(plan, Admin::new(&cluster), history)).await;
         let harm = Harm::new(self.plan, self.sim, self.nodes, &cluster, history, replicas);
         let harm = &harm;
         let lives = (0..).zip(processes).map(|(nth, process)| boxed(harm.life(nth, process)));
         let lives = lives.chain([boxed(encrypted::disturb(self.plan, self.nodes, history))]);
+        let lives = lives.chain(operator.iter().map(|it| boxed(it.work())));
         all(lives.chain([boxed(tiered::disturb(self.plan, history))])).await;
         harm.heal();
+        if let Some(operator) = &operator {
+            let in_sync = Box::pin(replicas.until_in_sync(&cluster, RECOVERY_MAX));
+            Box::pin(operator.finish(processes, in_sync)).await;
+        }
         if let Some(disks) = &self.plan.disks {
             incidents.play(disks).await;
         }

@@ -43,6 +43,7 @@ impl Plan {
             faults_for,
             disks: None,
             damage: None,
+            undoes: false,
             store: None,
         }
     }

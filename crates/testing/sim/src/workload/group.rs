@@ -108,6 +108,10 @@ async fn commit(client: &Client, consumer: &mut Consumer, group: &Str) {
 async fn look(client: &Client, group: &Str, partition: Partition) {
     let asked_at = client.history.now();
     if let Ok(offset) = committed(&client.cluster, group, &partition).await {
+        // A topic has no offsets while it is deleted.
+        if offset < 0 && client.plan.undoes && *client.phase.borrow() == Phase::Faults {
+            return;
+        }
         let group = group.to_string();
         client.add(Event::Committed { group, partition, offset, asked_at });
     }
