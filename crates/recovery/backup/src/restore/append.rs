@@ -60,7 +60,8 @@ impl Plan {
                 "topic {name} does not exist; leave out --append"
             )));
         };
-        let ends = brokers::offsets(&self.cluster, layout.partitions(&|_| true), LATEST).await?;
+        let partitions = layout.partitions(&|_| true);
+        let ends = brokers::offsets(&self.cluster, partitions, LATEST).await?;
         if id == self.copy_at(topic.origins[0]).id || ends.values().any(|end| *end >= SMALLEST_GAP)
         {
             return Err(Error::Rejected(format!(
