@@ -250,6 +250,7 @@ pub(super) const STEPS: &[Step] = &[
     xtask(Tier::Full, "sim", "sim").takes(20).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-cluster", "sim --cluster").takes(10).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-damage", "sim --damage --seeds 300").takes(10).tests("sim").seeded(300, "--from {from}"),
+    xtask(Tier::Full, "sim-undo", "sim --undo --seeds 300").takes(10).tests("sim").seeded(300, "--from {from}"),
     xtask(Tier::Full, "sim-disks", "sim --disks").takes(10).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-queues", "sim --queues").takes(10).tests("sim").seeded(1000, "--from {from}"),
     xtask(Tier::Full, "sim-tiered", "sim --tiered").takes(10).tests("sim").seeded(1000, "--from {from}"),
