@@ -53,7 +53,7 @@ impl HoldResponse {
         if !(Self::MIN_VERSION..=Self::MAX_VERSION).contains(&v) {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.bool(self.was_held);
         w.i64(self.commits_begun);

@@ -32,7 +32,7 @@ impl StoreOutcomeResponse {
         if !(Self::MIN_VERSION..=Self::MAX_VERSION).contains(&v) {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

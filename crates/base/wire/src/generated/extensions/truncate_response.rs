@@ -47,7 +47,7 @@ impl TruncateResponse {
         if !(Self::MIN_VERSION..=Self::MAX_VERSION).contains(&v) {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.i32(self.spent_leader_epoch);
         w.tagged_fields(&self.unknown_tagged_fields);

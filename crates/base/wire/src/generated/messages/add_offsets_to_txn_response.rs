@@ -37,7 +37,7 @@ impl AddOffsetsToTxnResponse {
         }
         let flexible = v >= 3;
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

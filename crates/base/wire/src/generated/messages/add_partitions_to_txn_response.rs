@@ -56,7 +56,7 @@ impl AddPartitionsToTxnResponse {
         let flexible = v >= 3;
         w.i32(self.throttle_time_ms);
         if v >= 4 {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         }
         if v >= 4 {
             w.array_length(self.results_by_transaction.len(), flexible)?;
@@ -172,7 +172,7 @@ impl AddPartitionsToTxnPartitionResult {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 3;
         w.i32(self.partition_index);
-        w.i16(self.partition_error_code);
+        w.error_code(self.partition_error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

@@ -45,7 +45,7 @@ impl AllocateProducerIdsResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.i64(self.producer_id_start);
         w.i32(self.producer_id_len);
         w.tagged_fields(&self.unknown_tagged_fields);

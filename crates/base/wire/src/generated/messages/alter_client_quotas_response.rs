@@ -82,7 +82,7 @@ impl EntryData {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 1;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.array_length(self.entity.len(), flexible)?;
         for element in &self.entity {

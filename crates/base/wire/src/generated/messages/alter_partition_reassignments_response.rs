@@ -64,7 +64,7 @@ impl AlterPartitionReassignmentsResponse {
         if v >= 1 {
             w.bool(self.allow_replication_factor_change);
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.array_length(self.responses.len(), true)?;
         for element in &self.responses {
@@ -133,7 +133,7 @@ impl ReassignablePartitionResponse {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -37,7 +37,7 @@ impl AlterPartitionResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.topics.len(), true)?;
         for element in &self.topics {
             element.encode(w, v)?;
@@ -111,7 +111,7 @@ impl PartitionData {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.i32(self.leader_id);
         w.i32(self.leader_epoch);
         w.array(&self.isr, true)?;

@@ -39,7 +39,7 @@ impl AlterShareGroupOffsetsResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.array_length(self.responses.len(), true)?;
         for element in &self.responses {
@@ -100,7 +100,7 @@ impl AlterShareGroupOffsetsResponsePartition {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -83,7 +83,7 @@ impl ApiVersionsResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         let flexible = v >= 3;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.api_keys.len(), flexible)?;
         for element in &self.api_keys {
             element.encode(w, v)?;

@@ -48,7 +48,7 @@ impl BrokerRegistrationResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.i64(self.broker_epoch);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -54,7 +54,7 @@ impl ConsumerGroupHeartbeatResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.nullable_str(self.member_id.as_ref(), true)?;
         w.i32(self.member_epoch);

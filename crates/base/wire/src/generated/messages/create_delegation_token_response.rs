@@ -69,7 +69,7 @@ impl CreateDelegationTokenResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.str(&self.principal_type, flexible)?;
         w.str(&self.principal_name, flexible)?;
         if v >= 3 {

@@ -72,7 +72,7 @@ impl CreatePartitionsTopicResult {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
         w.str(&self.name, flexible)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);

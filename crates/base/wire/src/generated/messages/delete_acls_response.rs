@@ -82,7 +82,7 @@ impl DeleteAclsFilterResult {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.array_length(self.matching_acls.len(), flexible)?;
         for element in &self.matching_acls {
@@ -158,7 +158,7 @@ impl DeleteAclsMatchingAcl {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.i8(self.resource_type);
         w.str(&self.resource_name, flexible)?;

@@ -72,7 +72,7 @@ impl DeletableGroupResult {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
         w.str(&self.group_id, flexible)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v >= 3 {
             w.nullable_str(self.error_message.as_ref(), flexible)?;
         }

@@ -88,7 +88,7 @@ impl PartitionResult {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -53,7 +53,7 @@ impl DescribeAclsResponse {
         }
         let flexible = v >= 2;
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.array_length(self.resources.len(), flexible)?;
         for element in &self.resources {

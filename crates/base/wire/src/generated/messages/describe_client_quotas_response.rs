@@ -53,7 +53,7 @@ impl DescribeClientQuotasResponse {
         }
         let flexible = v >= 1;
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.nullable_array_length(self.entries.as_ref().map(Vec::len), flexible)?;
         for element in self.entries.iter().flatten() {

@@ -73,7 +73,7 @@ impl DescribeClusterResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         if v >= 1 {
             w.i8(self.endpoint_type);

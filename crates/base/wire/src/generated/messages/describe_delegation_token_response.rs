@@ -40,7 +40,7 @@ impl DescribeDelegationTokenResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.tokens.len(), flexible)?;
         for element in &self.tokens {
             element.encode(w, v)?;

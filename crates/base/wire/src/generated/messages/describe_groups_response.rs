@@ -111,7 +111,7 @@ impl DescribedGroup {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 5;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v >= 6 {
             w.nullable_str(self.error_message.as_ref(), flexible)?;
         } else if self.error_message.is_some() {

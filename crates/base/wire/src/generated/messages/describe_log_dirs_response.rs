@@ -40,7 +40,7 @@ impl DescribeLogDirsResponse {
         let flexible = v >= 2;
         w.i32(self.throttle_time_ms);
         if v >= 3 {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         }
         w.array_length(self.results.len(), flexible)?;
         for element in &self.results {
@@ -104,7 +104,7 @@ impl DescribeLogDirsResult {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.str(&self.log_dir, flexible)?;
         w.array_length(self.topics.len(), flexible)?;
         for element in &self.topics {

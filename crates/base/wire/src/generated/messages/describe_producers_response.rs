@@ -99,7 +99,7 @@ impl PartitionResponse {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.array_length(self.active_producers.len(), true)?;
         for element in &self.active_producers {

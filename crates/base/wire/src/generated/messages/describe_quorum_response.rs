@@ -50,7 +50,7 @@ impl DescribeQuorumResponse {
         if !(Self::MIN_VERSION..=Self::MAX_VERSION).contains(&v) {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v >= 2 {
             w.nullable_str(self.error_message.as_ref(), true)?;
         }
@@ -154,7 +154,7 @@ impl PartitionData {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v >= 2 {
             w.nullable_str(self.error_message.as_ref(), true)?;
         }

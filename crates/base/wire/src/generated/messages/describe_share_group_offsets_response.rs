@@ -70,7 +70,7 @@ impl DescribeShareGroupOffsetsResponseGroup {
         for element in &self.topics {
             element.encode(w, v)?;
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
@@ -161,7 +161,7 @@ impl DescribeShareGroupOffsetsResponsePartition {
         if v >= 1 {
             w.i64(self.lag);
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -83,7 +83,7 @@ impl TransactionState {
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.str(&self.transactional_id, true)?;
         w.str(&self.transaction_state, true)?;
         w.i32(self.transaction_timeout_ms);

@@ -51,7 +51,7 @@ impl DescribeUserScramCredentialsResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.array_length(self.results.len(), true)?;
         for element in &self.results {
@@ -96,7 +96,7 @@ impl DescribeUserScramCredentialsResult {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.str(&self.user, true)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.array_length(self.credential_infos.len(), true)?;
         for element in &self.credential_infos {

@@ -40,7 +40,7 @@ impl ElectLeadersResponse {
         let flexible = v >= 2;
         w.i32(self.throttle_time_ms);
         if v >= 1 {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         } else if self.error_code != 0 {
             return Err(EncodeError::field("ElectLeadersResponse", "error_code", v));
         }
@@ -123,7 +123,7 @@ impl PartitionResult {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 2;
         w.i32(self.partition_id);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);

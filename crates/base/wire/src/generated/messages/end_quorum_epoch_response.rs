@@ -48,7 +48,7 @@ impl EndQuorumEpochResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         let flexible = v >= 1;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.topics.len(), flexible)?;
         for element in &self.topics {
             element.encode(w, v)?;
@@ -131,7 +131,7 @@ impl PartitionData {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 1;
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.i32(self.leader_id);
         w.i32(self.leader_epoch);
         if flexible {

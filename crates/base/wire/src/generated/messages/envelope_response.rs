@@ -37,7 +37,7 @@ impl EnvelopeResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.nullable_bytes(self.response_data.as_ref(), true)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

@@ -47,7 +47,7 @@ impl FetchSnapshotResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.topics.len(), true)?;
         for element in &self.topics {
             element.encode(w, v)?;
@@ -141,7 +141,7 @@ impl PartitionSnapshot {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         self.snapshot_id.encode(w, v)?;
         w.i64(self.size);
         w.i64(self.position);

@@ -76,7 +76,7 @@ impl FindCoordinatorResponse {
             w.i32(self.throttle_time_ms);
         }
         if v <= 3 {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         } else if self.error_code != 0 {
             return Err(EncodeError::field("FindCoordinatorResponse", "error_code", v));
         }
@@ -158,7 +158,7 @@ impl Coordinator {
         w.i32(self.node_id);
         w.str(&self.host, true)?;
         w.i32(self.port);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

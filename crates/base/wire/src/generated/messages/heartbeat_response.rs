@@ -39,7 +39,7 @@ impl HeartbeatResponse {
         if v >= 1 {
             w.i32(self.throttle_time_ms);
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

@@ -85,7 +85,7 @@ impl AlterConfigsResourceResponse {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 1;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.i8(self.resource_type);
         w.str(&self.resource_name, flexible)?;

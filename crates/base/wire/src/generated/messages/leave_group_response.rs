@@ -42,7 +42,7 @@ impl LeaveGroupResponse {
         if v >= 1 {
             w.i32(self.throttle_time_ms);
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v >= 3 {
             w.array_length(self.members.len(), flexible)?;
             for element in &self.members {
@@ -94,7 +94,7 @@ impl MemberResponse {
         let flexible = v >= 4;
         w.str(&self.member_id, flexible)?;
         w.nullable_str(self.group_instance_id.as_ref(), flexible)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

@@ -37,7 +37,7 @@ impl ListConfigResourcesResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.config_resources.len(), true)?;
         for element in &self.config_resources {
             element.encode(w, v)?;

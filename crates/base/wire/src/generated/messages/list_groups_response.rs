@@ -41,7 +41,7 @@ impl ListGroupsResponse {
         if v >= 1 {
             w.i32(self.throttle_time_ms);
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array_length(self.groups.len(), flexible)?;
         for element in &self.groups {
             element.encode(w, v)?;

@@ -45,7 +45,7 @@ impl ListTransactionsResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array(&self.unknown_state_filters, true)?;
         w.array_length(self.transaction_states.len(), true)?;
         for element in &self.transaction_states {

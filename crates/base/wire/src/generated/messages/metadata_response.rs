@@ -94,7 +94,7 @@ impl MetadataResponse {
             return Err(EncodeError::field("MetadataResponse", "cluster_authorized_operations", v));
         }
         if v >= 13 {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         }
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
@@ -193,7 +193,7 @@ impl MetadataResponseTopic {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 9;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if v <= 11 && self.name.is_none() {
             return Err(EncodeError::null("MetadataResponseTopic", "name", v));
         }
@@ -279,7 +279,7 @@ impl MetadataResponsePartition {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 9;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.i32(self.partition_index);
         w.i32(self.leader_id);
         if v >= 7 {

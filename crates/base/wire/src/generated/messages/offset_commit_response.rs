@@ -112,7 +112,7 @@ impl OffsetCommitResponsePartition {
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         let flexible = v >= 8;
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {

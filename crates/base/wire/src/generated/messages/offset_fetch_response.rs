@@ -60,7 +60,7 @@ impl OffsetFetchResponse {
             return Err(EncodeError::field("OffsetFetchResponse", "topics", v));
         }
         if (2..=7).contains(&v) {
-            w.i16(self.error_code);
+            w.error_code(self.error_code);
         }
         if v >= 8 {
             w.array_length(self.groups.len(), flexible)?;
@@ -163,7 +163,7 @@ impl OffsetFetchResponsePartition {
             w.i32(self.committed_leader_epoch);
         }
         w.nullable_str(self.metadata.as_ref(), flexible)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         if flexible {
             w.tagged_fields(&self.unknown_tagged_fields);
         } else {
@@ -197,7 +197,7 @@ impl OffsetFetchResponseGroup {
         for element in &self.topics {
             element.encode(w, v)?;
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }
@@ -284,7 +284,7 @@ impl OffsetFetchResponsePartitions {
         w.i64(self.committed_offset);
         w.i32(self.committed_leader_epoch);
         w.nullable_str(self.metadata.as_ref(), true)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

@@ -35,7 +35,7 @@ impl PushTelemetryResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }

@@ -120,7 +120,7 @@ impl PartitionResult {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.i32(self.state_epoch);
         w.i32(self.leader_epoch);

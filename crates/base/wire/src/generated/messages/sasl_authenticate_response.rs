@@ -60,7 +60,7 @@ impl SaslAuthenticateResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         let flexible = v >= 2;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), flexible)?;
         w.bytes(&self.auth_bytes, flexible)?;
         if v >= 1 {

@@ -32,7 +32,7 @@ impl SaslHandshakeResponse {
         if !(Self::MIN_VERSION..=Self::MAX_VERSION).contains(&v) {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.array(&self.mechanisms, false)?;
         Ok(())
     }

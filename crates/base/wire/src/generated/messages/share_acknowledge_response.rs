@@ -51,7 +51,7 @@ impl ShareAcknowledgeResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         if v >= 2 {
             w.i32(self.acquisition_lock_timeout_ms);
@@ -124,7 +124,7 @@ impl PartitionData {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         self.current_leader.encode(w, v)?;
         w.tagged_fields(&self.unknown_tagged_fields);

@@ -51,7 +51,7 @@ impl ShareFetchResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.i32(self.acquisition_lock_timeout_ms);
         w.array_length(self.responses.len(), true)?;
@@ -134,7 +134,7 @@ impl PartitionData {
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.i16(self.acknowledge_error_code);
         w.nullable_str(self.acknowledge_error_message.as_ref(), true)?;

@@ -103,7 +103,7 @@ impl DescribedGroup {
     }
 
     pub fn encode(&self, w: &mut Writer, v: i16) -> Result<(), EncodeError> {
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.str(&self.group_id, true)?;
         w.str(&self.group_state, true)?;

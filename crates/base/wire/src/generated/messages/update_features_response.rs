@@ -55,7 +55,7 @@ impl UpdateFeaturesResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         if v <= 1 {
             w.array_length(self.results.len(), true)?;
@@ -99,7 +99,7 @@ impl UpdatableFeatureResult {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.str(&self.feature, true)?;
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.nullable_str(self.error_message.as_ref(), true)?;
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())

@@ -45,7 +45,7 @@ impl UpdateRaftVoterResponse {
             return Err(EncodeError::UnsupportedVersion { message: Self::NAME, version: v });
         }
         w.i32(self.throttle_time_ms);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         let mut tags = w.begin_tags();
         if self.current_leader != CurrentLeader::default() {
             w.tag(&mut tags, 0, &self.unknown_tagged_fields)?;

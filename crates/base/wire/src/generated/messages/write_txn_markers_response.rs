@@ -113,7 +113,7 @@ impl WritableTxnMarkerPartitionResult {
 
     pub fn encode(&self, w: &mut Writer, _v: i16) -> Result<(), EncodeError> {
         w.i32(self.partition_index);
-        w.i16(self.error_code);
+        w.error_code(self.error_code);
         w.tagged_fields(&self.unknown_tagged_fields);
         Ok(())
     }
